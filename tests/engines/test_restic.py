@@ -19,7 +19,10 @@ from raftyard.actors.replicas.runtime import BackupTask, EngineAway, EngineConfl
 from raftyard.actors.state.backup_settings import Keep, VolumeBackup
 from raftyard.actors.state.containers import Mount
 
-pytestmark = pytest.mark.engines
+pytestmark = [
+    pytest.mark.engines,
+    pytest.mark.skipif(shutil.which("restic") is None, reason="apt-get install restic"),
+]
 
 DATA = Mount(source="data", target="/data")
 
