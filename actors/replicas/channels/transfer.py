@@ -248,12 +248,13 @@ class SocketStream:
         connection.setblocking(False)
         self._connection = connection
         self._read = read
+        self._has_ended = False
 
     def fileno(self) -> int:
         return self._connection.fileno()
 
     def read(self) -> bytes | None:
-        if self._read:
+        if self._read or self._has_ended:
             data, self._read = self._read, b""
             return data
         try:
@@ -274,6 +275,7 @@ class SocketStream:
             self._read_until_quiet(self._connection)
             with suppress(OSError):  # The other side is told, and may still write.
                 self._connection.unwrap()
+                self._has_ended = True  # It had finished before. Docker leaves the connection open, without TLS.
         else:
             self._connection.shutdown(socket.SHUT_WR)
 
