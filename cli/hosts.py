@@ -18,7 +18,7 @@ from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.api.addresses import in_url
 
 from .server_output import print_line
-from .settings import ALL_ADDRESSES, Settings
+from .settings import ALL_ADDRESSES, Settings, peer_port
 
 if TYPE_CHECKING:
     from .host_process import HostProcess
@@ -134,7 +134,7 @@ def open_host(
         print_line(f"{data.path} belongs to a host that was removed from its cluster; to join again, use an empty one")
     own = HostRecord(
         id=file.id,
-        address=f"{in_url(settings.default_host)}:{settings.peer_port or settings.port - 1}",
+        address=f"{in_url(settings.default_host)}:{peer_port(settings)}",
         key=public_key(file.key),
         api=f"{in_url(settings.default_host)}:{settings.port}",
         version=version("raftyard"),
@@ -144,7 +144,7 @@ def open_host(
     try:
         if is_member and isinstance(order, Join):
             file = _found_again(file, order, own, data)
-        host = HostProcess(system, data, file, own, settings)
+        host = HostProcess(system, data, file, own)
         host.table.first_port = settings.node_port or settings.port + 1
         if not is_member and isinstance(order, Join):
             host.keep()  # Who is interrupted asks again by the same id.

@@ -117,6 +117,11 @@ def page_mode(settings: Settings) -> Page:
     return settings.page or ("read-only" if settings.runtime and not is_local else "full")
 
 
+def peer_port(settings: Settings) -> int:
+    """The port for other hosts: TCP for their servers, and UDP for their containers."""
+    return settings.peer_port or settings.port - 1
+
+
 def published_at(settings: Settings) -> str:
     """The address of published ports that specify none."""
     return settings.publish_host or settings.default_host

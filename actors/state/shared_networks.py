@@ -21,7 +21,8 @@ MAX_HOSTS = 2 ** (NETWORK_BITS - HOST_BITS) - 2
 
 
 class HostShare(msgspec.Struct, frozen=True, kw_only=True):
-    """A host that has a part of the addresses, according to its number."""
+    """A host that has a part of the addresses, according to its number. Each engine that it controls on another machine
+    has a share of its own. `host` is empty if the cluster runs in a single process."""
 
     host: str
     number: int
@@ -29,6 +30,9 @@ class HostShare(msgspec.Struct, frozen=True, kw_only=True):
     """See `ClaimAddresses`."""
     networks: tuple[str, ...] = ()
     """Those that exist on this host."""
+    engine: str = ""
+    address: str = ""
+    """For both, see `ClaimAddresses`."""
 
 
 class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
@@ -38,8 +42,8 @@ class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
     names: tuple[str, ...] = ()
     shares: tuple[HostShare, ...] = ()
 
-    def share_of(self, host: str) -> HostShare | None:
-        return next((share for share in self.shares if share.host == host), None)
+    def share_of(self, host: str, engine: str = "") -> HostShare | None:
+        return next((share for share in self.shares if (share.host, share.engine) == (host, engine)), None)
 
     def claim(self, command: c.ClaimAddresses) -> SharedNetworks:
         """Give the network and the host a number, unless they have one. Raises Refused."""
@@ -50,25 +54,28 @@ class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
             if free >= most:
                 raise Refused("no-addresses", f"all {most} networks of {range} are in use")
             names = (*names[:free], command.network, *names[free + 1 :])
-        share = self.share_of(command.host) or HostShare(host=command.host, number=self._free_number())
+        share = self.share_of(command.host, command.engine) or HostShare(
+            host=command.host, engine=command.engine, number=self._free_number()
+        )
         networks = tuple(sorted({*share.networks, command.network}))
-        share = replace(share, key=command.key, networks=networks)
+        share = replace(share, key=command.key, address=command.address, networks=networks)
         return replace(self, range=range, names=names, shares=self._with(share))
 
-    def release(self, host: str, network: str) -> SharedNetworks:
+    def release(self, host: str, network: str, engine: str = "") -> SharedNetworks:
         """The network no longer exists on this host. Its number is free once it exists on none."""
-        share = self.share_of(host)
+        share = self.share_of(host, engine)
         if share is None or network not in share.networks:
             return self
         rest = tuple([name for name in share.networks if name != network])
         return replace(self, shares=self._with(replace(share, networks=rest)))._without_unused()
 
     def without_host(self, host: str) -> SharedNetworks:
-        if self.share_of(host) is None:
-            return self
-        return replace(
-            self, shares=tuple([share for share in self.shares if share.host != host])
-        )._without_unused()
+        shares = tuple([share for share in self.shares if share.host != host])
+        return replace(self, shares=shares)._without_unused()
+
+    def founded_by(self, host: str) -> SharedNetworks:
+        """The single process of a cluster becomes its first host."""
+        return replace(self, shares=tuple([replace(share, host=host) for share in self.shares]))
 
     def _free_number(self) -> int:
         taken = [share.number for share in self.shares]
@@ -78,8 +85,10 @@ class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
         return free
 
     def _with(self, share: HostShare) -> tuple[HostShare, ...]:
-        others = [other for other in self.shares if other.host != share.host]
-        return tuple(sorted([*others, share], key=lambda one: one.number))
+        """Hosts keep their number until they leave. Engines never say that they do, and only keep it while needed."""
+        others = [other for other in self.shares if other.number != share.number]
+        kept = [share] if share.networks or not share.engine else []
+        return tuple(sorted([*others, *kept], key=lambda one: one.number))
 
     def _without_unused(self) -> SharedNetworks:
         used = [name for share in self.shares for name in share.networks]

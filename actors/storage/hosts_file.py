@@ -28,8 +28,6 @@ class HostsFile(msgspec.Struct, frozen=True, kw_only=True):
     """Clusters whose nodes have run on this host."""
     has_left: bool = False
     """This host has left its cluster, so the data is no longer used."""
-    network_key: str = ""
-    """Private, for encrypted networks of containers. Empty until it is needed."""
     former: tuple[str, ...] = ()
     """The addresses that this host had before, the newest first."""
     keys: tuple[str, ...] = ()

@@ -127,7 +127,7 @@ class HostTable:
     # -- changes, by the Host actor --------------------------------------------------------------------------
 
     def know(self, hosts: Hosts) -> None:
-        if hosts != self.hosts and hosts.all:
+        if hosts != self.hosts and (hosts.all or self.own is None):
             self.hosts = hosts
             self.changed()
 

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from raftyard.actors.frontdoor.admission import NeedAddresses, ReturnAddresses
 from raftyard.actors.state.commands import RULES, ClaimAddresses
 from raftyard.actors.state.hosts import HostRecord, Hosts
 from raftyard.actors.transport.host_table import HostTable
-from raftyard.actors.transport.joining import new_key
 from raftyard.cli.host_networks import HostNetworks
+from raftyard.cli.settings import Settings
 
 
 class Agreed:
@@ -21,18 +21,23 @@ class Agreed:
         records = [HostRecord(id=id, address=f"10.0.0.{n}:7999", key=id) for n, id in enumerate("ab", 1)]
         self.table = HostTable(records[0], Hosts(all=tuple(records), founder="a", rules=RULES))
         self.sent: list[Any] = []
-        self.host = HostNetworks(self, self.table, new_key(), "encrypted", "10.64.0.0/10")  # type: ignore[arg-type]
+        self.apis: dict[str, Any] = {}
+        self.host = self.engine("", "")
+
+    def engine(self, machine: str, address: str) -> HostNetworks:
+        self.apis[machine] = SimpleNamespace(is_remote=bool(machine), publishes_at=address, responds=True)
+        return HostNetworks(self, self.table, Settings(), b"secret", self.apis, machine)  # type: ignore[arg-type]
 
     def send(self, to: str, message: Any) -> None:
-        self.sent.append(message)
+        self.sent.append(message.command)
 
     def commit(self) -> None:
-        for message in self.sent:
+        for command in self.sent:
             agreed = self.table.hosts.networks
-            if isinstance(message, NeedAddresses):
-                self.claim("a", message.network, message.key)
-            elif isinstance(message, ReturnAddresses):
-                self.table.hosts = self._with(agreed.release("a", message.network))
+            if isinstance(command, ClaimAddresses):
+                self.table.hosts = self._with(agreed.claim(command))
+            else:
+                self.table.hosts = self._with(agreed.release(command.host, command.network, command.engine))
         self.sent = []
 
     def claim(self, host: str, network: str, key: str) -> None:
@@ -81,3 +86,25 @@ def test_a_network_that_returns_waits_until_its_former_addresses_are_free(agreed
     assert agreed.host.place_of("shop_default") is None
     agreed.commit()
     assert agreed.host.place_of("shop_default") is not None
+
+
+def test_an_engine_on_another_machine_has_its_own_number_and_key(agreed: Agreed) -> None:
+    remote = agreed.engine("gpu", "127.0.0.9")
+    for engine in (agreed.host, remote):
+        engine.place_of("shop_default")
+    agreed.commit()
+    here, there = agreed.host.place_of("shop_default"), remote.place_of("shop_default")
+    assert here is not None and there is not None
+    assert (here.subnet, here.me, there.me) == (there.subnet, 1, 2)
+    assert (here.others[2].address, there.others[1].address) == ("127.0.0.9", "127.0.0.1")
+    assert here.others[2].key != there.others[1].key
+
+
+def test_an_engine_that_is_no_longer_in_the_settings_gives_back_its_number(agreed: Agreed) -> None:
+    agreed.engine("gpu", "127.0.0.9").place_of("blog_default")
+    agreed.commit()
+    del agreed.apis["gpu"]
+    agreed.host.place_of("shop_default")
+    agreed.commit()
+    networks = agreed.table.hosts.networks
+    assert (networks.names, [share.engine for share in networks.shares]) == (("shop_default",), [""])

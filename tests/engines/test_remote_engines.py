@@ -25,6 +25,7 @@ from raftyard.actors.state.containers import Healthcheck, Mount, MountedFile
 from raftyard.actors.state.specs import HostPort
 
 pytestmark = pytest.mark.engines
+MODES = ("encrypted", "unencrypted") if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else ("encrypted",)
 
 
 @pytest.fixture(scope="module")
@@ -68,6 +69,7 @@ def test_containers_on_another_machine_work_as_local_ones_do(
         data = os.urandom(1 << 21)
         command = Client(runtime, one, "sh", "-c", "cat; exit 7", stdin=True)
         assert (command.exchange(data), command.buffers.problem) == ((7, data, b""), "")
+        assert Client(runtime, one, "echo", "quick", stdin=True).exchange(b"") == (0, b"quick\n", b"")
         runtime.kill(id)
         assert output(runtime, id) == ["hello"]
         with pytest.raises(
@@ -176,6 +178,46 @@ def test_a_service_runs_on_engines_of_two_machines(engine: RemoteEngine, tmp_pat
         until(lambda: running(yard) == [yard.base + 1] * 4, PATIENCE_S)
         raftyard(yard, "service", "remove", "web")
         until(lambda: not answering(port), PATIENCE_S)
+    finally:
+        print(*yard.lines, yard.stop()[1], sep="\n")
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_services_on_engines_of_two_machines_find_each_other(engine: RemoteEngine, tmp_path: Path, mode: str) -> None:
+    yard = Yard(
+        tmp_path,
+        PORT=str(free_base()),
+        NODES="2",
+        TOKEN="",
+        RUNTIME="container",
+        DOCKER_HOST=os.environ["RAFTYARD_TEST_DOCKER"],
+        ENGINES=f"node_1=tcp://{THERE}:2376?certs={engine.certs}",
+        STACK_NETWORK=mode,
+        STACK_ADDRESSES="10.128.0.0/14",
+    )
+    services = {
+        name: {
+            "image": "busybox:1",
+            "command": ["sh", "-c", f"echo I am {name} >/tmp/index.html; exec httpd -f -p 80 -h /tmp"],
+            "stop_signal": "SIGKILL",
+            "deploy": {"placement": {"constraints": [f"node.id == {node}"]}},
+        }
+        for name, node in (("here", "node_0"), ("there", "node_1"))
+    }
+    (tmp_path / "compose.json").write_text(json.dumps({"services": services}))
+
+    def asks(client: str, name: str) -> str:
+        script = f"wget -q -T 2 -O - http://{name} || true"
+        return raftyard(yard, "exec", f"far_{client}", "sh", "-c", script).strip()
+
+    try:
+        yard.wait_for_line("leads cluster 0")
+        raftyard(yard, "stack", "deploy", "compose.json", "far", "--wait")
+        until(lambda: asks("here", "there") == "I am there", PATIENCE_S)
+        until(lambda: asks("there", "here") == "I am here", PATIENCE_S)
+        until(lambda: "All is well" in raftyard(yard, "status"), PATIENCE_S)
+        raftyard(yard, "stack", "remove", "far")
+        until(lambda: not containers_of(engine), PATIENCE_S)
     finally:
         print(*yard.lines, yard.stop()[1], sep="\n")
 

@@ -62,7 +62,8 @@ class EngineApi:
         self.certs = certs
         self._known = {} if known is None else known
         self._address = EngineAddress(url=url, certs=certs)
-        self.is_remote = bool(self._address.machine)
+        self.machine = self._address.machine
+        self.is_remote = bool(self.machine)
         """Whether the engine runs on another machine."""
         self._client: Any = None
         self._lock = Lock()
@@ -80,6 +81,11 @@ class EngineApi:
     @property
     def socket(self) -> str:
         return self.url.removeprefix("unix://") if self.url.startswith("unix://") else ""
+
+    @property
+    def responds(self) -> bool:
+        """Whether it has answered the last call."""
+        return self._client is not None
 
     @contextmanager
     def client(self) -> Iterator[Any]:

@@ -29,7 +29,7 @@ def test_a_network_on_a_single_host_need_not_reach_others() -> None:
 def test_several_engines_of_one_host_have_networks_of_their_own() -> None:
     engines: list[EngineHealth] = [
         {"kind": "container", "away": "", "ports": [], "unhealthy": {}, "networks": {"shop": reason}}
-        for reason in ("", "networks end at the engines in ENGINES")
+        for reason in ("", "only one engine of a machine can be connected to others")
     ]
     [found] = engine_problems(engines)
     assert found["sentence"] == (

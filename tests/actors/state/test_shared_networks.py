@@ -73,3 +73,11 @@ def test_all_networks_are_in_the_range_of_the_first_until_none_is_left() -> None
     log.release("a", "blog")
     assert log.claim("a", "wiki", range="172.16.0.0/12")
     assert log.state.hosts.networks.range == "172.16.0.0/12"
+
+
+def test_a_single_process_keeps_its_numbers_when_it_founds_a_cluster() -> None:
+    log = log_with()
+    assert log.claim("", "shop")
+    assert log.add(c.AdmitHost(id="a", address="10.0.0.1:7999", key="a", api="", secret="s", founds=True))
+    assert (log.names, log.numbers) == (("shop",), {"a": 1})
+    assert not log.claim("", "blog")

@@ -3,14 +3,19 @@
 DATA/.runtimes/connector/
   connector/     the program
   wanted.json    what it should connect, and the replicas here
+
+An engine on another machine has these files in a volume instead.
 """
 
 from __future__ import annotations
 
+import io
 import json
 import shutil
+import tarfile
 import time
 from collections.abc import Mapping
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +26,7 @@ from ..engine_api import EngineApi, EngineFailure
 from ..machine_programs import ensure_image, started
 from . import connector_request
 from .connector.links import CONTROL
-from .connector_request import LABEL, program_of
+from .connector_request import FOLDER, LABEL, program_of
 from .shared_addresses import NetworkPlace, SharedAddresses
 
 PROGRAM = f"{LABEL}.program"
@@ -73,11 +78,20 @@ class ConnectorContainer:
     def tell(self, wanted: Mapping[str, Any]) -> None:
         """Tell the connector what has changed."""
         text = json.dumps(wanted)
-        if text != self._written and self._folder.exists():
-            new = self._folder / "wanted.new"
-            new.write_text(text)
-            new.replace(self._folder / "wanted.json")
+        if text != self._written and self._life:
+            self._write({"wanted.json": text.encode()})
             self._written = text
+
+    def _write(self, files: Mapping[str, bytes]) -> None:
+        """Put these files into the folder of the connector."""
+        if self._api.is_remote:
+            with self._api.client() as client:
+                client.put_archive(self._name, FOLDER, _archive(files))
+            return
+        for name, data in files.items():
+            new = self._folder / "new"
+            new.write_bytes(data)
+            new.replace(self._folder / name)
 
     def report(self) -> ConnectorReport:
         """What it says about itself."""
@@ -95,6 +109,7 @@ class ConnectorContainer:
 
     def end(self) -> None:
         """Remove the connector, and what a killed program left."""
+        self._life, self._written = "", ""
         with self._api.client() as client:
             rows = client.containers(all=True, filters={"label": [f"{LABEL}={self._home}"]})
         for row in rows:
@@ -134,21 +149,20 @@ class ConnectorContainer:
             return ""
 
     def _start(self, addresses: SharedAddresses) -> str:
-        self._life, self._written = "", ""
-        self._folder.mkdir(exist_ok=True)
-        self._folder.chmod(0o755)
-        program = self._folder / "connector"
-        shutil.rmtree(program, ignore_errors=True)
-        shutil.copytree(_SOURCE, program, ignore=shutil.ignore_patterns("__pycache__"))
-        (self._folder / "wanted.json").write_text("")
         self.end()
+        folder = None if self._api.is_remote else self._folder
+        if folder is not None:
+            shutil.rmtree(folder, ignore_errors=True)
+            (folder / "connector").mkdir(parents=True)
+            folder.chmod(0o755)
         with self._api.client() as client:
             ensure_image(client)
-            body = connector_request.connector(self._home, self._folder, addresses)
+            body = connector_request.connector(self._home, folder, addresses)
             body["Labels"][PROGRAM] = _program(addresses)
             body["HostConfig"]["NetworkMode"] = self._way_out
             client.create_network(self._way_out, driver="bridge", labels={LABEL: self._home})
             client.create_container_from_config(body, self._name)
+            self._write({f"connector/{file.name}": file.read_bytes() for file in _SOURCE.glob("*.py")})
             client.start(self._name)
             # Until it answers, replicas that ask it would find no names at all.
             until_s = time.monotonic() + _START_S
@@ -159,7 +173,7 @@ class ConnectorContainer:
         return self._started(addresses)
 
     def _open_tunnels(self, networks: list[int]) -> None:
-        body = connector_request.tunnel_opener(self._home, self._folder, self._name, networks)
+        body = connector_request.tunnel_opener(self._home, self._name, networks)
         until_s = time.monotonic() + _START_S
         while True:
             with started(self._api, body) as id, self._api.client() as client:
@@ -174,4 +188,15 @@ class ConnectorContainer:
 
 def _program(addresses: SharedAddresses) -> str:
     """Identifies the program, and how it is started."""
-    return f"{program_of(_SOURCE)} {addresses.mode} {addresses.port}"
+    key = sha256(addresses.private_key.encode()).hexdigest()[:8]
+    return f"{program_of(_SOURCE)} {addresses.mode} {addresses.port} {key}"
+
+
+def _archive(files: Mapping[str, bytes]) -> bytes:
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w") as archive:
+        for name, data in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.size = len(data)
+            archive.addfile(entry, io.BytesIO(data))
+    return buffer.getvalue()

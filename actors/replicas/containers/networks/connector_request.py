@@ -1,6 +1,6 @@
 """The connector as the request that creates its container.
 
-It runs the Python and the network tools of this machine. It may configure nothing but its own network.
+It runs the Python and the network tools of its machine. It may configure nothing but its own network.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
+from ..attached_program import PYTHON
 from ..machine_programs import machine_program
 from .connector.links import tunnel_name
 from .connector.wireguard import KEY_VARIABLE, VXLAN_PORT
@@ -21,6 +22,8 @@ LABEL = "raftyard.connector"
 """On connectors, with the ID of their installation. They have none of the labels of replicas."""
 FIRST_ID = 5_000_000
 """The VXLAN of the first network. Docker Swarm counts from 4096, and keeps some even after the machine has left it."""
+FOLDER = "/raftyard"
+"""Contains the program and what it is told."""
 _TUN = "/dev/net/tun"
 
 
@@ -32,11 +35,15 @@ def program_of(folder: Path) -> str:
     return found.hexdigest()[:16]
 
 
-def connector(home: str, folder: Path, addresses: SharedAddresses) -> dict[str, Any]:
-    """The connector, which starts again with the engine."""
-    python = os.path.realpath(sys.executable)
-    body = _program(home, folder, python, "-S", "-m", "connector", "/raftyard/wanted.json")
+def connector(home: str, folder: Path | None, addresses: SharedAddresses) -> dict[str, Any]:
+    """The connector, which starts again with the engine. On another machine, a volume takes the place of `folder`."""
+    python = PYTHON if folder is None else os.path.realpath(sys.executable)
+    body = _program(home, python, "-S", "-m", "connector", f"{FOLDER}/wanted.json")
     config = body["HostConfig"]
+    if folder is None:
+        body["Volumes"] = {FOLDER: {}}
+    else:
+        config["Binds"].append(f"{folder}:{FOLDER}:ro")
     config["RestartPolicy"] = {"Name": "always"}
     # It is in the networks of all stacks, and must not forward packets from one to another.
     config["Sysctls"] = {"net.ipv4.ip_forward": "0"}
@@ -45,12 +52,12 @@ def connector(home: str, folder: Path, addresses: SharedAddresses) -> dict[str, 
         body["ExposedPorts"] = {port: {}}
         body["Env"].append(f"{KEY_VARIABLE}={addresses.private_key}")
         config["PortBindings"] = {port: [{"HostPort": str(addresses.port)}]}
-        if Path(_TUN).exists():
+        if folder is None or Path(_TUN).exists():
             config["Devices"] = [{"PathOnHost": _TUN, "PathInContainer": _TUN, "CgroupPermissions": "rwm"}]
     return body
 
 
-def tunnel_opener(home: str, folder: Path, name: str, networks: Iterable[int]) -> dict[str, Any]:
+def tunnel_opener(home: str, name: str, networks: Iterable[int]) -> dict[str, Any]:
     """Opens VXLANs without encryption in the connector of this name, unless it has them, and says why it cannot.
 
     A VXLAN keeps sending and receiving where it was created. That has to be the network of the machine: the engine
@@ -61,12 +68,10 @@ def tunnel_opener(home: str, folder: Path, name: str, networks: Iterable[int]) -
         f'ip link set {tunnel_name(network)} netns 1 || echo "$said"; }}'
         for network in networks
     ]
-    body = _program(home, folder, "sh", "-c", "; ".join(commands))
+    body = _program(home, "sh", "-c", "; ".join(commands))
     body["HostConfig"] |= {"NetworkMode": "host", "PidMode": f"container:{name}"}
     return body
 
 
-def _program(home: str, folder: Path, *command: str) -> dict[str, Any]:
-    binds = (f"{folder}:/raftyard:ro",)
-    capabilities = ("NET_ADMIN", "NET_BIND_SERVICE")
-    return machine_program(command, labels={LABEL: home}, binds=binds, capabilities=capabilities)
+def _program(home: str, *command: str) -> dict[str, Any]:
+    return machine_program(command, labels={LABEL: home}, capabilities=("NET_ADMIN", "NET_BIND_SERVICE"))

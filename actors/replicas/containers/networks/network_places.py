@@ -25,7 +25,8 @@ class _Ends(Exception):
 class NetworkPlaces:
     """Remembers why networks only exist on this host."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_remote: bool = False) -> None:
+        self._is_remote = is_remote
         self.has_successors = True
         """Whether this engine can replace networks that were created before they could span hosts."""
         self.local: dict[str, str] = {}
@@ -40,7 +41,8 @@ class NetworkPlaces:
         if agreed is None or agreed.mode == "local" or not agreed.is_ready():
             return here, None
         try:
-            found, place = _find(name, network, known, agreed)
+            routes = "" if self._is_remote else Path("/proc/net/route").read_text()
+            found, place = _find(name, network, known, agreed, routes)
             if found not in known and name in known and not self.has_successors:
                 raise _Ends(OLDER)
         except _Ends as why:
@@ -55,7 +57,7 @@ OLDER = "it was created before networks could span hosts. Remove the stack and d
 
 
 def _find(
-    name: str, network: Network, known: Mapping[str, EngineNetwork], agreed: SharedAddresses
+    name: str, network: Network, known: Mapping[str, EngineNetwork], agreed: SharedAddresses, routes: str
 ) -> tuple[str, NetworkPlace]:
     # The network of another stack is external, too, but this installation has created it.
     if network.external and name not in agreed.known():
@@ -79,7 +81,7 @@ def _find(
                 raise _Ends(f"other hosts may use the same addresses, because {OLDER}")
             return other, place
     _wanted_pool(place, network)
-    taken = None if subnets else overlapping(place.subnet, Path("/proc/net/route").read_text())
+    taken = None if subnets else overlapping(place.subnet, routes)
     if taken is not None:
         raise _Ends(
             f"this machine already uses {taken}, which overlaps with {place.subnet}. "

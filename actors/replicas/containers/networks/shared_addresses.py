@@ -112,6 +112,15 @@ def path_mtu(address: str) -> int:
     return USUAL_MTU
 
 
+def own_address(other: str) -> str:
+    """The address from which this machine sends to another one. Empty if it cannot. Sends nothing."""
+    family = socket.AF_INET6 if ":" in other else socket.AF_INET
+    with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as there:
+        there.connect((other, 9))
+        return str(there.getsockname()[0])
+    return ""
+
+
 class SharedAddresses(Protocol):
     """What the cluster has agreed on. Used by several threads."""
 
@@ -125,7 +134,7 @@ class SharedAddresses(Protocol):
         ...
 
     def has_others(self) -> bool:
-        """Whether there are other hosts."""
+        """Whether there are other hosts, or engines on other machines."""
         ...
 
     def path_mtu(self) -> int:

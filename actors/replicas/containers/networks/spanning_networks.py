@@ -59,12 +59,12 @@ class SpanningNetworks:
         self.addresses: SharedAddresses | None = None
         self.health: Mapping[str, bool | None] = {}
         """See `Runtime.health`."""
-        self.is_usual = True
-        """Whether it is the engine of its host, and not that of a single node."""
-        self._api = api
+        self.is_second = False
+        """Whether another engine on its machine has the addresses of this host."""
+        self.api = api
         self._connector = ConnectorContainer(api, home, folder)
         self._older = OlderReplicas(api)
-        self._places = NetworkPlaces()
+        self._places = NetworkPlaces(is_remote=api.is_remote)
         self._lock = Lock()
         self._joined: dict[str, NetworkPlace] = {}
         self._replicas: list[dict[str, Any]] = []
@@ -77,17 +77,12 @@ class SpanningNetworks:
         self._is_asked = False
         """Whether any replica needs the connector to find names."""
 
-    @property
-    def _agreed(self) -> SharedAddresses | None:
-        """None if this engine cannot have such networks."""
-        return self.addresses if self.is_usual and not self._api.is_remote else None
-
     def place_of(
         self, name: str, network: Network, known: Mapping[str, EngineNetwork]
     ) -> tuple[str, NetworkPlace | None]:
         """See `NetworkPlaces.find`. In Podman, nobody but the connector would answer for names."""
-        agreed = self._agreed
-        if self._api.is_podman and agreed is not None:
+        agreed = self.addresses
+        if self.api.is_podman and agreed is not None:
             self._places.has_successors = False
             with self._lock:
                 self._try_to_reach()
@@ -114,7 +109,7 @@ class SpanningNetworks:
         with self._lock:
             self._joined[name] = place
             self._try_to_reach()
-        if self._api.is_podman and name not in self._connector.ports:
+        if self.api.is_podman and name not in self._connector.ports:
             raise EngineConflict(f"the network {name} is not connected yet")
         if (original := original_name(name)) != name:
             self._older.connect(original, name, with_names=name not in self._connector.ports)
@@ -127,7 +122,7 @@ class SpanningNetworks:
         self, names: Mapping[str, list[str]], links: Mapping[str, str], dns: Iterable[str]
     ) -> dict[str, str]:
         """Of a replica with these names in its networks."""
-        if self._agreed is None:
+        if self.addresses is None:
             return {}
         spanning = {name: known for name, known in names.items() if name in self._joined}
         told = ReplicaNames(
@@ -143,13 +138,13 @@ class SpanningNetworks:
         """Otherwise, the engine would not remove the network."""
         with self._lock:
             self._places.local.pop(name, None)
-            if self._joined.pop(name, None) is None and self._agreed is None:
+            if self._joined.pop(name, None) is None and self.addresses is None:
                 return
             self._connector.leave(name)
             if not self._joined:
                 self._connector.end()
                 return
-            with suppress(OSError):  # The next look repeats it.
+            with suppress(EngineFailure, OSError):  # The next look repeats it.
                 self._write()  # If the network comes back before that, the connector would not use its new port.
 
     def end(self) -> None:
@@ -158,17 +153,17 @@ class SpanningNetworks:
 
     def release(self, existing: Iterable[str]) -> None:
         """Give back the addresses of networks that no longer exist here."""
-        if self._agreed is not None:
-            for name in sorted({*self._agreed.known()} - {original_name(name) for name in existing}):
-                self._agreed.release(name)
+        if self.addresses is not None:
+            for name in sorted({*self.addresses.known()} - {original_name(name) for name in existing}):
+                self.addresses.release(name)
 
     # -- replicas --------------------------------------------------------------------------------------------
 
     def tell(self, rows: Iterable[Mapping[str, Any]]) -> None:
         """Report the containers here, as the engine lists them."""
-        if self._agreed is not None:
+        if self.addresses is not None:
             with self._lock, suppress(EngineAway, EngineConflict, EngineFailure, OSError):
-                self._tell(rows, self._agreed)  # The next look repeats it.
+                self._tell(rows, self.addresses)  # The next look repeats it.
 
     def _tell(self, rows: Iterable[Mapping[str, Any]], addresses: SharedAddresses) -> None:
         replicas, self._is_asked = [], False
@@ -183,7 +178,7 @@ class SpanningNetworks:
                     name not in self._joined
                     and (place := addresses.place_of(original_name(name))) is not None
                 ):
-                    with self._api.client() as client:  # from before a restart of this program
+                    with self.api.client() as client:  # from before a restart of this program
                         self._joined[name] = given_subnet(client.inspect_network(name), place)
             there = {
                 str(self._joined[name].network): [at["IPAddress"], at["MacAddress"], *names[name]]
@@ -207,14 +202,12 @@ class SpanningNetworks:
         return tuple([(shown, self._problem_of(row, name)) for shown, name in names.items()])
 
     def _problem_of(self, row: Mapping[str, Any], network: str) -> str:
-        if not self.is_usual:
-            return "networks end at the engines in ENGINES. Run a host of the cluster on each machine instead"
+        if self.is_second:
+            return "only one engine of a machine can be connected to others. Remove the second one from ENGINES"
         if self.addresses is None or not self.addresses.has_others():
             return ""
         if self.addresses.mode == "local":
             return "STACK_NETWORK=local is set"
-        if self._api.is_remote:
-            return "its engine is on another machine. Run a host of the cluster there instead"
         told = _told_by(row)
         if why := told.local.get(network):
             return why
@@ -222,7 +215,7 @@ class SpanningNetworks:
             return why
         if told.asks:
             return ""
-        if self._api.is_podman:
+        if self.api.is_podman:
             return OLDER
         return "some of them were started before it was connected to other hosts. Restart their services"
 
@@ -232,7 +225,7 @@ class SpanningNetworks:
         """If the connector cannot start, the networks work as on a single host until it can."""
         assert self.addresses is not None
         now_s = time.monotonic()
-        is_needed = self.addresses.has_others() or self._is_asked or (self._api.is_podman and self._joined)
+        is_needed = self.addresses.has_others() or self._is_asked or (self.api.is_podman and self._joined)
         if not is_needed or (self._failure and now_s < self._again_s):
             return
         try:
@@ -261,7 +254,7 @@ class SpanningNetworks:
         silent = [
             other.address for number, other in others.items() if str(number) in told.silent and other.responds
         ]
-        return _blocked(silent, self.addresses, is_podman=self._api.is_podman) if silent else ""
+        return _blocked(silent, self.addresses, is_podman=self.api.is_podman) if silent else ""
 
     def _write(self) -> None:
         """Tell the connector what has changed."""

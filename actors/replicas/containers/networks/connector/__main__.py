@@ -34,7 +34,7 @@ class Report:
 
 
 def main(file: Path) -> None:
-    """`wanted.json` is empty until Raftyard knows what to connect."""
+    """`wanted.json` is missing until Raftyard knows what to connect."""
     wireguard = WireGuard(os.environ.get(KEY_VARIABLE, ""))
     links, names, report = Links(), Names(engine_resolvers()), Report()
     wanted: dict[str, Any] = {}
@@ -43,10 +43,8 @@ def main(file: Path) -> None:
     problem, changed_ns, told_s, again_s = "", 0, 0.0, 0.0
     report.say("", [])
     while True:
-        state = file.stat()
-        if state.st_mtime_ns != changed_ns and state.st_size:
-            changed_ns, told_s = state.st_mtime_ns, 0.0
-            is_first, wanted = not wanted, json.loads(file.read_text())
+        if news := _read(file, changed_ns):
+            is_first, (changed_ns, wanted), told_s = not wanted, news, 0.0
             names.know(wanted)
             if is_first:
                 for serve in (serve_udp, serve_tcp):
@@ -70,6 +68,16 @@ def main(file: Path) -> None:
             report.say(problem, names.silent())
         names.heard.wait(_LOOK_S)
         names.heard.clear()
+
+
+def _read(file: Path, known_ns: int) -> tuple[int, dict[str, Any]] | None:
+    """When the file was changed and what it contains, if that is news. An engine on another machine does not write it
+    all at once."""
+    try:
+        changed_ns = file.stat().st_ctime_ns
+        return None if changed_ns == known_ns else (changed_ns, json.loads(file.read_text()))
+    except (OSError, ValueError):
+        return None
 
 
 def _connect(wanted: dict[str, Any], wireguard: WireGuard, links: Links, names: Names) -> None:
