@@ -11,7 +11,7 @@ from cluster_hosts import SECRET, ClusterHosts, identity, record
 
 from raftyard.actors import node
 from raftyard.actors.errors import Conflict, Unavailable
-from raftyard.actors.frontdoor.admission import JoinAttempt, NeedAddresses
+from raftyard.actors.frontdoor.admission import ChangeAddresses, JoinAttempt
 from raftyard.actors.messages import NOBODY, ORCHESTRATOR, Question, node_actor
 from raftyard.actors.requests import (
     AddNodeRequest,
@@ -194,8 +194,8 @@ def test_hosts_that_are_killed_and_change_their_version_at_any_time_agree(seed: 
 def test_networks_span_the_hosts_once_all_know_how() -> None:
     def names(host: str) -> tuple[str, ...]:
         table = hosts.hosts[host].table
-        claim = NeedAddresses(network="shop_default", range="10.64.0.0/10", key="")
-        hosts.system("a").send("cluster/0", claim)
+        claim = commands.ClaimAddresses(host=identity("a"), network="shop_default", range="10.64.0.0/10")
+        hosts.system("a").send("cluster/0", ChangeAddresses(command=claim))
         return table.hosts.networks.names
 
     with ClusterHosts(rules=7) as hosts:
