@@ -67,12 +67,12 @@ class Raftyard:
     def __init__(self, folder: Path, environment: dict[str, str]) -> None:
         self.port = int(environment["PORT"])
         self._folder = folder
-        self._environment = environment
+        self.environment = environment
 
     def __call__(self, *words: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             [str(Path(sys.executable).with_name("raftyard")), *words],
-            env=self._environment,
+            env=self.environment,
             cwd=self._folder,
             capture_output=True,
             text=True,

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from engine_case import until
 from host_walker import HostWalker, blocks_for_hosts
+from inside_replicas import copies_and_forwards, printed
 
 from benchmarks._host_cluster import HostCluster
 from benchmarks._hosts import Host
@@ -96,16 +97,22 @@ def test_services_reach_each_other_by_name_on_all_hosts_and_only_in_their_stack(
     until(lambda: problems(cluster) == [], PATIENCE_S)  # The connectors report every few seconds.
 
 
-def test_commands_run_in_replicas_on_all_hosts_and_in_new_ones_of_the_same_stack(cluster: HostCluster) -> None:
-    def printed(*words: str) -> str:
-        environment = os.environ | {"RAFTYARD_API": f"http://{cluster.hosts[0].address}:8000", "TOKEN": "benchmark"}
-        command = [str(Path(sys.executable).with_name("raftyard")), *words]
-        return subprocess.run(command, env=environment, check=True, stdout=subprocess.PIPE, text=True).stdout
+def client_of(host: Host) -> dict[str, str]:
+    """The environment for commands that ask this host."""
+    return os.environ | {"RAFTYARD_API": f"http://{host.address}:8000", "TOKEN": "benchmark"}
 
-    names = {printed("exec", f"bank_web.{slot}", "hostname").strip() for slot in (1, 2, 3)}
+
+def test_commands_run_in_replicas_on_all_hosts_and_in_new_ones_of_the_same_stack(cluster: HostCluster) -> None:
+    client = client_of(cluster.hosts[0])
+    names = {printed(client, "exec", f"bank_web.{slot}", "hostname").strip() for slot in (1, 2, 3)}
     assert names == {name for host in cluster.hosts for name in replicas(host, "bank_web")}
     fetches = ("wget", "-q", "-T", "5", "-O", "-", "http://db:5432")
-    until(lambda: printed("run", "bank_web", "--", "sh", "-c", f"{' '.join(fetches)} || true"), PATIENCE_S)
+    until(lambda: printed(client, "run", "bank_web", "--", "sh", "-c", f"{' '.join(fetches)} || true"), PATIENCE_S)
+
+
+def test_files_and_ports_of_a_replica_are_reached_through_another_host(hosts: list[Host], tmp_path: Path) -> None:
+    far = next(host for host in hosts if not replicas(host, "blog_db"))
+    copies_and_forwards(client_of(far), "blog_db", 5432, tmp_path)
 
 
 def test_nobody_between_the_hosts_can_read_what_containers_send(hosts: list[Host]) -> None:
