@@ -14,6 +14,7 @@ import os
 import stat
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from errno import ELOOP, ENOENT, ENOTDIR, ENXIO
 from threading import Thread
 
@@ -25,6 +26,7 @@ _GONE = (ENOENT, ENOTDIR, ELOOP, ENXIO)
 _TICK_NS = 1_000_000_000
 """Longer than the ticks of any file system's clock."""
 _UNSETTLED = 0
+_AHEAD, _AHEAD_BYTES = 128, 1 << 17
 
 _Mark = tuple[int, int]
 """The inode and the time of its last change."""
@@ -100,8 +102,10 @@ class Sender:
         for name in before:
             if name not in names:
                 self._write(named(b"x", name))
-        for entry in found:
+        for number, entry in enumerate(found):
             name = entry.name
+            if number % _AHEAD == 0:
+                self._read_ahead(folder, [one for one in found[number : number + _AHEAD] if one.name not in before])
             try:
                 now[name] = self._entry(folder, path, entry, before.get(name))
             except OSError as error:
@@ -110,6 +114,17 @@ class Sender:
                 if name in before:
                     self._write(named(b"x", name))
         self._now[path] = marshal.dumps(now)
+
+    def _read_ahead(self, folder: int, entries: list[os.DirEntry[str]]) -> None:
+        """Have the disk read the beginnings of these files together, instead of waiting for each in turn."""
+        for entry in entries:
+            with suppress(OSError):  # It is read properly in a moment.
+                if entry.is_file(follow_symlinks=False):
+                    file = self._open(entry.name, folder)
+                    try:
+                        os.posix_fadvise(file, 0, _AHEAD_BYTES, os.POSIX_FADV_WILLNEED)
+                    finally:
+                        os.close(file)
 
     def _open(self, name: str, folder: int, flags: int = os.O_NONBLOCK) -> int:
         return os.open(name, os.O_RDONLY | os.O_NOFOLLOW | flags, dir_fd=folder)
