@@ -41,8 +41,14 @@ class Volumes(Part):
             f"there is no volume {question.volume}", hint="list them with `raftyard volume list`"
         )
         asked = Question(about="volume", name=question.volume)
-        listed = self._questions.ask_leader(asked, missing).then(lambda volume: {"results": [volume]})
-        return listed.then(self._measured).then(lambda shown: shown["results"][0])
+
+        def found(volume: dict[str, Any]) -> Any:
+            # Clients follow a move by asking all the time, and engines look at every file to measure their volumes.
+            if volume["move"] and volume["move"]["state"] != "failed":
+                return volume
+            return self._measured({"results": [volume]}).then(lambda _: volume)
+
+        return self._questions.ask_leader(asked, missing).then(found)
 
     def use(self, request: UseVolume) -> Promise:
         command = commands.UseVolume(name=request.volume, node=resolve(self._directory, request.node))

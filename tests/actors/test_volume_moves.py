@@ -26,10 +26,14 @@ PHASES = ("copying", "stopping", "finishing")
 def hosts() -> Iterator[ClusterHosts]:
     """A database on one of three hosts."""
     with ClusterHosts() as made:
-        made.until(lambda: len(made.voters("a")) == 3)
-        made.ask("a", ChangeStack(stack="shop", body=SHOP))
-        made.until(lambda: described(made, "a")["running"] == 1)
+        deploy(made)
         yield made
+
+
+def deploy(hosts: ClusterHosts) -> None:
+    hosts.until(lambda: len(hosts.voters("a")) == 3)
+    hosts.ask("a", ChangeStack(stack="shop", body=SHOP))
+    hosts.until(lambda: described(hosts, "a")["running"] == 1)
 
 
 def volume(hosts: ClusterHosts, by: str) -> Any:
@@ -51,6 +55,17 @@ def test_a_database_moves_while_others_lead(hosts: ClusterHosts) -> None:
     hosts.until(lambda: volume(hosts, other)["move"] is None)
     hosts.until(lambda: described(hosts, other)["running"] == 1)
     assert where(hosts, other) == [address(target)]
+
+
+def test_following_a_move_does_not_make_engines_measure_their_volumes() -> None:
+    def is_measured() -> bool:
+        return any("users" in copy for copy in volume(hosts, "a")["copies"])
+
+    with ClusterHosts(has_engines=True) as hosts:
+        deploy(hosts)
+        assert is_measured()
+        begin(hosts)
+        assert not is_measured()
 
 
 @pytest.mark.parametrize("phase", PHASES)
