@@ -1,0 +1,184 @@
+"""Updates the tables of the reference pages from the OpenAPI document: `python docs/generate.py`.
+
+A comment in a page says what belongs in the table below it:
+
+    <!-- fields: image command -->     these fields of a service's spec, with their parts
+    <!-- requests: volumes tokens -->  requests whose path begins with one of these words, after the cluster
+    <!-- node-requests: * -->          requests on the ports of nodes
+
+`*` stands for all that no other table has, so something new appears without a change of these comments. The column
+"meaning" of fields is written in the page, and kept. Everything else in these tables is overwritten.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from contextlib import closing
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from raftyard.actors.state.specs import TEMPLATE
+from raftyard.api import NodePort, create_server
+
+Json = dict[str, Any]
+
+FOLDER = Path(__file__).parent
+TABLE = re.compile(r"^(?P<comment><!-- (?P<kind>[\w-]+): (?P<subjects>.*) -->\n)(?:\|.*\n)*", re.MULTILINE)
+FIELD_COLUMNS = ("field", "type", "default", "meaning")
+REQUEST_COLUMNS = ("request", "query and body", "description")
+DEFAULTS = {"ports[].mode": "ingress"}
+"""Defaults of requests that differ from the declared ones, which have to stay those of older log entries."""
+LARGE = 100_000
+"""Higher bounds only guard against mistakes, and are not shown."""
+
+
+class Row(NamedTuple):
+    """A row, and the word by which the comment of a table selects it."""
+
+    subject: str
+    cells: tuple[str, ...]
+
+
+def pages() -> dict[Path, str]:
+    """The reference pages with up-to-date tables."""
+    server, node = openapi_documents()
+    services, rest = (FOLDER / "services.md", FOLDER / "rest.md")
+    fields = services.read_text(encoding="utf-8")
+    fields = with_tables(fields, "fields", FIELD_COLUMNS, field_rows(server, meanings_in(fields)))
+    requests = rest.read_text(encoding="utf-8")
+    requests = with_tables(requests, "requests", REQUEST_COLUMNS, request_rows(server))
+    requests = with_tables(requests, "node-requests", REQUEST_COLUMNS, request_rows(node))
+    return {services: fields, rest: requests}
+
+
+def openapi_documents() -> tuple[Json, Json]:
+    """Those of the server's port and of a node's port. They do not depend on any cluster."""
+    server = create_server(None)  # type: ignore[arg-type]
+    server.start()
+    try:
+        return _download(server.open(0)), _download(server.open(0, NodePort("0", "node_0")))
+    finally:
+        server.stop()
+
+
+def _download(port: int) -> Json:
+    with closing(HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+        connection.request("GET", "/openapi.json")
+        document: Json = json.load(connection.getresponse())
+    return document
+
+
+def with_tables(page: str, kind: str, columns: tuple[str, ...], rows: list[Row]) -> str:
+    """The page with new tables of this kind."""
+    tables = [table for table in TABLE.finditer(page) if table["kind"] == kind]
+    named = {subject for table in tables for subject in table["subjects"].split()}
+    by_subject: dict[str, list[tuple[str, ...]]] = {}
+    for row in rows:
+        by_subject.setdefault(row.subject if row.subject in named else "*", []).append(row.cells)
+
+    def filled(table: re.Match[str]) -> str:
+        if table["kind"] != kind:
+            return table[0]
+        body = [cells for subject in table["subjects"].split() for cells in by_subject.get(subject, [])]
+        lines = [f"| {' | '.join(cells)} |\n" for cells in (columns, ("---",) * len(columns), *body)]
+        return table["comment"] + "".join(lines)
+
+    return TABLE.sub(filled, page)
+
+
+def request_rows(document: Json) -> list[Row]:
+    """A row for each method of each path."""
+    return [
+        Row(_subject(path), (f"`{method.upper()} {path}`", _inputs(request, document), request["summary"]))
+        for path, requests in sorted(document["paths"].items())
+        for method, request in requests.items()
+        if method != "parameters"
+    ]
+
+
+def _subject(path: str) -> str:
+    return (path.removeprefix("/clusters/{cluster}") or "/clusters").split("/")[1]
+
+
+def _inputs(request: Json, document: Json) -> str:
+    """Query parameters except for those of all lists, and the fields of the body."""
+    names = [parameter["name"] for parameter in request.get("parameters", ())]
+    inputs = [f"`?{name}`" for name in names if name not in ("limit", "offset")]
+    if "requestBody" in request:
+        body = _resolved(request["requestBody"]["content"]["application/json"]["schema"], document)
+        if body.get("title", "").startswith("ServiceSpec"):
+            inputs.append("a [spec](services.md#spec)")
+        else:
+            inputs += [f"`{name}`" for name in body.get("properties", ())] or ["an object"]
+    return ", ".join(inputs)
+
+
+def _resolved(schema: Json, document: Json) -> Json:
+    """The schema itself instead of a reference, and without the alternative null."""
+    choices = [choice for choice in schema.get("anyOf", ()) if choice != {"type": "null"}]
+    if len(choices) == 1:
+        return _resolved(choices[0], document)
+    schemas: dict[str, Json] = document["components"]["schemas"]
+    return schemas[schema["$ref"].rpartition("/")[2]] if "$ref" in schema else schema
+
+
+def meanings_in(page: str) -> dict[str, str]:
+    """The last cell of each row in the tables of fields, by field."""
+    tables = "".join(table[0] for table in TABLE.finditer(page) if table["kind"] == "fields")
+    return dict(re.findall(r"^\| `([^`]+)`.*\| (.*) \|$", tables, re.MULTILINE))
+
+
+def field_rows(document: Json, meanings: dict[str, str]) -> list[Row]:
+    """A row for each field of a spec. † marks those whose change replaces replicas."""
+    spec = document["components"]["schemas"]["ServiceSpec"]
+    rows = []
+    for path, schema, is_required in _fields(spec, "", document, set()):
+        name = f"`{path}` †" if path in TEMPLATE else f"`{path}`"
+        default = "required" if is_required else _default(DEFAULTS.get(path, schema.get("default")))
+        cells = (name, _type(schema, document), default, meanings.get(path, ""))
+        rows.append(Row(re.split(r"\W", path)[0], cells))
+    return rows
+
+
+def _fields(struct: Json, prefix: str, document: Json, seen: set[str]) -> Iterator[tuple[str, Json, bool]]:
+    """(path, schema, whether it is required) of all fields. The parts of a type are only listed at its first use."""
+    for name, schema in struct["properties"].items():
+        yield prefix + name, schema, name in struct["required"]
+        step, part = _content(_resolved(schema, document), document)
+        if "properties" in part and part["title"] not in seen:
+            seen.add(part["title"])
+            yield from _fields(part, f"{prefix}{name}{step}.", document, seen)
+
+
+def _content(schema: Json, document: Json) -> tuple[str, Json]:
+    """What a list or map contains, and how a path continues there. Anything else is its own content."""
+    if "items" in schema:
+        return "[]", _resolved(schema["items"], document)
+    if schema.get("additionalProperties"):
+        return ".NAME", _resolved(schema["additionalProperties"], document)
+    return "", schema
+
+
+def _type(schema: Json, document: Json) -> str:
+    schema = _resolved(schema, document)
+    if "enum" in schema:
+        return ", ".join(f"`{choice}`" for choice in schema["enum"] if choice)
+    if schema.get("additionalProperties"):
+        return "map"
+    if schema.get("maximum", LARGE) < LARGE:
+        return f"{schema['minimum']} to {schema['maximum']}"
+    return "list" if schema["type"] == "array" else str(schema["type"])
+
+
+def _default(value: object) -> str:
+    if value in (None, "", [], {}):
+        return ""
+    return f"`{value}`" if isinstance(value, str) else json.dumps(value).removesuffix(".0")
+
+
+if __name__ == "__main__":
+    for file, text in pages().items():
+        file.write_text(text, encoding="utf-8")
