@@ -8,6 +8,6 @@ trap 'exit 1' INT TERM HUP
 rm -rf "$2"
 cd /
 "$1" -m venv "$2"
-"$2/bin/python" -m pip --disable-pip-version-check install --quiet "raftyard[hosts] @ file://$3"
+"$2/bin/python" -m pip --disable-pip-version-check install --quiet "raftyard[hosts,notify] @ file://$3"
 # On Fedora, systemd only starts programs with the label of their folder.
 ! command -v restorecon >/dev/null || restorecon -R "$2"

@@ -39,7 +39,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
         for folder in ("etc", "srv"):
             (machine.files / folder).mkdir()
         (machine.files / "etc/pip.conf").write_text("[global]\nno-index = true\nfind-links = /srv\n")
-        pack_requirements("raftyard", ("hosts",), machine.files / "srv")
+        pack_requirements("raftyard", ("hosts", "notify"), machine.files / "srv")
         wheel = pack_wheel(machine.files / "srv")
         machine.start()
         # This environment is used once.
