@@ -139,7 +139,7 @@ def notes_on_withheld(sources: Sources) -> tuple[str, ...]:
     texts = []
     for file in compose_files(sources):
         try:
-            texts.append(re.sub(r"(^|\s)#.*", "", read_text(file)))
+            texts.append(re.sub(r"(^|\s)#.*|\$\$\{?\w*", "", read_text(file)))  # `$$` is no reference.
         except (OSError, ValueError):
             continue  # Reported by whoever reads it.
     found = [

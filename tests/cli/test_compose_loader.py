@@ -506,6 +506,8 @@ def test_withheld_variables_are_named_if_the_file_uses_them(tmp_path, client):
     assert loaded.document["services"]["web"]["environment"] == {"TOKEN": None}
     file = write(tmp_path, "services: {web: {image: a, environment: {PORT: 3000}}} # PORT of the application")
     assert load(Sources(files=(file,)), "shop").warnings == ()
+    file = write(tmp_path, "services: {web: {image: a, command: 'serve $$PORT $${TOKEN}'}}")
+    assert load(Sources(files=(file,)), "shop").warnings == ()
 
 
 def test_named_profiles_replace_those_of_the_environment(tmp_path, monkeypatch, either):
