@@ -88,9 +88,10 @@ class ProcessLog:
             self._mark()
             marks = self._marks()
             after = max(size for size, time_ns in marks if time_ns <= since_ns)
-            start = after if tail is None else max(after, log.seek(0, os.SEEK_END) - last)
+            end = marks[-1][0]  # What is written from now on has no time yet.
+            start = after if tail is None else max(after, end - last)
             offset = log.seek(max(start - _LONGEST_LINE, marks[0][0]))
-            text = log.read()
+            text = log.read(end - offset)
         # A line that was incomplete at `start` belongs to this answer as a whole.
         begin = text.rfind(b"\n", 0, start - offset) + 1
         *whole, unfinished = text[begin:].split(b"\n")
@@ -98,7 +99,7 @@ class ProcessLog:
         for line in [*whole, unfinished] if has_ended and unfinished else whole:
             position = min(position + len(line) + 1, offset + len(text))
             if position > after:
-                _, time_ns = marks[min(bisect_left(sizes, position), len(marks) - 1)]
+                _, time_ns = marks[bisect_left(sizes, position)]
                 found.append(OutputLine(time_ns=time_ns, text=line.rstrip(b"\r").decode("utf-8", "replace")))
         return tuple(found if tail is None else found[max(len(found) - tail, 0) :])
 
