@@ -5,12 +5,16 @@ and passes it to `create_app`. Every method may be called from several threads a
 answer. An answer is a plain dict that can be written as JSON, as declared in schemas.py; an error is a `Problem`.
 Arguments have already been validated: bodies have the right type, a port is an int, and an address is canonical
 (`localhost:8002`, see addresses.py).
+
+Programs implement `Clusters`, too, so its methods stay as they are. A new operation needs none: it goes through `ask`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Literal, NamedTuple, Protocol
+
+from raftyard.actors.requests import DescribeLogs
 
 from .errors import Problem
 from .schemas import ClockView, NewCluster
@@ -29,26 +33,6 @@ class Page(NamedTuple):
 
     offset: int = 0
     limit: int = 100
-
-
-class LogQuery(NamedTuple):
-    """The output to read: of each replica of a service, or of one task, the last `tail` lines after `since_ns` (since
-    1970), or after the time that `after` contains for the task.
-
-    search: only lines that contain this text, ignoring case. stacks: of removed replicas, only those of these stacks.
-    with_ended: include all stored output of removed replicas. is_previous: only that of the last one of each slot.
-    """
-
-    service: str | None = None
-    task: int | None = None
-    tail: int = 1_000
-    since_ns: int = 0
-    after: Mapping[int, int] = {}
-    search: str = ""
-    slot: int | None = None
-    stacks: tuple[str, ...] | None = None
-    with_ended: bool = False
-    is_previous: bool = False
 
 
 class LogLines(NamedTuple):
@@ -152,12 +136,10 @@ class Clusters(Protocol):
     def delete_cluster(self, cluster: str) -> Answer:
         """Stop the nodes, close their ports, and remove the cluster. Returns `{"status": "ok", "id": cluster}`."""
 
-    def logs(self, cluster: str, query: LogQuery) -> LogLines:
+    def logs(self, cluster: str, query: DescribeLogs) -> LogLines:
         """The output of replicas. Raises `NotFound` if the service does not exist."""
 
-    def logs_later(
-        self, cluster: str, query: LogQuery, done: Callable[[LogLines | Problem], None]
-    ) -> None:
+    def logs_later(self, cluster: str, query: DescribeLogs, done: Callable[[LogLines | Problem], None]) -> None:
         """Request the output of replicas without waiting. `done` is called with it, on any thread, perhaps before this
         returns."""
 

@@ -7,11 +7,14 @@ from collections.abc import Iterable
 
 import msgspec
 from falcon import Request, Response
+from msgspec.structs import replace
+
+from raftyard.actors.requests import DescribeLogs
 
 from .access import caller_of
 from .errors import NotFound, Problem
 from .event_streams import MAX_UNSENT_BYTES, SLOW_CLIENT_S, EventFilter, Watcher, Watchers
-from .interface import Answer, Clusters, LogLines, LogQuery
+from .interface import ANSWER_S, Answer, Clusters, LogLines
 from .json_responses import answer
 from .query import LOGS, WHOLE, LogFilter, is_followed, log_filter, log_query
 from .schemas import LogList
@@ -21,7 +24,6 @@ JSON_LINES = "application/jsonl"
 TEXT = "text/plain"
 POLL_S = 0.5
 """How often a stream asks for new lines."""
-ANSWER_S = 10.0
 MOST_AT_ONCE = 10_000
 """The maximum number of lines of one replica that a stream reads at a time. Earlier ones are skipped."""
 
@@ -83,7 +85,7 @@ class LogStream(Watcher):
         watchers: Watchers,
         clusters: Clusters,
         cluster: str,
-        query: LogQuery,
+        query: DescribeLogs,
         wanted: LogFilter | None = None,
         *,
         is_text: bool,
@@ -130,7 +132,7 @@ class LogStream(Watcher):
             return False
         # Hosts only search what was there before. Otherwise they would read lines that do not match again and again.
         after = {**self._query.after, **found.after}
-        self._query = self._query._replace(tail=MOST_AT_ONCE, after=after, search="", with_ended=False)
+        self._query = replace(self._query, tail=MOST_AT_ONCE, after=after, search="", with_ended=False)
         lines = found.lines
         if self._filter is not None:
             lines, self._filter = self._filter.of(lines), self._filter._replace(tail=MOST_AT_ONCE)

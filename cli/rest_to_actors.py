@@ -112,15 +112,12 @@ class ActorClusters:
 
     # -- logs ---------------------------------------------------------------------------------------------------------
 
-    def logs(self, cluster: str, query: interface.LogQuery) -> interface.LogLines:
+    def logs(self, cluster: str, query: DescribeLogs) -> interface.LogLines:
         """The output of replicas."""
-        return _log_lines(self.ask(cluster, _logs_question(query)))
+        return _log_lines(self.ask(cluster, query))
 
     def logs_later(
-        self,
-        cluster: str,
-        query: interface.LogQuery,
-        done: Callable[[interface.LogLines | Problem], None],
+        self, cluster: str, query: DescribeLogs, done: Callable[[interface.LogLines | Problem], None]
     ) -> None:
         """Request the output of replicas without waiting for it."""
 
@@ -129,7 +126,7 @@ class ActorClusters:
             done(_log_lines(promise.value) if error is None else _problem(error, ANSWER_S))
 
         try:
-            self._system.ask_later(cluster_actor(cluster), _logs_question(query)).on_settled(answered)
+            self._system.ask_later(cluster_actor(cluster), query).on_settled(answered)
         except NoSuchActor:
             done(problem_of(errors.UnknownCluster(f"no cluster {cluster!r}", hint="GET /clusters lists them")))
         except ActorError as error:
@@ -234,21 +231,6 @@ class PortKeeper:
         with self._lock:
             if self._owners.pop(port, None) is not None:
                 self._server.close(port)
-
-
-def _logs_question(query: interface.LogQuery) -> DescribeLogs:
-    return DescribeLogs(
-        service=query.service,
-        task=query.task,
-        tail=query.tail,
-        since_ns=query.since_ns,
-        after=tuple(query.after.items()),
-        search=query.search,
-        slot=query.slot,
-        stacks=query.stacks,
-        with_ended=query.with_ended,
-        is_previous=query.is_previous,
-    )
 
 
 def _log_lines(output: Answer) -> interface.LogLines:

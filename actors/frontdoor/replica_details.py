@@ -7,6 +7,8 @@ from functools import partial
 from operator import itemgetter
 from typing import Any
 
+from msgspec.structs import asdict
+
 from ..errors import InvalidRequest
 from ..messages import DescribeReplicas, Question, ReadOutput, RemoveEngineVolume
 from ..problems.engines import engine_problems
@@ -62,21 +64,8 @@ class ReplicaDetails(Part):
                 promise.follow(self._questions.ask_leader(asked, missing).then(lambda _: found))
 
         def message(ref: int, _: str) -> ReadOutput:
-            return ReadOutput(
-                ref=ref,
-                reply_to=self._door.context.name,
-                cluster=self._cluster,
-                service=request.service,
-                task=request.task,
-                since_ns=request.since_ns,
-                after=request.after,
-                tail=request.tail,
-                search=request.search,
-                slot=request.slot,
-                stacks=request.stacks,
-                with_ended=request.with_ended,
-                is_previous=request.is_previous,
-            )
+            wanted = asdict(request) | {"after": tuple(request.after.items())}
+            return ReadOutput(ref=ref, reply_to=self._door.context.name, cluster=self._cluster, **wanted)
 
         if (request.service is None) == (request.task is None):
             raise InvalidRequest("expected a service or a task", path="$")

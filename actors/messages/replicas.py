@@ -217,20 +217,13 @@ class RemoveEngineVolume(Message, frozen=True, kw_only=True, gc=False):
     volume: str
 
 
-class ReadOutput(Message, frozen=True, kw_only=True, gc=False):
-    """The output of the replicas of a service, or of one task: of each, at most the last `tail` lines after
-    `since_ns`, or after its own time in `after`. The answer is a `NodeAnswer` with `{"replicas": their number,
-    "removed": the number of removed ones whose last output is stored, "lines": [{"time_ns", "service", "slot",
-    "task", "node", "text", "is_error"}, …], "ended": [[slot, task] of the removed ones, …], "is_complete": whether
-    nothing was left out}`, ordered by time."""
+class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
+    """Which output to read: of each replica of a service, or of one task, at most the last `tail` lines after
+    `since_ns` (since 1970)."""
 
-    ref: int
-    reply_to: str
-    cluster: str
     service: str | None = None
     task: int | None = None
     since_ns: int = 0
-    after: tuple[tuple[int, int], ...] = ()
     tail: int = 1_000
     search: str = ""
     """Only lines that contain this text, ignoring case."""
@@ -241,3 +234,16 @@ class ReadOutput(Message, frozen=True, kw_only=True, gc=False):
     """Include everything that is stored on the disk about removed replicas."""
     is_previous: bool = False
     """Only the last removed replica of each slot."""
+
+
+class ReadOutput(OutputSelection, frozen=True, kw_only=True, gc=False):
+    """To an engine: read the selected output. The answer is a `NodeAnswer` with `{"replicas": their number,
+    "removed": the number of removed ones whose last output is stored, "lines": [{"time_ns", "service", "slot",
+    "task", "node", "text", "is_error"}, …], "ended": [[slot, task] of the removed ones, …], "is_complete": whether
+    nothing was left out}`, ordered by time."""
+
+    ref: int
+    reply_to: str
+    cluster: str
+    after: tuple[tuple[int, int], ...] = ()
+    """Tasks, each with a time that takes the place of `since_ns` for it."""

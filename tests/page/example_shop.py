@@ -11,7 +11,8 @@ from problem_examples import EXIT, service as problem_with
 
 from raftyard.actors import requests as m
 from raftyard.actors.problems.headline import health_of
-from raftyard.api.interface import LogLines, LogQuery
+from raftyard.actors.requests import DescribeLogs
+from raftyard.api.interface import LogLines
 
 SAMPLES = 60
 SERVICES = (  # name, image, replicas, version, its age in seconds, CPU in thousandths of a core, MiB, published port
@@ -48,7 +49,7 @@ class ExampleShop(LargeCluster):
                 return {"ages_s": [15 * i for i in range(SAMPLES)][::-1], "services": dict(map(_history, SERVICES))}
         return super().ask(cluster, message, within_s)
 
-    def logs_later(self, _cluster: str, _query: LogQuery, done: Callable[[LogLines], None]) -> None:
+    def logs_later(self, _cluster: str, _query: DescribeLogs, done: Callable[[LogLines], None]) -> None:
         """Nothing was written."""
         done(LogLines([], 0, {}))
 
