@@ -11,8 +11,9 @@ served:
 Where to look: operations.py is the table of operations, from which table.py derives the routes and document.py the
 OpenAPI document. app.py adds the routes that do more than ask a cluster: clusters.py, services.py, events.py and
 others. event_streams.py sends events to clients, through streams.py. body.py, query.py and schemas.py validate
-requests; errors.py declares the errors, which problems.py formats; security.py controls access, and rights.py lists the
-right that each operation needs; server.py listens, and connection.py is a single connection.
+requests; errors.py declares the errors, which problems.py formats; security.py controls access, and rights.py checks
+the right that each operation needs; server.py listens, and connection.py is a single connection. ports.py and shapes.py
+only keep released names working.
 """
 
 from __future__ import annotations
