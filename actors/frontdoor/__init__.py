@@ -7,6 +7,7 @@
 #   claims.py       who claims to lead
 #   leadership_transfers.py   transfers leadership on request
 #   command_sender.py   sends commands to the log, and repeats them until they are applied
+#   passed_on.py    requests that only become the command of the same name
 #   questions.py    questions to nodes, and the answers that arrive in time
 #   refusals.py     commands that the state rejected, as errors with a hint
 #

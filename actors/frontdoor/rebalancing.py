@@ -8,7 +8,7 @@ import msgspec
 
 from ..errors import InvalidRequest
 from ..messages import Author, Message, PlanRebalance, Question
-from ..requests import DescribeRebalance, RebalanceRequest, StopRebalance
+from ..requests import DescribeRebalance, RebalanceRequest
 from ..state import commands
 from ..state.moves import MOST_MOVES, MOST_PARALLEL
 from ..system import Promise
@@ -54,7 +54,3 @@ class Rebalancing(Part):
 
     def describe(self, _: DescribeRebalance) -> Promise:
         return self._questions.ask_leader(Question(about="rebalance"))
-
-    def stop(self, request: StopRebalance) -> Promise:
-        """Start no more moves. Those in progress continue."""
-        return self._sender.change(commands.StopRebalance(), request.by).then(lambda done: {"status": "ok"} | done)
