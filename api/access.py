@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from contextvars import ContextVar
 from secrets import token_urlsafe
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIEnvironment
@@ -17,6 +17,12 @@ KEY = "raftyard.caller"
 """Of the Caller in the WSGI environ of a request."""
 ADMIN = "admin"
 """The name of whoever has the server's own token."""
+
+Need = Literal["nothing", "read", "own-read", "own-deploy", "own-part", "own-exec", "exec", "admin"]
+"""nothing: no token at all, because the Guard has none for these paths (security.py). own-read, own-deploy: to read or
+change the stack or service in the path, for which the right to deploy that stack is also enough. own-part: the answer
+only concerns the stacks that the caller may see. own-exec: to deploy the stack of the service in the path, and to run
+commands. exec: to run commands, in all replicas or those of their stacks, which the cluster checks."""
 
 
 class KnownToken(Protocol):
