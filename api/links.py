@@ -1,4 +1,4 @@
-"""Links as JSON: durations have units, and both ends are given by address."""
+"""Links as JSON: durations have units, and both ends are given by address. The faults are those in LINK_FAULTS."""
 
 from __future__ import annotations
 
@@ -7,25 +7,60 @@ from typing import Any
 import msgspec
 
 from raftyard.actors import requests as m
-from raftyard.actors.messages import LinkPolicy, LinkStatus
+from raftyard.actors.messages import LINK_FAULTS, LinkPolicy, LinkStatistics, LinkStatus
 from raftyard.actors.responses import Metadata
 
 from .query import seconds
-from .schemas import LinkFaults, LinkList, LinkStatistics, LinkView
+from .schemas import Duration, Share
+
+DURATIONS = tuple([name.removesuffix("_s") for name in LINK_FAULTS if name.endswith("_s")])
+FRACTIONS = tuple([name for name in LINK_FAULTS if not name.endswith("_s")])
+
+LinkFaults: Any = msgspec.defstruct(
+    "LinkFaults",
+    [
+        *[(name, Duration | msgspec.UnsetType, msgspec.UNSET) for name in DURATIONS],
+        *[(name, Share | msgspec.UnsetType, msgspec.UNSET) for name in FRACTIONS],
+    ],
+    forbid_unknown_fields=True,
+)
+LinkFaults.__doc__ = (
+    'The faults of a link: `{"delay": "20ms", "jitter": "5ms", "loss": 0.1}`. Fractions refer to its messages.'
+)
+
+LinkView: Any = msgspec.defstruct(
+    "LinkView",
+    [
+        ("source", str),
+        ("target", str),
+        ("connected", int),
+        *[(name, str) for name in DURATIONS],
+        *[(name, float) for name in FRACTIONS],
+        ("statistics", LinkStatistics),
+    ],
+    rename={"source": "from", "target": "to"},
+)
+LinkView.__doc__ = "One direction between two nodes. `connected` is 0 if it is cut."
+
+
+class LinkList(msgspec.Struct, kw_only=True):
+    """The links of a cluster."""
+
+    metadata: Metadata
+    results: list[LinkView]
 
 
 def set_faults(source: str, target: str, policy: LinkFaults, is_patch: bool = False) -> m.SetLinkPolicyRequest:
     """Set the given faults of a link. A patch keeps the others, otherwise they are removed."""
-    given = {name: value for name, value in msgspec.structs.asdict(policy).items() if value is not msgspec.UNSET}
-    named = _in_seconds(given)
+    named = _policy_fields(msgspec.to_builtins(policy))
     only = tuple(named) if is_patch else None
     return m.SetLinkPolicyRequest(source=source, target=target, policy=LinkPolicy(**named), only=only)
 
 
-def _in_seconds(faults: dict[str, Any]) -> dict[str, Any]:
-    """The fields of a LinkPolicy for the faults in a body."""
-    durations = {f"{name}_s": seconds(faults[name], name) for name in ("delay", "jitter") if name in faults}
-    return {name: value for name, value in faults.items() if name not in ("delay", "jitter")} | durations
+def _policy_fields(given: dict[str, Any]) -> dict[str, Any]:
+    """The fields of a LinkPolicy for the faults in a request or a response."""
+    durations = {f"{name}_s": seconds(given[name], name) for name in DURATIONS if name in given}
+    return {name: given[name] for name in FRACTIONS if name in given} | durations
 
 
 def view(shown: m.LinkShown) -> LinkView:
@@ -41,7 +76,7 @@ def view(shown: m.LinkShown) -> LinkView:
 
 def shown(view: dict[str, Any]) -> m.LinkShown:
     """The inverse of `view`."""
-    policy = LinkPolicy(**_in_seconds({name: view[name] for name in LinkFaults.__struct_fields__}))
+    policy = LinkPolicy(**_policy_fields(view))
     ends = {"source": view["from"], "target": view["to"]}
     status = LinkStatus(ref=0, **ends, cut=not view["connected"], policy=policy, **view["statistics"])
     return m.LinkShown(**ends, status=status)
@@ -49,13 +84,8 @@ def shown(view: dict[str, Any]) -> m.LinkShown:
 
 def faults(policy: LinkPolicy) -> dict[str, Any]:
     """The faults of a link, as in a request."""
-    return {
-        "delay": milliseconds(policy.delay_s),
-        "jitter": milliseconds(policy.jitter_s),
-        "loss": policy.loss,
-        "duplicate": policy.duplicate,
-        "reorder": policy.reorder,
-    }
+    durations = {name: milliseconds(getattr(policy, f"{name}_s")) for name in DURATIONS}
+    return durations | {name: getattr(policy, name) for name in FRACTIONS}
 
 
 def page(shown: m.LinksShown) -> LinkList:

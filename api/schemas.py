@@ -9,8 +9,6 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
-from raftyard.actors.responses import Metadata
-
 Id = Annotated[str, msgspec.Meta(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}\Z")]
 Host = Annotated[str, msgspec.Meta(pattern=r"^[A-Za-z0-9.\-]{1,253}\Z")]
 Port = Annotated[int, msgspec.Meta(ge=1, le=65535)]
@@ -166,48 +164,6 @@ class EventList(msgspec.Struct, kw_only=True):
 DURATION = r"^[0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h)\Z"
 Duration = Annotated[str, msgspec.Meta(pattern=DURATION, examples=["20ms", "1.5s"])]
 Share = Annotated[float, msgspec.Meta(ge=0, le=1)]
-
-
-class LinkFaults(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The faults of a link: `{"delay": "20ms", "jitter": "5ms", "loss": 0.1}`. Fractions refer to its messages."""
-
-    delay: Duration | msgspec.UnsetType = msgspec.UNSET
-    jitter: Duration | msgspec.UnsetType = msgspec.UNSET
-    loss: Share | msgspec.UnsetType = msgspec.UNSET
-    duplicate: Share | msgspec.UnsetType = msgspec.UNSET
-    reorder: Share | msgspec.UnsetType = msgspec.UNSET
-
-
-class LinkStatistics(msgspec.Struct, kw_only=True):
-    """The number of messages since the link was created."""
-
-    in_flight: int
-    delivered: int
-    lost_cut: int
-    lost_full: int
-    lost_random: int
-    duplicated: int
-
-
-class LinkView(msgspec.Struct, kw_only=True):
-    """One direction between two nodes. `connected` is 0 if it is cut."""
-
-    source: str = msgspec.field(name="from")
-    target: str = msgspec.field(name="to")
-    connected: int
-    delay: str
-    jitter: str
-    loss: float
-    duplicate: float
-    reorder: float
-    statistics: LinkStatistics
-
-
-class LinkList(msgspec.Struct, kw_only=True):
-    """The links of a cluster."""
-
-    metadata: Metadata
-    results: list[LinkView]
 
 
 class Health(msgspec.Struct, kw_only=True):

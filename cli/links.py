@@ -7,8 +7,19 @@ import click
 from raftyard.api.client import Client
 
 from .client_commands import Commands, name_of, shown_as, with_client
-from .printing import Answer, Rows
-from .tables import LINKS
+from .printing import Answer, Column, Rows, Table
+
+LINKS = Table(
+    Column("Link", lambda link: f"{link['from']}->{link['to']}"),
+    Column("State", lambda link: "connected" if link["connected"] else "cut"),
+    Column("Delay", "delay"),
+    Column("Jitter", "jitter"),
+    Column("Loss", "loss"),
+    Column("Duplicate", "duplicate", is_wide=True),
+    Column("Reorder", "reorder", is_wide=True),
+    Column("Delivered", "statistics.delivered"),
+    Column("Lost", lambda link: sum(n for what, n in link["statistics"].items() if what.startswith("lost"))),
+)
 
 _one_way = click.option(
     "--one-way", is_flag=True, help="Only the direction from the first node to the second."

@@ -1,5 +1,7 @@
 """Every kind of event that the actors emit, with what its data holds. Reports and the event stream read this list."""
 
+from .links import LINK_FAULTS
+
 EVENT_KINDS = {
     "leader-elected": "a node won the election of `term`",
     "leader-stepped-down": "reason",
@@ -78,7 +80,7 @@ EVENT_KINDS = {
     "engine-back": "runtime; the engine responds again",
     "link-cut": "source, target",
     "link-restored": "source, target",
-    "link-changed": "source, target, delay_s, jitter_s, loss, duplicate, reorder",
+    "link-changed": ", ".join(("source", "target", *LINK_FAULTS)),
     "cluster-created": "id, nodes; in cluster 0's log",
     "cluster-replaced": "id, nodes; in cluster 0's log",
     "cluster-removed": "id; in cluster 0's log",

@@ -4,7 +4,24 @@ from __future__ import annotations
 
 from typing import Any, Literal
 
-from .specs import LinkPolicy, Message
+from .specs import Message
+
+
+class LinkPolicy(Message, frozen=True, kw_only=True, gc=False):
+    """The behaviour of a link: delay and jitter in seconds, faults as fractions from 0 to 1, and the window in
+    messages."""
+
+    delay_s: float = 0.0
+    jitter_s: float = 0.0
+    loss: float = 0.0
+    duplicate: float = 0.0
+    reorder: float = 0.0
+    window: int = 4096
+
+
+LINK_FAULTS = tuple([name for name in LinkPolicy.__struct_fields__ if name != "window"])
+"""The fields of a policy that REST sets and shows, and that the event `link-changed` contains. Those that end with `_s`
+are durations, and all others fractions."""
 
 
 class CutLink(Message, frozen=True, kw_only=True, gc=False):
@@ -38,19 +55,24 @@ class DescribeLink(Message, frozen=True, kw_only=True, gc=False):
     reply_to: str | None = None
 
 
-class LinkStatus(Message, frozen=True, kw_only=True, gc=False):
-    """The state and statistics of a link. Numbers are messages since its actor started."""
+class LinkStatistics(Message, frozen=True, kw_only=True, gc=False):
+    """The number of messages since the link was created."""
 
-    ref: int
-    source: str
-    target: str
-    cut: bool
     in_flight: int
     delivered: int
     lost_cut: int
     lost_full: int
     lost_random: int
     duplicated: int
+
+
+class LinkStatus(LinkStatistics, frozen=True, kw_only=True, gc=False):
+    """The state and statistics of a link."""
+
+    ref: int
+    source: str
+    target: str
+    cut: bool
     policy: LinkPolicy
 
 

@@ -64,18 +64,6 @@ NOBODY = Author()
 """Raftyard itself, or somebody whom the server does not know."""
 
 
-class LinkPolicy(Message, frozen=True, kw_only=True, gc=False):
-    """The behaviour of a link: delay and jitter in seconds, faults as fractions from 0 to 1, and the window in
-    messages."""
-
-    delay_s: float = 0.0
-    jitter_s: float = 0.0
-    loss: float = 0.0
-    duplicate: float = 0.0
-    reorder: float = 0.0
-    window: int = 4096
-
-
 class NodeSpec(Message, frozen=True, kw_only=True, gc=False):
     """A node as requested: `capacity` is in slots. A node without a port can only be reached through its cluster.
 

@@ -6,7 +6,7 @@ from itertools import pairwise
 
 from yard import Yard
 
-from raftyard.actors.messages import LinkPolicy
+from raftyard.actors.messages import LINK_FAULTS, LinkPolicy
 from raftyard.actors.requests import SetLinkPolicyRequest
 
 
@@ -83,7 +83,8 @@ def test_faults_of_a_link_are_told_when_they_change():
             policy = LinkPolicy(delay_s=0.02, loss=loss)
             yard.ask(SetLinkPolicyRequest(source="node_0", target="node_1", policy=policy))
 
-        ends = {"source": "node_0", "target": "node_1", "delay_s": 0.02, "jitter_s": 0.0}
+        ends = dict.fromkeys(LINK_FAULTS, 0.0)
+        ends |= {"source": "node_0", "target": "node_1", "delay_s": 0.02, "jitter_s": 0.0}
         assert data(yard, "link-changed") == [
             ends | {"loss": 0.5, "duplicate": 0.0, "reorder": 0.0},
             ends | {"loss": 0.0, "duplicate": 0.0, "reorder": 0.0},
