@@ -57,8 +57,7 @@ class Certificates(Part):
         table = self._directory.hosts
         leader = next((spec for spec in view.nodes if spec.name == view.node), None)
         host = table.me if leader is None else table.host_of(leader)
-        addresses = [one.address.rpartition(":")[0] for one in table.hosts.all if one.id == host]
-        issuer = "" if host == table.me or not addresses else addresses[0]
+        issuer = "" if host == table.me else self._directory.machine_of(host).get("host", "")
         self._door.context.send(DOMAIN_PUBLISHER, KnownCertificates(certificates=found.value, issuer=issuer))
 
     def store(self, message: NewCertificates) -> None:

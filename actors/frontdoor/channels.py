@@ -83,26 +83,20 @@ class Channels(Part):
 
     def _open(self, task: int, request: OpenChannel) -> Promise:
         target = msgspec.convert(request, ChannelTarget, from_attributes=True)
-        promise = self._door.context.promise()
 
-        def found(engine: str | None) -> None:
-            if engine is None:
-                promise.follow(self._open_simulated(task, target))
-            else:
-                self._start(engine, task, target, promise)
+        def found(engine: str | None) -> Promise:
+            return self._open_simulated(task, target) if engine is None else self._start(engine, task, target)
 
-        self._replicas.find(task, found)
-        return promise
+        return self._replicas.find(task).then(found)
 
-    def _start(self, engine: str, task: int, target: ChannelTarget, promise: Promise) -> None:
+    def _start(self, engine: str, task: int, target: ChannelTarget) -> Promise:
         host = engine.partition("@")[2]
         if host:
             self._directory.hosts.check_controls(self._door.id)
         record = self._directory.hosts.hosts.find(host) if host else None
         if record is not None and record.rules < SINCE_RULES:
             older = f"the replica is on {record.address}, which has an older version of Raftyard without this function"
-            promise.fail(Conflict(older, hint="upgrade all hosts"))
-            return
+            raise Conflict(older, hint="upgrade all hosts")
 
         def message(ref: int, name: str) -> StartChannel:
             return StartChannel(
@@ -114,16 +108,15 @@ class Channels(Part):
                 target=target,
             )
 
-        def answered(answers: Answers) -> None:
+        def answered(answers: Answers) -> dict[str, str]:
             value = answers[engine].value if engine in answers else None
             if value is None:
-                promise.fail(Conflict(f"task {task} has just ended, or its host does not respond", hint="try again"))
-            elif value["problem"]:
-                promise.fail(Conflict(value["problem"]))
-            else:
-                promise.keep(self._opened(value["channel"], host or self._directory.hosts.me))
+                raise Conflict(f"task {task} has just ended, or its host does not respond", hint="try again")
+            if value["problem"]:
+                raise Conflict(value["problem"])
+            return self._opened(value["channel"], host or self._directory.hosts.me)
 
-        self._questions.ask_actors({engine: engine}, message, answered, START_S)
+        return self._questions.ask_actors({engine: engine}, message, START_S).then(answered)
 
     def _open_simulated(self, task: int, target: ChannelTarget) -> Promise:
         """Agents simulate replicas without an engine. Their sessions are here, as they need nothing else."""
@@ -185,9 +178,9 @@ class Channels(Part):
                 turn=turn,
             )
 
-        def answered(answers: Answers) -> None:
+        def answered(answers: Promise) -> None:
             self._waiting.pop(promise, None)
-            answer = answers.get(request.channel)
+            answer = answers.value.get(request.channel)
             if answer is None:
                 promise.fail(_silent(host))
             elif answer.error is not None:
@@ -201,7 +194,7 @@ class Channels(Part):
         actor = here if host in ("", hosts.me) else f"{cluster_actor(self._door.id)}@{host}"
         wait_s = min(request.wait_s, LONGEST_WAIT_S) + LATE_S
         self._waiting[promise] = host
-        self._questions.ask_actors({request.channel: actor}, message, answered, wait_s)
+        self._questions.ask_actors({request.channel: actor}, message, wait_s).on_settled(answered)
         return promise
 
     def host_lost(self, host: str) -> None:

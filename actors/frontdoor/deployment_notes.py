@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from ..problems.deployments import notes_on
@@ -11,8 +11,7 @@ from ..replicas.desired_replicas import RuntimeOffer
 from ..replicas.engine_messages import CheckAccess, engine_actor
 from ..state.specs import ServiceSpec, wanted_runtime
 from ..system import Promise
-from .part import Part, PartContext
-from .questions import Answers
+from .part import Part, PartContext, kept
 
 CHECK_S = 0.5
 """A busy engine does not delay a deployment. It reports refusals later, too."""
@@ -27,30 +26,24 @@ class DeploymentNotes(Part):
 
     def add_to(self, shown: dict[str, Any], services: Sequence[tuple[str, ServiceSpec]]) -> Promise:
         """The answer to the deployment of these services, with `notes` if there are any."""
-        promise = self._door.context.promise()
-        containers = tuple([one for one in services if wanted_runtime(one[1]) == "container"])
+        offer = self._offer
 
-        def checked(refusals: tuple[tuple[str, str], ...]) -> None:
-            offer = self._offer
+        def checked(refusals: tuple[tuple[str, str], ...]) -> dict[str, Any]:
             domains_at = offer.domains_at, offer.https_port
             notes = notes_on(services, offer.kinds, offer.published_at, refusals, domains_at)
-            promise.keep(shown | ({"notes": [in_cluster(one, self._door.id) for one in notes]} if notes else {}))
+            return shown | ({"notes": [in_cluster(one, self._door.id) for one in notes]} if notes else {})
 
-        if containers and "container" in self._offer.kinds:
-            self._check(containers, checked)
-        else:
-            checked(())
-        return promise
+        containers = tuple([one for one in services if wanted_runtime(one[1]) == "container"])
+        return self._refusals(containers).then(checked)
 
-    def _check(
-        self, services: tuple[tuple[str, ServiceSpec], ...], done: Callable[[tuple[tuple[str, str], ...]], None]
-    ) -> None:
+    def _refusals(self, containers: tuple[tuple[str, ServiceSpec], ...]) -> Promise:
+        """What the engine of this host would refuse."""
+        if not containers or "container" not in self._offer.kinds:
+            return kept(())
         engine, me = engine_actor("container"), self._door.context.name
 
-        def answered(answers: Answers) -> None:
-            done(answers[engine].value if engine in answers else ())
-
         def message(ref: int, name: str) -> CheckAccess:
-            return CheckAccess(ref=ref, reply_to=me, engine=name, services=services)
+            return CheckAccess(ref=ref, reply_to=me, engine=name, services=containers)
 
-        self._questions.ask_actors({engine: engine}, message, answered, CHECK_S)
+        asked = self._questions.ask_actors({engine: engine}, message, CHECK_S)
+        return asked.then(lambda answers: answers[engine].value if answers else ())

@@ -22,6 +22,16 @@ class Directory:
         self.link_policies = home.link_policies
         """The policies that were set for links that start on this host. They outlive the front door as well."""
 
+    def address_of(self, node: str) -> str:
+        """The address by which users know a node, or its name if it has left."""
+        spec = self.nodes.get(node)
+        return node if spec is None else spec.address
+
+    def machine_of(self, host: str) -> dict[str, str]:
+        """`{"host": its IP address}` for a report of one of several hosts. Empty if there is only one."""
+        record = self.hosts.hosts.find(host)
+        return {} if record is None else {"host": record.address.rpartition(":")[0]}
+
     def here(self) -> tuple[NodeSpec, ...]:
         """The nodes that run on this host."""
         return tuple([spec for spec in self.nodes.values() if self.hosts.is_here(spec)])

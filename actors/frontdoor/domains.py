@@ -8,10 +8,10 @@ from typing import Any
 from ..messages import DOMAIN_PUBLISHER, DescribeDomains
 from ..problems.domains import DomainReport, certificate_problems, domain_problems
 from ..replicas.desired_replicas import RuntimeOffer
-from ..responses import DomainView, ProblemView
+from ..responses import DomainView
 from ..state.domains import Site, url_of
 from ..system import Promise
-from .part import Part, PartContext
+from .part import Part, PartContext, kept
 from .questions import Answers
 
 ANSWER_S = 0.5
@@ -32,56 +32,49 @@ class Domains(Part):
         results = [one | ({"domains": links} if (links := self._links(one)) else {}) for one in shown["results"]]
         return shown | {"results": results}
 
-    def add_to_service(self, shown: dict[str, Any]) -> Promise:
+    def add_to_service(self, shown: dict[str, Any]) -> Promise | dict[str, Any]:
         """A service with its addresses, and why they do not answer."""
-        promise = self._door.context.promise()
         links = self._links(shown)
 
-        def reported(found: DomainReport) -> None:
+        def reported(found: DomainReport) -> dict[str, Any]:
             problems = {one["domain"]: one["problem"] for one in found["closed"] if one["service"] == shown["name"]}
             for name, link in zip(_names(shown), links, strict=True):
                 if name in problems:
                     link["problem"] = problems[name]
-            promise.keep(shown | {"domains": links})
+            return shown | {"domains": links}
 
-        if links:
-            self._ask(reported)
-        else:
-            promise.keep(shown)
-        return promise
+        return self._ask().then(reported) if links else shown
 
-    def problems(self, done: Callable[[list[ProblemView]], object]) -> None:
+    def problems(self) -> Promise:
         """What is wrong with domains on all hosts."""
-        self._ask(
-            lambda found: done([*domain_problems(found["closed"]), *certificate_problems(found["expiring"])])
+        return self._ask().then(
+            lambda found: [*domain_problems(found["closed"]), *certificate_problems(found["expiring"])]
         )
 
     def _links(self, shown: dict[str, Any]) -> list[DomainView]:
         port = self._offer.https_port
         return [{"url": url_of(name, port)} for name in _names(shown)] if port else []
 
-    def _ask(self, done: Callable[[DomainReport], object]) -> None:
+    def _ask(self) -> Promise:
+        """The DomainReport of all hosts together."""
+        found: DomainReport = {"closed": [], "expiring": []}
         if not self._sites() or not self._offer.https_port:
-            done({"closed": [], "expiring": []})
-            return
+            return kept(found)
         table, me = self._directory.hosts, self._door.context.name
         # Workers do not serve domains.
         hosts = [host for host in (table.me, *table.connected) if host not in table.hosts.workers]
         actors = {host: f"{DOMAIN_PUBLISHER}@{host}" if host != table.me else DOMAIN_PUBLISHER for host in hosts}
-        addresses = {one.id: one.address.rpartition(":")[0] for one in table.hosts.all}
 
-        def read(answers: Answers) -> None:
-            found: DomainReport = {"closed": [], "expiring": []}
+        def read(answers: Answers) -> DomainReport:
             for host, answer in answers.items():
-                where = {"host": addresses[host]} if host in addresses else {}
-                found["closed"] += [one | where for one in answer.value["closed"]]
+                found["closed"] += [one | self._directory.machine_of(host) for one in answer.value["closed"]]
                 found["expiring"] += answer.value["expiring"]
-            done(found)
+            return found
 
         def message(ref: int, host: str) -> DescribeDomains:
             return DescribeDomains(ref=ref, reply_to=me, name=host, cluster=self._offer.cluster)
 
-        self._questions.ask_actors(actors, message, read, ANSWER_S)
+        return self._questions.ask_actors(actors, message, ANSWER_S).then(read)
 
 
 def _names(shown: dict[str, Any]) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from ..errors import Conflict
@@ -15,7 +15,7 @@ from ..requests import DescribeHealth
 from ..responses import HealthView, ProblemView, ServiceSummary
 from ..system import Promise
 from .domains import Domains
-from .part import Part, PartContext
+from .part import Part, PartContext, kept
 from .questions import Answers
 from .replica_details import ReplicaDetails
 
@@ -40,35 +40,32 @@ class Health(Part):
     def describe(self, request: DescribeHealth) -> Promise:
         """The problems of the cluster, and the sentence that sums them up. Those of other clusters on the same server
         are summed up in one sentence for each."""
-        promise = self._door.context.promise()
         if not request.by.reads_all:
-            self._services_of(
-                request.by.stacks or (),
-                lambda own: self._gather(lambda found: promise.keep(_health_of_own(found, own, self._door.id))),
+            return self._services_of(request.by.stacks or ()).then(
+                lambda own: self._gather().then(lambda found: _health_of_own(found, own, self._door.id))
             )
-            return promise
 
-        def gathered(found: Found) -> None:
-            self._ask_others(lambda others: promise.keep(self._view(found, _summed_up(others))))
+        def gathered(found: Found) -> Promise:
+            return self._ask_others().then(lambda others: self._view(found, _summed_up(others)))
 
-        self._gather(gathered)
-        return promise
+        return self._gather().then(gathered)
 
-    def of_all_clusters(self, done: Callable[[dict[str, HealthView]], object]) -> None:
-        """`done` receives the health of this cluster and of the others on the same server, by ID."""
+    def of_all_clusters(self) -> Promise:
+        """The health of this cluster and of the others on the same server, by ID."""
 
-        def gathered(found: Found) -> None:
-            self._ask_others(lambda others: done({self._door.id: self._view(found, []), **others}))
+        def gathered(found: Found) -> Promise:
+            return self._ask_others().then(lambda others: {self._door.id: self._view(found, []), **others})
 
-        self._gather(gathered)
+        return self._gather().then(gathered)
 
-    def _services_of(self, stacks: tuple[str, ...], done: Callable[[list[ServiceSummary]], object]) -> None:
+    def _services_of(self, stacks: tuple[str, ...]) -> Promise:
         """The services of these stacks, as far as there are any."""
+        promise = self._door.context.promise()
         services: list[ServiceSummary] = []
 
         def ask(rest: tuple[str, ...]) -> None:
             if not rest:
-                done(services)
+                promise.keep(services)
                 return
 
             def answered(answer: Promise) -> None:
@@ -79,15 +76,16 @@ class Health(Part):
             self._questions.ask_leader(Question(about="stack", name=rest[0])).on_settled(answered)
 
         ask(stacks)
+        return promise
 
     def answer(self, message: AskHealth) -> None:
         """Another cluster asks."""
 
-        def gathered(found: Found) -> None:
-            answer = NodeAnswer(ref=message.ref, node=self._door.id, value=self._view(found, []))
+        def gathered(found: Promise) -> None:
+            answer = NodeAnswer(ref=message.ref, node=self._door.id, value=self._view(found.result(), []))
             self._door.context.send(message.reply_to, answer)
 
-        self._gather(gathered)
+        self._gather().on_settled(gathered)
 
     def answer_secrets(self, message: AskSecrets) -> None:
         """Cluster 0 is going to notify people of problems. Without a leader, there is no answer."""
@@ -99,42 +97,34 @@ class Health(Part):
 
         self._questions.ask_leader(Question(about="secrets", names=message.services)).on_settled(answered)
 
-    def _gather(self, done: Callable[[Found], object]) -> None:
-        """Ask the leader, then the engines and web servers."""
+    def _gather(self) -> Promise:
+        """What is Found by asking the leader, then the engines and web servers."""
+        of_leader = self._door.context.promise()
+        asked = self._questions.ask_leader(Question(about="health"))
+        asked.on_settled(lambda answer: of_leader.keep(self._of_leader(answer)))
+        with_engines = of_leader.then(lambda found: self._replicas.problems().then(partial(_with_more, found)))
+        return with_engines.then(lambda found: self._domains.problems().then(partial(_with_more, found)))
 
-        def asked(answer: Promise) -> None:
-            found, activity, count = self._of_leader(answer)
-
-            def of_engines(more: list[ProblemView]) -> None:
-                self._domains.problems(
-                    lambda last: done(([*found, *more, *last], activity, count + len(more) + len(last)))
-                )
-
-            self._replicas.problems(of_engines)
-
-        self._questions.ask_leader(Question(about="health")).on_settled(asked)
-
-    def _ask_others(self, done: Callable[[dict[str, HealthView]], object]) -> None:
-        """The health of other clusters. Those that do not answer in time are omitted, because they may just be
+    def _ask_others(self) -> Promise:
+        """The health of other clusters, by ID. Those that do not answer in time are omitted, because they may just be
         starting."""
+        if not self._door.context.is_alive(ORCHESTRATOR):
+            return kept({})
         me = self._door.context.name
 
-        def found(answers: Answers) -> None:
-            done({cluster: answer.value for cluster, answer in sorted(answers.items())})
+        def found(answers: Answers) -> dict[str, HealthView]:
+            return {cluster: answer.value for cluster, answer in sorted(answers.items())}
 
-        def listed(answers: Answers) -> None:
+        def listed(answers: Answers) -> Promise:
             clusters = [id for answer in answers.values() for id in answer.value if id != self._door.id]
-            if clusters:
-                actors = {id: cluster_actor(id) for id in clusters}
-                self._questions.ask_actors(actors, lambda ref, _: AskHealth(ref=ref, reply_to=me), found, OTHERS_S)
-            else:
-                done({})
+            if not clusters:
+                return kept({})
+            actors = {id: cluster_actor(id) for id in clusters}
+            return self._questions.ask_actors(actors, lambda ref, _: AskHealth(ref=ref, reply_to=me), OTHERS_S)
 
-        if self._door.context.is_alive(ORCHESTRATOR):
-            asks = {ORCHESTRATOR: ORCHESTRATOR}
-            self._questions.ask_actors(asks, lambda ref, _: AskClusters(ref=ref, reply_to=me), listed, OTHERS_S)
-        else:
-            done({})
+        asks = {ORCHESTRATOR: ORCHESTRATOR}
+        clusters = self._questions.ask_actors(asks, lambda ref, _: AskClusters(ref=ref, reply_to=me), OTHERS_S)
+        return clusters.then(listed).then(found)
 
     def _of_leader(self, answer: Promise) -> Found:
         if answer.error is None:
@@ -177,6 +167,11 @@ class Health(Part):
             leads = f"{current.node} leads {counted(activity['nodes'], 'node')} in term {current.term}."
         found = [*(in_cluster(one, self._door.id) for one in own), *others]
         return health_of(found, activity, leads, count=count + len(others))
+
+
+def _with_more(found: Found, more: list[ProblemView]) -> Found:
+    problems, activity, count = found
+    return [*problems, *more], activity, count + len(more)
 
 
 def _summed_up(others: dict[str, HealthView]) -> list[ProblemView]:

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from ..errors import Conflict, NoLeader, RaftyardError, TimedOut
 from ..messages import LeaderClaim
 from ..requests import TransferRequest
 from ..system import Promise
 from .addresses import resolve
 from .part import Part, PartContext
-from .questions import Answers
 
 PATIENCE_S = 5.0
 """A leader gives up after its election timeout and reports that. If it does not, it is lost."""
@@ -53,27 +50,28 @@ class LeadershipTransfers(Part):
             if transfer.target in (None, claim.node):
                 self._keep(transfer.promise, claim.node)
             else:
-                why = f"{self._called(transfer.target)} was the target, but {self._called(claim.node)} was elected"
+                target, elected = self._directory.address_of(transfer.target), self._directory.address_of(claim.node)
+                why = f"{target} was the target, but {elected} was elected"
                 transfer.promise.fail(Conflict(why, hint="ask again"))
 
     def _ask(self, transfer: _Transfer) -> None:
         me = self._door.context.name
         self._open.append(transfer)
 
-        def done(answers: Answers) -> None:
+        def done(answers: Promise) -> None:
             if transfer in self._open:
                 self._open.remove(transfer)
-                answer = answers.get(transfer.leader)
+                answer = answers.value.get(transfer.leader)
                 transfer.promise.fail(self._failure(transfer, None if answer is None else answer.error))
 
         def message(ref: int, _: str) -> TransferRequest:
             return TransferRequest(target=transfer.target, ref=ref, reply_to=me)
 
-        self._questions.ask((transfer.leader,), message, done, PATIENCE_S)
+        self._questions.ask((transfer.leader,), message, PATIENCE_S).on_settled(done)
 
     def _failure(self, transfer: _Transfer, reason: str | None) -> RaftyardError:
         """Why a transfer failed. `reason` is that of the core."""
-        target = None if transfer.target is None else self._called(transfer.target)
+        target = None if transfer.target is None else self._directory.address_of(transfer.target)
         match reason:
             case "not a voter":
                 hint = "only voters can lead; GET /clusters/{id}/nodes shows the state of each"
@@ -83,16 +81,11 @@ class LeadershipTransfers(Part):
             case "transferring":
                 return Conflict("another transfer is in progress", hint="try again when it is complete")
             case "not leader" | "no leader":
-                return NoLeader(f"{self._called(transfer.leader)} no longer leads", retry_after_s=1)
+                return NoLeader(f"{self._directory.address_of(transfer.leader)} no longer leads", retry_after_s=1)
             case _:
                 why = f"{target or 'no other node'} did not take over in time"
                 hint = "it may be down or isolated, see GET /clusters/{id}/connections; the leader has not changed"
                 return TimedOut(why, hint=hint)
 
     def _keep(self, promise: Promise, leader: str) -> None:
-        kept: dict[str, Any] = {"status": "ok", "leader": self._called(leader)}
-        promise.keep(kept)
-
-    def _called(self, name: str) -> str:
-        spec = self._directory.nodes.get(name)
-        return name if spec is None else spec.address
+        promise.keep({"status": "ok", "leader": self._directory.address_of(leader)})

@@ -101,10 +101,7 @@ class LinkTable(Part):
         return [(source, target) for source in nodes for target in nodes if source != target]
 
     def _shown(self, status: LinkStatus) -> LinkShown:
-        nodes = self._directory.nodes
-        source, target = (
-            nodes[name].address if name in nodes else name for name in (status.source, status.target)
-        )
+        source, target = self._directory.address_of(status.source), self._directory.address_of(status.target)
         return LinkShown(source=source, target=target, status=status)
 
     def _row(self, node: str) -> dict[str, int]:

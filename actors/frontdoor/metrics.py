@@ -36,7 +36,6 @@ class Metrics(Part):
 
     def describe(self, _: DescribeMetrics) -> Promise:
         """Everything that answers in time."""
-        promise = self._door.context.promise()
         nodes, me = self._nodes(), self._door.context.name
         leader = self._claims.leader if self._claims.leader in nodes else None
         others = [name for name in (*self._engines, PORT_PUBLISHER) if self._door.context.is_alive(name)]
@@ -45,11 +44,11 @@ class Metrics(Part):
             counts = name in nodes and leader in (None, name)
             return AskMetrics(ref=ref, reply_to=me, cluster=self._cluster, counts_services=counts)
 
-        def answered(answers: Answers) -> None:
+        def answered(answers: Answers) -> ClusterMetrics:
             members = [answers[node].value for node in nodes if node in answers]
             counted = [member.pop("counts") for member in members]
             ports = answers.get(PORT_PUBLISHER)
-            view: ClusterMetrics = {
+            return {
                 "id": self._door.id,
                 "members": members,
                 "counts": next((counts for counts in counted if counts is not None), None),
@@ -59,11 +58,9 @@ class Metrics(Part):
                     service: (succeeded, failed) for service, (succeeded, failed) in self._exits.items()
                 },
             }
-            promise.keep(view)
 
         actors = {node: node_actor(self._door.id, node) for node in nodes} | {name: name for name in others}
-        self._questions.ask_actors(actors, message, answered, GATHER_S)
-        return promise
+        return self._questions.ask_actors(actors, message, GATHER_S).then(answered)
 
     def _nodes(self) -> tuple[str, ...]:
         """The voters on this host, or one of its other nodes."""

@@ -19,7 +19,6 @@ class NodeLists(Part):
     def voters(self, request: DescribeVoters) -> Promise:
         """All voters that respond, in the order of the nodes. They are asked at the same time, so that their logs can
         be compared."""
-        promise = self._door.context.promise()
         known = self._voters()
         asked = tuple([name for name in self._directory.nodes if not known or name in known])
 
@@ -27,13 +26,12 @@ class NodeLists(Part):
             me = self._door.context.name
             return DescribeNode(ref=ref, reply_to=me, log=request.log, last=request.last)
 
-        def answered(answers: Answers) -> None:
+        def answered(answers: Answers) -> dict[str, Any]:
             found = [answers[name].value for name in asked if name in answers]
             voters = [value for value in found if value["state"] not in WITHOUT_A_VOTE]
-            promise.keep({"metadata": {"count": len(voters)}, "results": voters})
+            return {"metadata": {"count": len(voters)}, "results": voters}
 
-        self._questions.ask(asked, message, answered)
-        return promise
+        return self._questions.ask(asked, message).then(answered)
 
     def loads(self, request: DescribeLoads) -> Promise:
         """A page of the nodes as agreed on, in a single answer of the leader."""

@@ -6,7 +6,6 @@ forgets none. If a leader fails after sending one, the next sends it again with 
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -18,14 +17,14 @@ from ..parsing.receivers import hidden_url, read_receiver
 from ..problems.lasting import LastingProblems, cluster_of
 from ..problems.told import json_of, text_of, told_problem
 from ..requests import AddReceiver, DescribeReceivers, RemoveReceiver, SendTestMessage
-from ..responses import Done, HealthView, ProblemView, ReceiverList, ReceiverView
+from ..responses import Done, ProblemView, ReceiverList, ReceiverView
 from ..state import commands
 from ..state.notifications import Notification, Notifying, Receiver, ToldProblem, title_of
 from ..state.spec_secrets import without_secrets
 from ..system import Promise
 from ..units import NS_PER_MS
 from .health import Health
-from .part import Part, PartContext
+from .part import Part, PartContext, kept
 from .questions import Answers
 
 LOOK_S = 10.0
@@ -75,10 +74,10 @@ class Notifications(Part):
             return
         self._is_looking, self._next_s = True, now_s + LOOK_S
         self._lasting = self._lasting or LastingProblems(now_s)
-        self._health.of_all_clusters(partial(self._looked, self._lasting))
+        self._health.of_all_clusters().on_settled(partial(self._looked, self._lasting))
 
-    def _looked(self, problems: LastingProblems, clusters: dict[str, HealthView]) -> None:
-        problems.look(clusters, self._door.context.now())
+    def _looked(self, problems: LastingProblems, clusters: Promise) -> None:
+        problems.look(clusters.result(), self._door.context.now())
         self._ask().on_settled(partial(self._decide, problems))
 
     def _ask(self) -> Promise:
@@ -94,20 +93,20 @@ class Notifications(Part):
         new = {subject: problem for subject, problem in problems.lasting(now_s).items() if subject not in told}
         over = tuple(problems.over(known.told, now_s))
 
-        def cleaned(began: tuple[ToldProblem, ...]) -> None:
+        def cleaned(found: Promise) -> None:
+            began = found.result()
             if began or over:
                 self._change(commands.TellProblems(began=began, over=over))
             else:
                 self._send(known)
 
-        self._clean(new, cleaned)
+        self._clean(new).on_settled(cleaned)
 
-    def _clean(self, problems: dict[str, ProblemView], done: Callable[[tuple[ToldProblem, ...]], object]) -> None:
-        """`done` receives the problems without secrets. Those of clusters whose secrets are not known now are omitted,
-        and follow later."""
+    def _clean(self, problems: dict[str, ProblemView]) -> Promise:
+        """The problems without secrets. Those of clusters whose secrets are not known now are omitted, and follow
+        later."""
         if not problems:
-            done(())
-            return
+            return kept(())
         services: dict[str, list[str]] = {}
         for subject, problem in problems.items():
             services.setdefault(cluster_of(subject), []).extend([problem["service"]] if "service" in problem else [])
@@ -115,20 +114,18 @@ class Notifications(Part):
         def message(ref: int, cluster: str) -> AskSecrets:
             return AskSecrets(ref=ref, reply_to=self._door.context.name, services=tuple(services[cluster]))
 
-        def answered(answers: Answers) -> None:
+        def answered(answers: Answers) -> tuple[ToldProblem, ...]:
             secrets = {cluster: answer.value for cluster, answer in answers.items()}
-            done(
-                tuple(
-                    [
-                        told_problem(subject, problem, partial(without_secrets, secrets=secrets[cluster_of(subject)]))
-                        for subject, problem in problems.items()
-                        if cluster_of(subject) in secrets
-                    ]
-                )
+            return tuple(
+                [
+                    told_problem(subject, problem, partial(without_secrets, secrets=secrets[cluster_of(subject)]))
+                    for subject, problem in problems.items()
+                    if cluster_of(subject) in secrets
+                ]
             )
 
         actors = {cluster: cluster_actor(cluster) for cluster in services}
-        self._questions.ask_actors(actors, message, answered, SECRETS_S)
+        return self._questions.ask_actors(actors, message, SECRETS_S).then(answered)
 
     def _change(self, command: commands.Command) -> None:
         """Then send what waits."""
@@ -171,7 +168,7 @@ class Notifications(Part):
 
     def _deliver(self, url: str, notification: Notification | None) -> Promise:
         """Kept with the reason if it did not arrive. Without a notification, the URL is only checked."""
-        promise, me = self._door.context.promise(), self._door.context.name
+        me = self._door.context.name
 
         def message(ref: int, _: str) -> Deliver:
             if notification is None:
@@ -186,11 +183,9 @@ class Notifications(Part):
                 json=json_of(notification),
             )
 
-        def answered(answers: Answers) -> None:
-            promise.keep(answers[NOTIFIER].value if answers else f"it was not sent within {ANSWER_S:g} s")
-
-        self._questions.ask_actors({NOTIFIER: NOTIFIER}, message, answered, ANSWER_S)
-        return promise
+        late = f"it was not sent within {ANSWER_S:g} s"
+        asked = self._questions.ask_actors({NOTIFIER: NOTIFIER}, message, ANSWER_S)
+        return asked.then(lambda answers: answers[NOTIFIER].value if answers else late)
 
     # -- for users
 

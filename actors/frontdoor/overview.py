@@ -58,14 +58,10 @@ class Overview(Part):
         return self._gather(question, {})
 
     def _gather(self, question: DescribeCluster, extra: Answer) -> Promise:
-        promise = self._door.context.promise()
         page = tuple(self._directory.nodes)[question.offset : question.offset + question.limit]
         leader = self._claims.leader
         asked = page if leader is None or leader in page else (*page, leader)
         me = self._door.context.name
-
-        def answered(answers: Answers) -> None:
-            promise.keep(self._picture(page, answers) | extra)
 
         def message(ref: int, node: str) -> DescribeNode:
             # The leader's confirmed services are preferred. Without a leader, those of any node are better than none.
@@ -78,8 +74,7 @@ class Overview(Part):
                 with_members=is_asked,
             )
 
-        self._questions.ask(asked, message, answered)
-        return promise
+        return self._questions.ask(asked, message).then(lambda answers: self._picture(page, answers) | extra)
 
     def _picture(self, page: tuple[str, ...], answers: Answers) -> ClusterView:
         nodes: list[NodeView] = []
@@ -107,16 +102,17 @@ class Overview(Part):
                     "stats": stats,
                 }
             )
+        leader = self._claims.leader
         view: ClusterView = {
             "id": self._door.id,
             "nodes": nodes,
             "connections": self._links.matrix(),
             "services": [] if known is None else list(known.get("services", ())),
             "data_age_s": None if known is None else known["data_age_s"],
-            "leader": self._address(self._claims.leader),
+            "leader": None if leader is None else self._directory.address_of(leader),
             "leader_claims": [
                 {
-                    "address": self._address(claim.node),
+                    "address": self._directory.address_of(claim.node),
                     "term": claim.term,
                     "since": claim.since_s,
                     "current": claim.is_current,
@@ -139,31 +135,20 @@ class Overview(Part):
         told = [answer.value for answer in answers.values() if "voters" in answer.value]
         return max(told, key=lambda value: int(value["applied_index"]), default=None)
 
-    def _address(self, node: str | None) -> str | None:
-        spec = self._directory.nodes.get(node) if node is not None else None
-        return node if spec is None else spec.address
-
     def describe_node(self, question: AskNode) -> Promise:
         """A node as it sees itself."""
-        promise = self._door.context.promise()
         node = resolve(self._directory, question.node)
         me = self._door.context.name
 
-        def answered(answers: Answers) -> None:
+        def answered(answers: Answers) -> Promise | Answer:
             answer = answers.get(node)
             failure = self._failures.get(node)
             if answer is None and failure is not None:
-                promise.fail(Unavailable(f"node {question.node} does not participate", hint=failure.reason))
-            elif answer is None:
-                promise.fail(
-                    TimedOut(f"node {question.node} does not answer", hint="it may be restarting; try again")
-                )
-            else:
-                said = answer.value | {"node_count": len(self._directory.nodes), "majority": self._majority()}
-                if question.with_facts:
-                    self._add_facts(node, said | self._networks(node), promise)
-                else:
-                    promise.keep(said)
+                raise Unavailable(f"node {question.node} does not participate", hint=failure.reason)
+            if answer is None:
+                raise TimedOut(f"node {question.node} does not answer", hint="it may be restarting; try again")
+            said: Answer = answer.value | {"node_count": len(self._directory.nodes), "majority": self._majority()}
+            return self._with_facts(node, said | self._networks(node)) if question.with_facts else said
 
         def message(ref: int, _: str) -> DescribeNode:
             return DescribeNode(
@@ -175,8 +160,7 @@ class Overview(Part):
                 with_loads=question.with_loads,
             )
 
-        self._questions.ask((node,), message, answered, within_s=NODE_ANSWER_S)
-        return promise
+        return self._questions.ask((node,), message, NODE_ANSWER_S).then(answered)
 
     def _networks(self, node: str) -> Answer:
         """The networks of stacks that span hosts, as far as they exist on that of the node."""
@@ -184,11 +168,12 @@ class Overview(Part):
         share = None if spec is None else table.hosts.networks.share_of(table.host_of(spec))
         return {"networks": list(share.networks)} if share is not None and share.networks else {}
 
-    def _add_facts(self, node: str, said: Answer, promise: Promise) -> None:
-        """Resolve the promise with the node's answer, and with what the leader knows about the node, if there is one.
-        """
+    def _with_facts(self, node: str, said: Answer) -> Promise:
+        """The node's answer, and what the leader knows about the node, if there is one."""
+        promise = self._door.context.promise()
         facts = self._questions.ask_leader(Question(about="node", name=node))
         facts.on_settled(lambda _: promise.keep(said | (facts.value or {})))
+        return promise
 
     def _majority(self) -> int:
         voters = len(self._voters()) or min(VOTERS, len(self._directory.nodes))

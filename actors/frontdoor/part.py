@@ -48,3 +48,10 @@ class Part:
 
     def __init__(self, shared: PartContext) -> None:
         self._door, self._directory, self._claims, self._sender, self._questions, self._voters = shared
+
+
+def kept(value: Any) -> Promise:
+    """The promise of an answer that is known already."""
+    promise = Promise()
+    promise.keep(value)
+    return promise

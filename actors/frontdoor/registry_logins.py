@@ -13,8 +13,7 @@ from ..responses import Done, RegistryLoginList, RegistryLoginView
 from ..state import commands
 from ..state.registry_logins import RegistryLogin
 from ..system import Promise
-from .part import Part, PartContext
-from .questions import Answers
+from .part import Part, PartContext, kept
 
 CHECK_S = 40.0
 """How long a registry may take to check a login."""
@@ -71,19 +70,15 @@ class RegistryLogins(Part):
 
     def _check(self, login: RegistryLogin) -> Promise:
         """Kept with the problem."""
-        promise, me = self._door.context.promise(), self._door.context.name
+        if not self._door.context.is_alive(_ENGINE):
+            return kept("")
 
         def message(ref: int, _: str) -> CheckLogin:
-            return CheckLogin(ref=ref, reply_to=me, login=login)
+            return CheckLogin(ref=ref, reply_to=self._door.context.name, login=login)
 
-        def answered(answers: Answers) -> None:
-            promise.keep(answers[_ENGINE].value if answers else f"there is no answer within {CHECK_S:g} s")
-
-        if self._door.context.is_alive(_ENGINE):
-            self._questions.ask_actors({_ENGINE: _ENGINE}, message, answered, CHECK_S)
-        else:
-            promise.keep("")
-        return promise
+        late = f"there is no answer within {CHECK_S:g} s"
+        asked = self._questions.ask_actors({_ENGINE: _ENGINE}, message, CHECK_S)
+        return asked.then(lambda answers: answers[_ENGINE].value if answers else late)
 
     def remove(self, request: RemoveRegistryLogin) -> Promise:
         """Hosts do not use the login any more."""

@@ -23,7 +23,7 @@ class RemovalChecks(Part):
 
     def check_host(self, nodes: Mapping[str, Collection[str]]) -> Promise:
         """Whether a host may leave with these nodes, by cluster."""
-        promise, me = self._door.context.promise(), self._door.context.name
+        me = self._door.context.name
         own, others = nodes.get(self._door.id, ()), [cluster for cluster in nodes if cluster != self._door.id]
 
         def question(ref: int, cluster: str) -> AskLosses:
@@ -33,18 +33,16 @@ class RemovalChecks(Part):
             silent = [cluster for cluster in others if cluster not in answers or answers[cluster].error is not None]
             if silent:
                 why = f"cluster {silent[0]} has no leader that knows which data it has there"
-                promise.fail(Conflict(why, hint="wait until it has one, or add --accept-loss"))
-                return
+                raise Conflict(why, hint="wait until it has one, or add --accept-loss")
             lost = [f"{volume} in cluster {cluster}" for cluster in others for volume in answers[cluster].value or ()]
-            promise.keep(lost)
+            _refuse(lost, "that host")
 
         def go_on(lost: list[str] | None) -> Promise | None:
             _refuse(lost, " and ".join(own))
             if lost is None or not others:
                 return None
             actors = {cluster: cluster_actor(cluster) for cluster in others}
-            self._questions.ask_actors(actors, question, answered, OTHERS_S)
-            return promise.then(lambda lost: _refuse(lost, "that host"))
+            return self._questions.ask_actors(actors, question, OTHERS_S).then(answered)
 
         return self._lost_with(own).then(go_on)
 

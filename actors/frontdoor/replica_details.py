@@ -15,7 +15,7 @@ from ..problems.engines import engine_problems
 from ..requests import DescribeLogs
 from ..responses import ProblemView
 from ..system import Promise
-from .part import Part, PartContext
+from .part import Part, PartContext, kept
 from .questions import Answers
 from .refusals import unknown_service
 
@@ -39,9 +39,10 @@ class ReplicaDetails(Part):
 
     def logs(self, request: DescribeLogs) -> Promise:
         """The output of the replicas of a service, or of one task."""
-        promise = self._door.context.promise()
+        if (request.service is None) == (request.task is None):
+            raise InvalidRequest("expected a service or a task", path="$")
 
-        def read(answers: Answers) -> None:
+        def read(answers: Answers) -> Promise | dict[str, Any]:
             outputs = [answer.value for answer in answers.values()]
             lines = [self._addressed(line) for output in outputs for line in output["lines"]]
             lines.sort(key=itemgetter("time_ns"))
@@ -56,47 +57,39 @@ class ReplicaDetails(Part):
             found = {"replicas": replicas + removed, "lines": lines, "is_complete": is_complete}
             is_stored = removed > 0 and (request.with_ended or request.is_previous)
             if replicas or is_stored or request.service is None:
-                promise.keep(found)
-            else:
-                # No engine has a replica of it. What was found is only true if it exists.
-                asked = Question(about="tasks", name=request.service, limit=1)
-                missing = unknown_service(request.service, self._door.id)
-                promise.follow(self._questions.ask_leader(asked, missing).then(lambda _: found))
+                return found
+            # No engine has a replica of it. What was found is only true if it exists.
+            asked = Question(about="tasks", name=request.service, limit=1)
+            missing = unknown_service(request.service, self._door.id)
+            return self._questions.ask_leader(asked, missing).then(lambda _: found)
 
         def message(ref: int, _: str) -> ReadOutput:
             wanted = asdict(request) | {"after": tuple(request.after.items())}
             return ReadOutput(ref=ref, reply_to=self._door.context.name, cluster=self._cluster, **wanted)
 
-        if (request.service is None) == (request.task is None):
-            raise InvalidRequest("expected a service or a task", path="$")
-        self._ask(message, read, OUTPUT_S)
-        return promise
+        return self._ask(message, OUTPUT_S).then(read)
 
     def _addressed(self, line: dict[str, Any]) -> dict[str, Any]:
         """Add the address of the node, which users know."""
-        spec = self._directory.nodes.get(line["node"])
-        return line if spec is None else line | {"node": spec.address}
+        return line | {"node": self._directory.address_of(line["node"])}
 
     def add_to_tasks(self, shown: dict[str, Any]) -> Promise:
         """A list of tasks, with what only the engines know of them."""
-        promise = self._door.context.promise()
         tasks = shown["results"]
 
-        def read(answers: Answers) -> None:
+        def read(answers: Answers) -> dict[str, Any]:
             known: dict[int, Any] = {}
             for answer in answers.values():
                 known |= answer.value["replicas"]
-            promise.keep(shown | {"results": [task | known.get(task["id"], {}) for task in tasks]})
+            return shown | {"results": [task | known.get(task["id"], {}) for task in tasks]}
 
-        self._describe(read, tasks=tuple([task["id"] for task in tasks]))
-        return promise
+        return self._describe(tasks=tuple([task["id"] for task in tasks])).then(read)
 
     def add_to_service(self, shown: dict[str, Any]) -> Promise:
         """A service, with its published ports, how far the pull of its image has come, and why its engine does not
         answer."""
-        promise = self._door.context.promise()
 
-        def read(answers: Answers) -> None:
+        def read(answers: Answers) -> dict[str, Any]:
             pulls = [answer.value["pull"] for answer in answers.values() if answer.value["pull"] is not None]
             # While a service changes from containers to processes, both engines report its ports. So do several hosts.
             ports = [
@@ -108,39 +101,38 @@ class ReplicaDetails(Part):
             # Without its engine, nothing is known about a service, which explains everything else.
             problems = [answer.value["problem"] for answer in answers.values() if answer.value["problem"]]
             reasons = [*problems, *([shown["reason"]] if shown.get("reason") else [])]
-            promise.keep(
+            return (
                 shown
                 | ({"pull": pulls[0]} if pulls else {})
                 | ({"ports": ports} if ports else {})
                 | ({"reason": "; ".join(reasons)} if problems else {})
             )
 
-        self._describe(read, service=shown["name"])
-        return promise
+        return self._describe(service=shown["name"]).then(read)
 
-    def problems(self, done: Callable[[list[ProblemView]], object]) -> None:
+    def problems(self) -> Promise:
         """What the engines of all hosts report."""
 
-        def read(answers: Answers) -> None:
+        def read(answers: Answers) -> list[ProblemView]:
             reports = [
                 health | self._host_of(engine)
                 for engine, answer in answers.items()
                 for health in answer.value.get("health", ())  # Older versions do not report any.
             ]
-            done(engine_problems(reports))
+            return engine_problems(reports)
 
-        self._describe(read, with_health=True)
+        return self._describe(with_health=True).then(read)
 
-    def volumes(self, done: Callable[[list[dict[str, Any]]], object]) -> None:
+    def volumes(self) -> Promise:
         """The named volumes of all engines. Those that do not answer in time are omitted."""
 
-        def read(answers: Answers) -> None:
-            done([volumes for answer in answers.values() for volumes in answer.value.get("volumes", ())])
+        def read(answers: Answers) -> list[dict[str, Any]]:
+            return [volumes for answer in answers.values() for volumes in answer.value.get("volumes", ())]
 
-        self._describe(read, OUTPUT_S, with_volumes=True)
+        return self._describe(OUTPUT_S, with_volumes=True).then(read)
 
-    def remove_volume(self, node: str, volume: str, done: Callable[[str], object]) -> None:
-        """Have the engine of a node remove its copy of a volume. `done` receives the reason if it still exists."""
+    def remove_volume(self, node: str, volume: str) -> Promise:
+        """Have the engine of a node remove its copy of a volume. Kept with the reason if it still exists."""
 
         def message(ref: int, engine: str) -> RemoveEngineVolume:
             return RemoveEngineVolume(
@@ -152,52 +144,49 @@ class ReplicaDetails(Part):
                 volume=volume,
             )
 
-        def read(answers: Answers) -> None:
-            done("; ".join([answer.value["problem"] for answer in answers.values() if answer.value["problem"]]))
+        def read(answers: Answers) -> str:
+            return "; ".join([answer.value["problem"] for answer in answers.values() if answer.value["problem"]])
 
-        self._ask(message, read, OUTPUT_S)
+        return self._ask(message, OUTPUT_S).then(read)
 
-    def find(self, task: int, done: Callable[[str | None], object]) -> None:
-        """`done` receives the engine that has the replica of a task: `engine/container@HOST`, or without a host if it
-        is on this one. None if no engine has it."""
+    def find(self, task: int) -> Promise:
+        """The engine that has the replica of a task: `engine/container@HOST`, or without a host if it is on this one.
+        None if no engine has it."""
 
-        def read(answers: Answers) -> None:
+        def read(answers: Answers) -> str | None:
             found = [engine for engine, one in answers.items() if "replica" in one.value["replicas"].get(task, {})]
-            done(found[0] if found else None)
+            return found[0] if found else None
 
-        self._describe(read, tasks=(task,))
+        return self._describe(tasks=(task,)).then(read)
 
     def _host_of(self, engine: str) -> dict[str, str]:
         """The address of the engine's host, if there are several."""
-        table = self._directory.hosts
-        host = engine.partition("@")[2] or table.me
-        addresses = [one.address.rpartition(":")[0] for one in table.hosts.all if one.id == host]
-        return {"host": addresses[0]} if addresses else {}
+        return self._directory.machine_of(engine.partition("@")[2] or self._directory.hosts.me)
 
-    def _describe(self, done: Callable[[Answers], None], within_s: float = VIEW_S, **of: Any) -> None:
+    def _describe(self, within_s: float = VIEW_S, **of: Any) -> Promise:
         def message(ref: int, _: str) -> DescribeReplicas:
             return DescribeReplicas(ref=ref, reply_to=self._door.context.name, cluster=self._cluster, **of)
 
-        self._ask(message, done, within_s)
+        return self._ask(message, within_s)
 
-    def _ask(
-        self, message: Callable[[int, str], Any], done: Callable[[Answers], object], within_s: float
-    ) -> None:
+    def _ask(self, message: Callable[[int, str], Any], within_s: float) -> Promise:
+        """The answers of the engines of all hosts."""
         if not self._engines:
-            done({})
-            return
+            return kept({})
+        promise = self._door.context.promise()
         found: Answers = {}
         hosts = ("", *self._directory.hosts.connected)
         waiting = len(hosts)
 
-        def answered(host: str, answers: Answers) -> None:
+        def answered(host: str, answers: Promise) -> None:
             nonlocal waiting
             waiting -= 1
-            found.update({f"{engine}{host}": answer for engine, answer in answers.items()})
+            found.update({f"{engine}{host}": answer for engine, answer in answers.value.items()})
             if not waiting:
-                done(found)
+                promise.keep(found)
 
         # Host by host, as engines of the same kind have the same name on all.
         for host in [host and f"@{host}" for host in hosts]:
             engines = {engine: f"{engine}{host}" for engine in self._engines}
-            self._questions.ask_actors(engines, message, partial(answered, host), within_s)
+            self._questions.ask_actors(engines, message, within_s).on_settled(partial(answered, host))
+        return promise

@@ -84,30 +84,24 @@ class Volumes(Part):
         return changed.then(lambda done: {"status": "ok", "name": request.volume} | done)
 
     def _removed(self, node: str, volume: str) -> Promise:
-        promise = self._door.context.promise()
-
-        def done(problem: str) -> None:
+        def done(problem: str) -> dict[str, str]:
             if problem:
                 why = f"the volume {volume} still exists on {node}: {problem}"
-                promise.fail(Conflict(why, hint="remove what uses it, and try again"))
-            else:
-                promise.keep({"status": "ok", "name": volume})
+                raise Conflict(why, hint="remove what uses it, and try again")
+            return {"status": "ok", "name": volume}
 
-        self._replicas.remove_volume(node, volume, done)
-        return promise
+        return self._replicas.remove_volume(node, volume).then(done)
 
     def _measured(self, shown: Any) -> Promise:
         """The volumes with what only the engines know of each copy."""
-        promise = self._door.context.promise()
 
-        def read(engines: list[dict[str, Any]]) -> None:
+        def read(engines: list[dict[str, Any]]) -> Any:
             for volume in shown["results"]:
                 for copy in volume["copies"]:
                     copy |= _measurements(volume["name"], copy["nodes"], engines)
-            promise.keep(shown)
+            return shown
 
-        self._replicas.volumes(read)
-        return promise
+        return self._replicas.volumes().then(read)
 
 
 def _measurements(name: str, nodes: list[str], engines: list[dict[str, Any]]) -> dict[str, Any]:
