@@ -35,7 +35,7 @@ from raftyard.actors.storage.syncing import sync, sync_folder
 from raftyard.api.http_client import NoServer
 
 from . import plain_http
-from .client import connect
+from .client import Failed, connect
 from .host_backups import Copy, copy_clusters, in_one_process
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ ENCRYPTED_FORMAT = 4
 """The logs are compressed and encrypted."""
 
 
-class CannotCopy(Exception):
+class CannotCopy(Failed):
     """Why nothing was copied, in one line that says what to do."""
 
 

@@ -12,6 +12,7 @@ from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.syncing import sync_folder
 
+from .client import Failed
 from .private_files import write_private
 from .server_output import print_line
 
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from raftyard.actors.storage.encryption import Cipher
 
 
-class KeyUnusable(Exception):
+class KeyUnusable(Failed):
     """Why the data cannot be read or encrypted, in one line that says what to do."""
 
 

@@ -17,6 +17,7 @@ from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.api.addresses import in_url
 
+from .client import Invalid
 from .server_output import print_line
 from .settings import ALL_ADDRESSES, Settings, peer_port
 
@@ -39,7 +40,7 @@ class Join(NamedTuple):
     token: str
 
 
-class JoinFailed(Exception):
+class JoinFailed(Invalid):
     """Why this host is no part of a cluster, in one line that says what to do."""
 
 

@@ -16,6 +16,7 @@ from tempfile import TemporaryDirectory
 
 from raftyard.api.encrypted_connection import ServerCertificate
 
+from .client import Invalid
 from .private_files import write_private
 from .settings import ALL_ADDRESSES
 
@@ -28,7 +29,7 @@ BEGIN, END = datetime(2020, 1, 1, tzinfo=UTC), datetime(2120, 1, 1, tzinfo=UTC)
 SIOCGIFADDR = 0x8915
 
 
-class CertificateBroken(Exception):
+class CertificateBroken(Invalid):
     """Why there is no certificate, in one line that says what to do."""
 
 

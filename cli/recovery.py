@@ -25,12 +25,13 @@ from raftyard.actors.storage.folder import ClusterFolder, DataFolder, HomeFile
 from raftyard.actors.storage.hosts_file import HostsFile
 
 from .backups import up_to_date
+from .client import Failed
 
 if TYPE_CHECKING:
     from raftyard.actors.storage.encryption import Cipher
 
 
-class CannotRecover(Exception):
+class CannotRecover(Failed):
     """Why nothing was changed. The message is a single line that says what to do."""
 
 

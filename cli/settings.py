@@ -24,6 +24,8 @@ import msgspec
 from raftyard.actors.storage.text_files import read_text
 from raftyard.api.addresses import in_url
 
+from .client import Invalid
+
 Kind = Literal["container", "process"]
 Page = Literal["full", "read-only", "off"]
 StackNetwork = Literal["local", "encrypted", "unencrypted"]
@@ -38,7 +40,7 @@ ALL_ADDRESSES = ("0.0.0.0", "::")
 """As an address to listen on."""
 
 
-class SettingError(ValueError):
+class SettingError(Invalid):
     """The value of a setting is invalid. The message names the setting, what was expected, and where to set it."""
 
 
