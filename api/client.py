@@ -37,7 +37,7 @@ class Client(HttpClient):
 
     def service(self, name: str) -> Answer:
         """One service, and why replicas wait."""
-        return dict(self.ask("GET", f"services/{name}"))
+        return self.ask("GET", f"services/{name}")
 
     def nodes(self) -> list[Answer]:
         """All nodes: `address`, `accessible` and `stats`."""
@@ -45,19 +45,17 @@ class Client(HttpClient):
 
     def node(self, name: str) -> Answer:
         """The state and settings of a node."""
-        return dict(self.ask("GET", f"nodes/{name}"))
+        return self.ask("GET", f"nodes/{name}")
 
     # -- services
 
     def submit(self, body: Mapping[str, Any], *, within: Within = None) -> Answer:
         """Submit a service call."""
         if within is None:
-            return dict(self.ask("POST", "service", body))
+            return self.ask("POST", "service", body)
         wait_s = _seconds(within)
         patience_s = wait_s + self.timeout_s
-        return dict(
-            self.ask("POST", "service", body, timeout_s=patience_s, wait="executed", timeout=f"{wait_s:g}s")
-        )
+        return self.ask("POST", "service", body, timeout_s=patience_s, wait="executed", timeout=f"{wait_s:g}s")
 
     def scale(self, replicas: Mapping[str, int], *, within: Within = None) -> list[Answer]:
         """Set the numbers of replicas of services."""
@@ -99,7 +97,7 @@ class Client(HttpClient):
         if not isinstance(document.get("stack"), str):
             raise InvalidRequest("'stack' is missing: the name of the stack", path="$.stack")
         body = {key: value for key, value in document.items() if key != "stack"}
-        shown: Answer = self.ask("PUT", f"stacks/{document['stack']}", body)
+        shown = self.ask("PUT", f"stacks/{document['stack']}", body)
         self._until_there("deploy", shown["services"], within)
         return shown
 
@@ -173,26 +171,26 @@ class Client(HttpClient):
 
     def transfer(self, node: str | None = None) -> Answer:
         """Transfer leadership to a node, or to the most up-to-date one."""
-        return dict(self.ask("POST", "transfer", None if node is None else {"target": node}))
+        return self.ask("POST", "transfer", None if node is None else {"target": node})
 
     # -- the cluster
 
     def settings(self, **changes: Any) -> Answer:
         """Change cluster-wide settings, for example `preemption=True`, and return all of them."""
-        return dict(self.ask("PATCH", "settings", changes) if changes else self.ask("GET", "settings"))
+        return self.ask("PATCH", "settings", changes) if changes else self.ask("GET", "settings")
 
     def rebalance(self, max_moves: int = 100, *, max_parallel: int = 1, dry_run: bool = False) -> Answer:
         """Move at most this many replicas to even out the load, and return the plan."""
         order = {"max_moves": max_moves, "max_parallel": max_parallel, "dry_run": dry_run}
-        return dict(self.ask("POST", "rebalance", order))
+        return self.ask("POST", "rebalance", order)
 
     # -- internals
 
     def _patch(self, name: str, spec: Mapping[str, Any]) -> Answer:
         try:
-            return dict(self.ask("PATCH", f"services/{name}", spec))
+            return self.ask("PATCH", f"services/{name}", spec)
         except UnknownService:
-            return dict(self.ask("PUT", f"services/{name}", spec, version=0))
+            return self.ask("PUT", f"services/{name}", spec, version=0)
 
     def _connect(self, links: str | Iterable[str], state: int) -> None:
         matrix: dict[str, dict[str, int]] = {}

@@ -35,12 +35,9 @@ class EventsResource(Resource):
         elif asked.wait_s is not None:
             self._wait(resp, asked, wanted, log.last_seq)
         elif asked.since is None:
-            self._answer(resp, as_json(newest(log, wanted, asked.limit), self._clusters.times()))
+            resp.data = as_json(newest(log, wanted, asked.limit), self._clusters.times())
         else:
-            self._answer(resp, as_json(read(log, asked.since, wanted, asked.limit), self._clusters.times()))
-
-    def _answer(self, resp: Response, data: bytes) -> None:
-        resp.data = data
+            resp.data = as_json(read(log, asked.since, wanted, asked.limit), self._clusters.times())
 
     def _wait(self, resp: Response, asked: EventRange, wanted: EventFilter, last_seq: int) -> None:
         assert asked.wait_s is not None

@@ -70,7 +70,7 @@ class HttpClient:
 
     def ask(
         self, method: str, path: str, body: Any = None, *, timeout_s: float | None = None, **query: Any
-    ) -> Any:
+    ) -> Answer:
         """Return the decoded response of `/clusters/{cluster}/path`. Query parameters that are None are omitted.
         Raises RaftyardError."""
         return self.ask_server(
@@ -94,14 +94,15 @@ class HttpClient:
 
     def ask_server(
         self, method: str, path: str, body: Any = None, *, timeout_s: float | None = None, **query: Any
-    ) -> Any:
+    ) -> Answer:
         """Send a request to a path of the server, which may belong to no cluster, and return the answer."""
         with self._open(method, path, body, query, timeout_s or self.timeout_s) as response:
-            return self._read(lambda: json.load(response))
+            answer: Answer = self._read(lambda: json.load(response))
+        return answer
 
     def all(self, path: str) -> Answer:
         """Return a complete list, regardless of the number of pages. Raises RaftyardError."""
-        listed: Answer = self.ask("GET", path, limit=PAGE)
+        listed = self.ask("GET", path, limit=PAGE)
         results = listed["results"]
         while len(results) < listed["metadata"]["count"]:
             page = self.ask("GET", path, limit=PAGE, offset=len(results))["results"]

@@ -29,8 +29,7 @@ certificate.add_command(server)
 @shown_as(CERTIFICATES)
 def _list(client: Client) -> Answer:
     """List certificates, with the domains for which they are valid."""
-    shown: Answer = client.ask_server("GET", "certificates")
-    return shown
+    return client.ask_server("GET", "certificates")
 
 
 @certificate.command("add")

@@ -24,8 +24,7 @@ def cluster() -> None:
 @shown_as(CLUSTERS)
 def _list(client: Client) -> Answer:
     """List the clusters of a server."""
-    listed: Answer = client.ask_server("GET", "clusters")
-    return listed
+    return client.ask_server("GET", "clusters")
 
 
 def _details(stats: Answer) -> Iterator[str | Rows]:
@@ -43,7 +42,7 @@ def _details(stats: Answer) -> Iterator[str | Rows]:
 def _inspect(client: Client, name: str | None) -> Answer:
     """Show the nodes and services of a cluster."""
     client.cluster = name or client.cluster
-    shown: Answer = client.ask("GET", "stats")
+    shown = client.ask("GET", "stats")
     return shown | {"health": ask_health(client)}
 
 

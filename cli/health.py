@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, Protocol
 
 from raftyard.actors.errors import NotFound
 from raftyard.actors.problems.words import counted
+from raftyard.api.client import Client
 from raftyard.api.http_client import Rejected
 
 from .printing import Answer
@@ -22,23 +22,14 @@ _TOO_OLD = {
 }
 
 
-class Asks(Protocol):
-    """The part of `Client` that is needed."""
-
-    def ask(self, method: str, path: str, body: Any = None, **query: Any) -> Any:
-        """The decoded response."""
-        ...
-
-
-def ask_health(client: Asks) -> Answer:
+def ask_health(client: Client) -> Answer:
     """The server's answer. Older versions have none."""
     try:
-        found: Answer = client.ask("GET", "health")
+        return client.ask("GET", "health")
     except (NotFound, Rejected) as error:
         if isinstance(error, Rejected) and error.status != 404:
             raise
         return _TOO_OLD
-    return found
 
 
 def summary(health: Answer) -> Iterator[str]:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from base64 import b64decode
 from collections.abc import Sequence
-from typing import Any
 
 import msgspec
 from msgspec.structs import asdict
@@ -50,7 +49,7 @@ def copy_clusters(client: HttpClient) -> list[Copy]:
 
 def _copy(client: HttpClient, cluster: str) -> Restored:
     path = f"clusters/{cluster}/copy"
-    part: dict[str, Any] = client.ask_server("GET", path)
+    part = client.ask_server("GET", path)
     version, term, data = part["version"], part["term"], b64decode(part["data"])
     while len(data) < part["size"]:
         part = client.ask_server("GET", path, version=version, offset=len(data))

@@ -21,8 +21,7 @@ def host() -> None:
 @shown_as(HOSTS)
 def _list(client: Client) -> Answer:
     """List hosts. A cluster in a single process has none."""
-    shown: Answer = client.ask("GET", "hosts")
-    return shown
+    return client.ask("GET", "hosts")
 
 
 @host.command("token")

@@ -44,14 +44,6 @@ class JoinFailed(Invalid):
     """Why this host is no part of a cluster, in one line that says what to do."""
 
 
-def _check(data: DataFolder, order: Found | Join | None) -> None:
-    """Whether a host may begin with this folder. Raises JoinFailed, StorageBroken."""
-    if isinstance(order, Join) and data.clusters():
-        raise JoinFailed(
-            f"{data.path} contains clusters; to join another one, use an empty directory with --data"
-        )
-
-
 def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder) -> HostsFile:
     """A member is started like a host that joins. Usually that is its first command again, which changes nothing. If
     all hosts have new addresses, the command of one of them says where it is now, and it learns about the others."""
@@ -113,7 +105,10 @@ def open_host(
             "clusters on several hosts need pyzmq; install it with pip install 'raftyard[hosts]'"
         ) from None
     if file is None:
-        _check(data, order)
+        if isinstance(order, Join) and data.clusters():
+            raise JoinFailed(
+                f"{data.path} contains clusters; to join another one, use an empty directory with --data"
+            )
         id = token_hex(4)
         file = HostsFile(id=id, key=new_key(), hosts=Hosts(founder="" if isinstance(order, Join) else id))
     if file.has_left:

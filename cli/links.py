@@ -44,8 +44,7 @@ def _list(client: Client) -> Answer:
 @shown_as(lambda link: [Rows(LINKS, [link], is_single=True)], has_addresses=True)
 def _inspect(client: Client, source: str, target: str) -> Answer:
     """Show one direction of the connection between two nodes."""
-    shown: Answer = client.ask("GET", f"links/{source}/{target}")
-    return shown
+    return client.ask("GET", f"links/{source}/{target}")
 
 
 @link.command("cut")

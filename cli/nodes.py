@@ -55,8 +55,7 @@ def _details(shown: Answer) -> list[Rows]:
 @shown_as(_details)
 def _inspect(client: Client, name: str) -> Answer:
     """Show the state and settings of a node."""
-    shown: Answer = client.ask("GET", f"nodes/{name}")
-    return shown
+    return client.ask("GET", f"nodes/{name}")
 
 
 def with_pace(command: Callable[..., Any]) -> Callable[..., Any]:

@@ -44,8 +44,7 @@ def _add(client: Client, receiver: str, name: str) -> None:
 @shown_as(RECEIVERS)
 def _list(client: Client) -> Answer:
     """List who is notified."""
-    shown: Answer = client.ask_server("GET", "receivers")
-    return shown
+    return client.ask_server("GET", "receivers")
 
 
 @notify.command("test")

@@ -47,8 +47,7 @@ def _login(client: Client, server: str, username: str, password_stdin: bool) -> 
 @shown_as(REGISTRIES)
 def _list(client: Client) -> Answer:
     """List the registries to which all hosts are logged in."""
-    shown: Answer = client.ask_server("GET", "registries")
-    return shown
+    return client.ask_server("GET", "registries")
 
 
 @registry.command("logout")

@@ -17,8 +17,9 @@ import msgspec
 
 from raftyard.actors.errors import Unavailable
 from raftyard.actors.parsing.printable import printable
+from raftyard.api.client import Client
 
-from .health import Asks, ask_health, described
+from .health import ask_health, described
 from .screen import interruptible
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
@@ -61,7 +62,7 @@ def with_wait(command: _Command) -> _Command:
     return wait(limit(command))
 
 
-def follow(client: Asks, deployed: dict[str, Any], timeout_s: float, *, is_quiet: bool = False) -> int:
+def follow(client: Client, deployed: dict[str, Any], timeout_s: float, *, is_quiet: bool = False) -> int:
     """Print the progress of the services of a stack until all run, one fails for good, or the time is up. Returns the
     exit code.
 
@@ -75,14 +76,14 @@ def follow(client: Asks, deployed: dict[str, Any], timeout_s: float, *, is_quiet
     return _follow(client, names, f"{stack}_", deployed["services"], timeout_s, is_quiet=is_quiet)
 
 
-def follow_services(client: Asks, changed: Sequence[dict[str, Any]], timeout_s: float) -> int:
+def follow_services(client: Client, changed: Sequence[dict[str, Any]], timeout_s: float) -> int:
     """Follow single services until they are ready. `changed` contains the responses to their changes."""
     return _follow(client, lambda: (service["name"] for service in changed), "", changed, timeout_s)
 
 
 @interruptible("no longer waiting; the deployment continues")
 def _follow(
-    client: Asks,
+    client: Client,
     names: Callable[[], Iterator[str]],
     prefix: str,
     changed: Sequence[dict[str, Any]],
@@ -169,7 +170,7 @@ class _Service(NamedTuple):
     tasks: list[dict[str, Any]]
 
     @classmethod
-    def read(cls, client: Asks, name: str) -> _Service:
+    def read(cls, client: Client, name: str) -> _Service:
         view = client.ask("GET", f"services/{name}")
         return cls(view, client.ask("GET", f"services/{name}/tasks", limit=1000)["results"])
 

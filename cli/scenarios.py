@@ -185,7 +185,7 @@ def _campaign(scenario: Scenario, options: dict[str, Any]) -> bool:
     text = read_text(Path(scenario.file))
     first = options["seed"] or 0
     seeds = range(first, first + options["seeds"])
-    shown = _Progress(scenario.title, len(seeds))
+    shown = _Progress(len(seeds))
     with signals_raise():
         try:
             with _executor(options["dask"], options["jobs"]) as executor:
@@ -290,10 +290,9 @@ class _Progress:
     """A progress line that is updated in place, only on a terminal: the number of seeds, the speed, and the remaining
     time."""
 
-    def __init__(self, title: str, seeds: int) -> None:
+    def __init__(self, seeds: int) -> None:
         from raftyard.actors.scenarios import Campaign
 
-        self._title = title
         self._is_shown = sys.stderr.isatty()
         self.campaign = Campaign(seeds=seeds)
         """The state when it was last printed."""

@@ -75,7 +75,7 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
 @shown_as(_details, has_addresses=True)
 def _inspect(client: Client, name: str) -> Answer:
     """Show a service and its replicas."""
-    shown: Answer = client.ask("GET", f"services/{name}")
+    shown = client.ask("GET", f"services/{name}")
     return shown | {"tasks": client.all(f"services/{name}/tasks")["results"]}
 
 

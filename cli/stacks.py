@@ -157,8 +157,7 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
 @shown_as(_details)
 def _inspect(client: Client, name: str) -> Answer:
     """Show the services of a stack."""
-    shown: Answer = client.ask("GET", f"stacks/{name}")
-    return shown
+    return client.ask("GET", f"stacks/{name}")
 
 
 @stack.command("services")

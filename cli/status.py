@@ -57,7 +57,7 @@ def _with_exit_code(command: Callable[..., None]) -> Callable[..., None]:
 @shown_as(_lines)
 def status(client: Client) -> Answer:
     """Show whether all is well, and if not, what is wrong and what helps."""
-    stats: Answer = client.ask("GET", "stats", limit=1000)
+    stats = client.ask("GET", "stats", limit=1000)
     health = ask_health(client)
     click.get_current_context().meta[_LEVEL] = health["level"]
     return stats | {"health": health}

@@ -48,8 +48,7 @@ def _create(
 @shown_as(TOKENS)
 def _list(client: Client) -> Answer:
     """List tokens and their rights."""
-    shown: Answer = client.ask_server("GET", "tokens")
-    return shown
+    return client.ask_server("GET", "tokens")
 
 
 @token.command("replace")

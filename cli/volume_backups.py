@@ -7,9 +7,9 @@ import time
 import click
 
 from raftyard.actors.errors import Unavailable
+from raftyard.api.client import Client
 
 from .client import Failed
-from .health import Asks
 from .printing import Answer, Rows
 from .screen import interruptible
 from .tables import BACKUPS
@@ -26,7 +26,7 @@ def backups_shown(shown: Answer) -> list[str | Rows]:
 
 
 @interruptible("no longer waiting; the backup continues")
-def follow_backup(client: Asks, path: str) -> None:
+def follow_backup(client: Client, path: str) -> None:
     """Wait for the backup of the volume with this path. Raises Failed if it has failed."""
     shown = _after(client, path, "backup")
     if shown["problem"]:
@@ -35,7 +35,7 @@ def follow_backup(client: Asks, path: str) -> None:
 
 
 @interruptible("no longer waiting; the volume is still being restored")
-def follow_restore(client: Asks, path: str) -> None:
+def follow_restore(client: Client, path: str) -> None:
     """The same until a backup has been restored."""
     shown = _after(client, path, "restore")
     if shown["restore_problem"]:
@@ -43,16 +43,16 @@ def follow_restore(client: Asks, path: str) -> None:
     click.echo(f"{shown['name']} restored; {shown['service']} continues with it")
 
 
-def follow_list(client: Asks, path: str) -> None:
+def follow_list(client: Client, path: str) -> None:
     """Wait until it is known which backups there are."""
     _after(client, path, "list")
 
 
-def _after(client: Asks, path: str, kind: str) -> Answer:
+def _after(client: Client, path: str, kind: str) -> Answer:
     """The backups of a volume, once this is no longer under way."""
     while True:
         try:
-            shown: Answer = client.ask("GET", f"{path}/backups")
+            shown = client.ask("GET", f"{path}/backups")
         except Unavailable:
             shown = {"under_way": kind}  # During an election there is no response, but the request is in the log.
         if shown["under_way"] != kind:

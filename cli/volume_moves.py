@@ -8,9 +8,9 @@ import click
 
 from raftyard.actors.errors import Unavailable
 from raftyard.actors.problems.words import mebibytes, some
+from raftyard.api.client import Client
 
 from .client import Failed
-from .health import Asks
 from .printing import Answer
 from .rollout import Screen, Standing
 from .screen import interruptible
@@ -19,7 +19,7 @@ EVERY_S = 0.3
 
 
 @interruptible("no longer waiting; the move continues")
-def follow_move(client: Asks, path: str, begun: Answer, node: str) -> None:
+def follow_move(client: Client, path: str, begun: Answer, node: str) -> None:
     """Print the progress of a volume with this path, and how the move has ended. Raises Failed if it has failed."""
     screen, name, move = Screen(), begun["name"], begun["move"]
     node = move["node"] if move else node  # Users can also write its address.

@@ -106,7 +106,7 @@ class _Reader:
         top, of_service = (*_TOP, *_TOP_IGNORED), (*_KNOWN, *_IGNORED)
         check_places(document, top=top, of_service=of_service, of_deploy=compose_deploy.DEPLOY)
         self._top = self.notes.keys(document, "$", _TOP, _TOP_IGNORED)
-        self._shared = Shared(self._top, self.notes)
+        self._shared = Shared(self._top)
         self._services = self._top.get("services") or {}
         if not isinstance(self._services, Mapping) or not self._services:
             raise InvalidCall("$.services", "a stack has at least one service", f"send for example {EXAMPLE}")
