@@ -92,7 +92,7 @@ class ActorClusters:
         """A cluster with its nodes, connections, services and leader."""
         last_seq = self._system.events.last_seq  # read first: the response includes the effect of all events up to it
         question = DescribeCluster(detail=view, offset=page.offset, limit=page.limit)
-        shown = self.ask(cluster, question)
+        shown: Answer = self.ask(cluster, question)
         return shown | self.times() | {"last_seq": last_seq}
 
     def create_cluster(self, request: NewCluster) -> Answer:

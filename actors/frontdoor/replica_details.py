@@ -64,7 +64,7 @@ class ReplicaDetails(Part):
             return self._questions.ask_leader(asked, missing).then(lambda _: found)
 
         def message(ref: int, _: str) -> ReadOutput:
-            wanted = asdict(request) | {"after": tuple(request.after.items())}
+            wanted: dict[str, Any] = asdict(request) | {"after": tuple(request.after.items())}
             return ReadOutput(ref=ref, reply_to=self._door.context.name, cluster=self._cluster, **wanted)
 
         return self._ask(message, OUTPUT_S).then(read)
