@@ -9,9 +9,9 @@ processed.
     server.stop(grace_s=5)
 
 Waitress gives each server its own loop and pool, about a dozen threads per port. Here, all listeners share one loop
-and one pool, so 200 ports need 200 sockets and no threads. Only this module, connection.py and event_loop.py depend on
-internals of waitress 3.0: TcpWSGIServer, HTTPChannel, WSGITask, and the map of wasyncore. A failed bind leaves an
-incomplete listener in the map, which ends the loop. Therefore, sockets are bound here.
+and one pool, so 200 ports need 200 sockets and no threads. This needs internals of waitress, which
+docs/decisions/waitress.md lists. A failed bind leaves an incomplete listener in its map, which ends the loop.
+Therefore, sockets are bound here.
 """
 
 from __future__ import annotations
@@ -23,9 +23,8 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from waitress.adjustments import Adjustments  # type: ignore[import-untyped]
 from waitress.server import TcpWSGIServer  # type: ignore[import-untyped]
 
 from .connection import Channel, with_streams
@@ -75,7 +74,7 @@ class Server:
         self._certificate = certificate
         self._app = app
         self._threads = threads
-        self._settings = _settings(threads)
+        self._settings = _settings()
         self._loop = Loop()
         self._listeners: dict[int, _Listener] = {}
         self._lock = threading.Lock()
@@ -202,18 +201,17 @@ class _Listener(TcpWSGIServer):  # type: ignore[misc]
         loop: Loop,
         sock: socket.socket,
         pool: Pool,
-        settings: Adjustments,
+        settings: dict[str, Any],
         deadlines: Deadlines,
         certificate: ServerCertificate | None,
     ) -> None:
         where = (sock.family, sock.type, sock.proto, sock.getsockname())
-        super().__init__(app, loop, False, sock, pool, settings, sockinfo=where, bind_socket=False)
+        super().__init__(app, loop, _sock=sock, dispatcher=pool, sockinfo=where, bind_socket=False, **settings)
         self.trigger.close()
         self.loop = loop
         self.deadlines = deadlines
         self.certificate = certificate
         self.channel_class = _channel_class(certificate)
-        self.accept_connections()
 
     def readable(self) -> bool:
         is_listening: bool = super().readable()
@@ -316,15 +314,13 @@ def _most_connections() -> int:
     return MAX_CONNECTIONS if soft == resource.RLIM_INFINITY else max(16, min(MAX_CONNECTIONS, soft - OTHER_FILES))
 
 
-def _settings(threads: int) -> Adjustments:
-    return Adjustments(
-        listen="127.0.0.1:0",
-        threads=threads,
-        ident=None,
-        backlog=BACKLOG,
-        connection_limit=_most_connections(),
-        max_request_body_size=MAX_BODY_BYTES + 1,  # Waitress rejects this size as well.
-        max_request_header_size=MAX_HEADER_BYTES,
-        channel_timeout=IDLE_TIMEOUT_S,
-        asyncore_use_poll=True,
-    )
+def _settings() -> dict[str, Any]:
+    """Arguments as for `waitress.serve`. Those for its threads, its loop and its timeout would have no effect here."""
+    return {
+        "listen": "127.0.0.1:0",
+        "ident": None,
+        "backlog": BACKLOG,
+        "connection_limit": _most_connections(),
+        "max_request_body_size": MAX_BODY_BYTES + 1,  # Waitress rejects this size as well.
+        "max_request_header_size": MAX_HEADER_BYTES,
+    }

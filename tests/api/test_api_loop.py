@@ -197,7 +197,7 @@ def test_a_long_response_in_parts_does_not_block_other_clients(slow):
         return body() if is_long else [b"/a"]
 
     server = Server(app)
-    server._settings.outbuf_high_watermark = 1 << 20
+    server._settings["outbuf_high_watermark"] = 1 << 20
     server.start()
     port = server.open(0)
     with connect(port) as client, connect(port) as other:

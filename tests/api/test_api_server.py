@@ -412,7 +412,7 @@ def test_a_client_that_reads_no_responses_gets_only_the_first_and_occupies_no_th
 def test_connections_leave_open_files_to_the_rest_of_the_program(gate, monkeypatch):
     monkeypatch.setattr("resource.getrlimit", lambda _: (1_024, 4_096))
     server = Server(gate)
-    assert server._settings.connection_limit == 1_024 - 256
+    assert server._settings["connection_limit"] == 1_024 - 256
     server.stop()
 
 
