@@ -17,6 +17,7 @@ from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.api.addresses import in_url
 
+from .client import Invalid
 from .server_output import print_line
 from .settings import ALL_ADDRESSES, Settings, peer_port
 
@@ -39,16 +40,8 @@ class Join(NamedTuple):
     token: str
 
 
-class JoinFailed(Exception):
+class JoinFailed(Invalid):
     """Why this host is no part of a cluster, in one line that says what to do."""
-
-
-def _check(data: DataFolder, order: Found | Join | None) -> None:
-    """Whether a host may begin with this folder. Raises JoinFailed, StorageBroken."""
-    if isinstance(order, Join) and data.clusters():
-        raise JoinFailed(
-            f"{data.path} contains clusters; to join another one, use an empty directory with --data"
-        )
 
 
 def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder) -> HostsFile:
@@ -112,7 +105,10 @@ def open_host(
             "clusters on several hosts need pyzmq; install it with pip install 'raftyard[hosts]'"
         ) from None
     if file is None:
-        _check(data, order)
+        if isinstance(order, Join) and data.clusters():
+            raise JoinFailed(
+                f"{data.path} contains clusters; to join another one, use an empty directory with --data"
+            )
         id = token_hex(4)
         file = HostsFile(id=id, key=new_key(), hosts=Hosts(founder="" if isinstance(order, Join) else id))
     if file.has_left:
