@@ -22,9 +22,15 @@ from .placement.free_slots import spread, take_away
 from .placement.scored_placer import PROFILES, Placed, Placer, Unplaced
 from .reasons import Explanation, explain, why_update_waits
 from .rebalancing.cluster_plan import EvenPlan, even_plan
-from .rebalancing.fleet_plan import Move, RebalancePlan, even_fleet, plan_rebalance, steps
-from .rebalancing.problem import Balance
-from .rebalancing.reassignment import Reassignment
+from .rebalancing.reassignment import (
+    Balance,
+    Move,
+    Reassignment,
+    RebalancePlan,
+    even_fleet,
+    plan_rebalance,
+    steps,
+)
 from .reconcile import plan_call, plan_repair
 
 __all__ = [

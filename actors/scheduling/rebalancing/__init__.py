@@ -8,8 +8,5 @@
 # layout.py          which node has which task, and what that costs, updated move by move
 # search.py          the search for moves that reduce the cost
 #
-# For programs with a fleet of their own, without a cluster:
-#
-# fleet_plan.py      an ordered list of moves for a fleet
-# reassignment.py    the fleet, with more rules and costs than a cluster has
+# reassignment.py    for programs with a fleet of their own; clusters need nothing of it
 """

@@ -2,7 +2,7 @@
 
 The fair share of a node is the same fraction of its capacity as for all others, for each resource. The load above it
 is the cost. The node with the highest cost gives up the replica whose move reduces the cost most
-(`fleet_plan.even_fleet` uses the same cost), so the first moves are the best ones for their number. If no single
+(`reassignment.even_fleet` uses the same cost), so the first moves are the best ones for their number. If no single
 move helps, two replicas are exchanged. After that, each service is spread more evenly, as long as the load stays as
 even (`service_spread.py`). Replicas that should be in another group of nodes, such as a zone, move before all others,
 which would otherwise take their places.

@@ -23,17 +23,9 @@ class Layout:
     def __init__(self, fleet: Problem) -> None:
         self.fleet = fleet
         self.place = fleet.home.copy()
-        need, capacity = fleet.requirement.T, fleet.capacity.T
-        self.need = _floats(need)
-        self.room = _floats(capacity) - self._on_nodes(self.need)
-        # Load and balance are handled in the same way: each is a level that a task raises by a constant, and that has
-        # a cost above 0.
-        self._step = _floats([*need, *(need[b.second] - b.target * need[b.first] for b in fleet.balances)])
-        unbalanced = [b.target * capacity[b.first] - capacity[b.second] for b in fleet.balances]
-        self._level = _floats([*-fleet.safety.T, *unbalanced]) + self._on_nodes(self._step)
-        self._weight = _floats([*fleet.resource_weight, *(b.weight for b in fleet.balances)])
-        self.node_cost = self._weight @ np.maximum(self._level, 0.0)
-        self.cost = float(self.node_cost.sum())
+        self.need = _floats(fleet.requirement.T)
+        self.room = _floats(fleet.capacity.T) - self._on_nodes(self.need)
+        self._set_levels(-fleet.safety.T, self.need, fleet.resource_weight)
         # Only services with a limit have a row of counts. All others share the last one, which stays 0.
         limited = np.flatnonzero(fleet.max_per_node < UNLIMITED)
         row_of = np.full(fleet.max_per_node.size, limited.size, dtype=np.int64)
@@ -43,6 +35,15 @@ class Layout:
         self._held = np.zeros((limited.size + 1, fleet.nodes), dtype=np.int32)
         np.add.at(self._held, (self._row, self.place), 1)
         self._held[-1] = 0
+
+    def _set_levels(self, empty: Iterable[object], steps: Iterable[object], weights: Iterable[object]) -> None:
+        """A level, such as the load of a resource beyond its safety level, has a cost above 0. For each one: its value
+        on each node without tasks, by how much each task raises it, and the cost of a unit."""
+        self._step = _floats(steps)
+        self._level = _floats(empty) + self._on_nodes(self._step)
+        self._weight = _floats(weights)
+        self.node_cost = self._weight @ np.maximum(self._level, 0.0)
+        self.cost = float(self.node_cost.sum())
 
     def _on_nodes(self, amounts: Floats) -> Floats:
         """float64[rows, N]: the sums of these amounts of each task on each node."""

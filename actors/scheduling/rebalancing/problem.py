@@ -2,7 +2,7 @@
 
 Every task has a home, the node on which it currently runs. It can move to an eligible node that has room for it, and
 that has fewer than the maximum number of tasks of its service. The cost consists of the load of nodes above their
-safety levels, free resources in unbalanced proportions, and moves.
+safety levels, and moves.
 """
 
 from __future__ import annotations
@@ -15,17 +15,6 @@ from ...state.number_runs import Ints, Mask
 
 UNLIMITED = 2**31 - 1
 FINENESS = 16  # scales weights, which are integers, to reduce rounding errors
-
-
-@dataclass(frozen=True, kw_only=True)
-class Balance:
-    """For each free unit of `first` on a node, `target` units of `second` should be free as well. `weight` is the
-    cost per unit."""
-
-    first: int
-    second: int
-    target: int
-    weight: int
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -43,7 +32,6 @@ class Problem:
     task_move_cost: Ints  # [T]
     eligible: Mask  # [kinds, N]: the nodes to which tasks of each kind can move
     kind: Ints  # [T]: the row in `eligible`
-    balances: tuple[Balance, ...] = ()
 
     @property
     def nodes(self) -> int:

@@ -38,7 +38,7 @@ def test_prices_are_what_a_move_changes_and_infinite_just_when_the_judge_refuses
 @pytest.mark.parametrize("seed", range(60))
 def test_an_exchange_costs_what_its_two_moves_cost(seed: int) -> None:
     given = replace(instance(seed, tight=seed % 3 == 0), service_weight=0, machine_weight=0)
-    layout, homes = Layout(fleet_of(given).problem()), list(given.initial)
+    layout, homes = ReassignmentLayout(fleet_of(given)), list(given.initial)
     for task, here in enumerate(homes):
         for other, price in enumerate(layout.exchange_prices(task).tolist()):
             after = list(homes)
