@@ -9,17 +9,18 @@ from .changes import Change
 from .containers import Healthcheck
 from .records import Outcome, Refused
 from .services import Service
-from .specs import TEMPORARY, RestartPolicy, ServiceSpec, is_temporary
+from .specs import TEMPLATE, TEMPORARY, RestartPolicy, ServiceSpec, is_temporary
 from .tables import ClusterTables
 
 LONGEST_S = 86_400
-_SAME = (
-    *("description", "image", "env", "reservations", "limits", "placement", "simulate", "priority", "runtime"),
-    *("user", "working_dir", "volumes", "secrets", "configs", "network_mode", "pid", "ipc", "extra_hosts", "dns"),
-    *("init", "read_only", "privileged", "cap_add", "cap_drop", "devices", "group_add", "security_opt", "sysctls"),
-    *("ulimits", "shm_size_mib", "pull_policy", "logging"),
+_OWN = (
+    *("command", "entrypoint", "tty", "stdin_open", "healthcheck", "stop_signal", "stop_grace_period_s"),
+    *("ports", "hostname", "container_name", "container_labels", "networks"),
+    *("engine_options", "force_update", "cluster"),
 )
-"""What it has from the other service. Nothing by which clients or other programs would find it."""
+"""The parts of the template that it does not copy from the other service: those about its program, and those by which
+clients or other programs would find it."""
+_SAME = ("description", "placement", "priority", *[field for field in TEMPLATE if field not in _OWN])
 
 
 def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryService) -> Outcome:

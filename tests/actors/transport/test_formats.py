@@ -26,7 +26,7 @@ default value at the end instead. If that is impossible, increase FORMAT in acto
 format only once all hosts read it."""
 NEEDS_RULES = """
 Older hosts would apply this differently. Increase RULES in actors/state/commands.py, and list it in NEWER with that
-number, so that it waits until all hosts know it."""
+number (a part of a spec in NEWER_IN_SPECS in specs.py), so that it waits until all hosts know it."""
 ADDED = """
 Older versions ignore this. Record it with: python tests/actors/transport/test_formats.py"""
 
