@@ -16,7 +16,6 @@ from functools import lru_cache
 from typing import Any
 
 import msgspec
-import numpy as np
 from msgspec.structs import replace
 
 from .leader import ControlBeat, ControlLoop, ControlTick, UsageShown, answers
@@ -190,7 +189,7 @@ class Node(Member):
         """When a leader last sent assignments."""
         self._worker_load = 0
         self._worker_capacity: int | None = None
-        self._tables = 0
+        self._replicas = 0
         self._handing_over: dict[int, tuple[int, str]] = {}
         """Requested leadership transfers: the sender's `ref` and name, by the `ref` of the core."""
         self._usage = UsageShown()
@@ -427,7 +426,7 @@ class Node(Member):
         if not self._follows(message.leader, message.term):
             return
         self._worker_load, self._worker_capacity = message.load, message.capacity
-        self._tables = message.assignments.replicas
+        self._replicas = message.assignments.replicas
         self._usage.assigned(message.assignments)
         self.context.send(
             self._agent,
@@ -594,14 +593,11 @@ class Node(Member):
     def _members(self) -> dict[str, Any]:
         """Which nodes vote, are down, and are drained or paused, as far as this node knows."""
         table = self.state.node_table()
-        down = np.flatnonzero(table.is_present & ~table.ready).tolist()
-        away = [table.records[number] for number in np.flatnonzero(table.is_present & ~table.open).tolist()]
-        voters = self.raft.membership.names.voters
         return {
-            "voters": frozenset(voters),
+            "voters": frozenset(self.raft.membership.names.voters),
             "has_real": table.has_real,
-            "down": frozenset([table.records[number].name for number in down]),
-            "away": {record.name: record.availability for record in away},
+            "down": frozenset([node.name for node in table.among(table.is_present & ~table.ready)]),
+            "away": {node.name: node.availability for node in table.among(table.is_present & ~table.open)},
         }
 
     def _data_age_s(self, worker: bool) -> int | None:
@@ -680,7 +676,7 @@ class Node(Member):
 
     def statistics(self) -> dict[str, int | float | str]:
         state = self.member_state if self.is_running else "STARTING"
-        return super().statistics() | {"state": state, "replicas": self._tables}
+        return super().statistics() | {"state": state, "replicas": self._replicas}
 
 
 class VoterOfMany(Node):

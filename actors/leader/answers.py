@@ -6,11 +6,10 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
-import numpy as np
 
 from .. import responses
 from ..messages import Question
-from ..scheduling.reasons import compare, why_not, why_update_waits
+from ..scheduling.placement.comparison import compare
 from ..state import gpus, restarts, views
 from ..state.exit_history import Exit, Past
 from ..state.machine import ClusterState
@@ -18,7 +17,7 @@ from ..state.needs import Needs
 from ..state.records import NodeRecord, ServiceRecord, StackRecord, TaskRecord
 from ..state.spec_views import spec_view
 from ..state.specs import nested_cluster
-from ..state.task_states import TaskState
+from ..state.waiting_reasons import explain, why_update_waits
 from . import usage_answers
 from .backup_answers import backups_view
 from .health import health
@@ -238,12 +237,12 @@ def _whole_service(
     view = cast(responses.ServiceDetail, _service(state, record, cluster, now_ms))
     shares = state.load_distribution(record.name)
     view["load_distribution"] = {address(node): replicas for node, replicas in shares.items()}
-    if record.pending:
-        summary, nodes_told = why_not(state, record.name, NODES_TOLD, now_ms)
+    waiting = explain(state, record.name, NODES_TOLD, now_ms)
+    if waiting is not None:
         view["waiting"] = {
             "replicas": record.pending,
-            "summary": summary,
-            "nodes": {address(node): why for node, why in nodes_told},
+            "summary": waiting.summary,
+            "nodes": {address(node): why for node, why in waiting.nodes},
         }
     compared = compare(state, record.name, measured=None if loop is None else loop.usage.measured)
     if compared:
@@ -262,7 +261,7 @@ def _whole_service(
     nodes = state.node_table().records
     if record.update is not None:
         view["update"]["waiting"] = why_update_waits(state, record.name, now_ms)
-        view["update"]["replaced"] = int((state.desired_tasks(record.name).versions == record.template).sum())
+        view["update"]["replaced"] = len(state.desired_tasks(record.name).of_version(record.template))
     exits = {exit.task: exit for exit in state.exits(record.name).values()}
     view["history"] = [
         _past(past, address(nodes[past.node].name), now_ms, exits.get(past.task))
@@ -322,8 +321,7 @@ def _task(task: TaskRecord, now_ms: int, address: Address) -> responses.TaskView
 def _add_restarts(state: ClusterState, tasks: list[Value]) -> None:
     """How often the replicas of this slot have ended and were restarted, as counted by the restart policy."""
     for service in dict.fromkeys(task["service"] for task in tasks):
-        rows = state.restarts(service)
-        counts = dict(zip(rows[:, restarts.SLOT].tolist(), rows[:, restarts.ATTEMPTS].tolist(), strict=True))
+        counts = restarts.attempts(state.restarts(service))
         for task in tasks:
             if task["service"] == service and task["slot"] in counts:
                 task["restarts"] = counts[task["slot"]]
@@ -362,7 +360,7 @@ def node_facts(state: ClusterState, node: NodeRecord, now_ms: int) -> responses.
         if node.drain_ms is not None:
             deadline = max(0, node.drain_ms - now_ms) / 1_000
         stays = state.staying_on(node.name)
-        running = int(np.count_nonzero(state.task_states(node.name)[2] == TaskState.RUNNING))
+        running = len(state.tasks_on(node.name).desired())
         facts["drain"] = {
             "max_parallel": node.drain_parallel,
             "deadline_in_s": deadline,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from typing import Any
 
 from ..problems.allowing import with_joint_setting
@@ -23,11 +23,10 @@ def health(
 ) -> dict[str, Any]:
     """`{"problems": the worst ones, "count": the number of all, "activity": what is going on}`. `wall_ms` is the
     time of day, if this node leads."""
-    running = {name: count for name, (_, count) in state.replica_counts().items()}
-    activity = _activity(state, running)
+    activity = _activity(state)
     found = [
         *node_problems(state, without_engine, activity),
-        *with_joint_setting(service_problems(state, now_ms, running)),
+        *with_joint_setting(service_problems(state, now_ms)),
         *move_problems(state.node_table().moving.moves.values()),
         *(() if wall_ms is None else backup_problems(state, wall_ms)),
         *receiver_problems(state),
@@ -36,19 +35,16 @@ def health(
     return {"problems": by_severity(found)[:MOST], "count": len(found), "activity": activity}
 
 
-def _activity(state: ClusterState, running_by_service: Mapping[str, int]) -> Activity:
+def _activity(state: ClusterState) -> Activity:
     """The numbers and names for sentences about a cluster that is well."""
-    services, running = state.services(), sum(running_by_service.values())
+    services = state.services()
+    running = sum(state.running_count(record.name) for record in services)
     return {
         "services": len(services),
         "running": running,
         "pending": sum(record.pending for record in services),
         "starting": sum(record.placed for record in services) - running,
-        "updating": [
-            record.name
-            for record in services
-            if record.update is not None and record.update.state in ("updating", "rollback_started")
-        ],
+        "updating": [record.name for record in services if record.update is not None and record.update.is_active],
         "nodes": len(state.nodes()),
         "is_simulated": not state.node_table().has_real,
         "closed": [node.name for node in state.nodes() if node.availability != "active"],

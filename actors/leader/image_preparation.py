@@ -8,12 +8,11 @@ known from reports, and the next leader determines it again.
 from __future__ import annotations
 
 import msgspec
-import numpy as np
 
 from ..messages import ImageStatus
 from ..state.commands import FailUpdate, Plan, ServicePlan
 from ..state.machine import ClusterState
-from ..state.number_runs import PLAN, unpack
+from ..state.number_runs import PLAN, as_lists
 from ..state.records import Template
 from ..state.specs import runtime_of
 from ..state.task_states import TaskState
@@ -72,13 +71,13 @@ class ImagePreparation:
         running ones."""
         if not part.retires or not part.starts or part.preempted_by:
             return {}
-        template, starts = state.template_to_start(part.service), unpack(part.starts, 3, PLAN)
-        if template is None or starts is None:
+        template = state.template_to_start(part.service)
+        if template is None:
             return {}
         records, tasks = state.node_table().records, state.desired_tasks(part.service)
-        has_it = tasks.nodes[(tasks.versions == template.version) & (tasks.states >= TaskState.READY)]
+        have_it = tasks.of_version(template.version).at_least(TaskState.READY).node_numbers()
         missing = {}
-        for number in np.setdiff1d(starts[:, 2], has_it).tolist():
+        for number in sorted({node for _, _, node in as_lists(part.starts, 3, PLAN)}.difference(have_it)):
             node = records[number]
             if not self._has_image(node.name, template) and runtime_of(template.spec, node.runtimes) == "container":
                 missing[node.name] = template

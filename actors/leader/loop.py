@@ -419,7 +419,7 @@ class ControlLoop:
         state = self._leader.state
         part, until = next_part(call, state.rules)
         # All services are examined before the first one is changed.
-        fault = state.why_not(part.services[part.done :] if call.done else call.services)
+        fault = state.fault_of_call(part.services[part.done :] if call.done else call.services)
         if fault:
             return commands.FailCall(call_id=call.id, term=self.term, reason=fault)
         try:
@@ -578,7 +578,7 @@ class ControlLoop:
         table = leader.state.node_table()
         children = child_clusters(leader.state)
         draining = leader.state.draining()
-        drained = tuple([name for name in draining if not leader.state.task_states(name)[0].size])
+        drained = tuple([name for name in draining if not leader.state.tasks_on(name)])
         down = tuple([record.name for record in nodes if record.status == "down"]) if leader.is_nested else ()
         basis = (
             table.roster,
@@ -631,8 +631,7 @@ class ControlLoop:
 
 def _have_run(state: ClusterState, node: str) -> tuple[int, ...]:
     """The node's running tasks, as far as the log contains them."""
-    ids, states, _ = state.task_states(node)
-    return tuple(ids[states >= TaskState.RUNNING].tolist())
+    return tuple(state.tasks_on(node).at_least(TaskState.RUNNING).ids.tolist())
 
 
 def child_clusters(state: ClusterState) -> tuple[ChildCluster, ...]:

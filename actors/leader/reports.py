@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import msgspec
-import numpy as np
 
 from ..messages import Report
 from ..state.commands import Observe, Pin
 from ..state.machine import ClusterState
-from ..state.number_runs import REPORT, collect, expand, pack, unpack
+from ..state.number_runs import REPORT, pack, unpack
 from ..state.simulation import STAYS
 from ..state.task_states import TaskState
 from ..state.volume_commands import LISTED, RECORDED
@@ -28,11 +27,10 @@ def updates_of(report: Report, state: ClusterState) -> bytes:
     # A new incarnation of an agent is reported completely to the log.
     is_anew = record is None or report.incarnation > record.incarnation
     news = report.updates if is_anew else pack(state.news_in(report.node, named), REPORT)
-    leaving = state.leaving(report.node)
-    if not leaving.size or report.version != state.assignments_version(report.node):
+    leaving = state.tasks_on(report.node).leaving()
+    if not leaving or report.version != state.assignments_version(report.node):
         return news
-    gone = np.setdiff1d(leaving, expand(named[:, 0], named[:, 1]))
-    return news + pack(collect(gone, np.full(gone.size, int(TaskState.SHUTDOWN))), REPORT)
+    return news + leaving.missing_in(named).as_report(TaskState.SHUTDOWN)
 
 
 def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
@@ -45,7 +43,7 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
         # The program was restarted without an engine. Nodes with an engine report it before anything else.
         has_lost_engine = record.runtimes and report.incarnation > record.incarnation
         return Observe(node=report.node, runtimes=()) if has_lost_engine else None
-    alive, _, _ = state.task_states(report.node)
+    alive = state.tasks_on(report.node).ids
     ended = tuple([one for one in observed.ended if one.task in alive])
     runtimes = None if observed.runtimes == record.runtimes else observed.runtimes
     # Older hosts could not read these.

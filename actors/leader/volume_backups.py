@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import numpy as np
-
 from ..messages import VolumeJob, VolumeJobStatus
 from ..state.commands import Command, EndBackupJob, RestoreVolume, StartBackupJob
 from ..state.specs import wanted_runtime
@@ -76,7 +74,7 @@ class VolumeBackups:
                 continue
             if job.kind != "restore" or state.can_restore(record.volume):
                 # All nodes with this engine get the same job.
-                first = table.records[int(np.flatnonzero(table.using(engine) & table.is_present)[0])]
+                first = table.with_engine(engine)[0]
                 service = state.service(settings[record.volume].service)
                 runtime = "" if service is None else wanted_runtime(service.spec)
                 jobs.append(_job(record, job, settings[record.volume], first.name, runtime))
@@ -86,7 +84,7 @@ class VolumeBackups:
         """The nodes whose engines have something to do. They are asked again, because their answers may get lost."""
         table = self._leader.state.node_table()
         engines = [record.job.engine for record in self._leader.state.backups().values() if record.job is not None]
-        return table.names(np.flatnonzero(table.using(*engines) & table.ready).tolist()) if engines else ()
+        return tuple([node.name for node in table.among(table.using(*engines) & table.ready)]) if engines else ()
 
     def missing(self) -> list[Command]:
         """What has ended, and what is due."""
@@ -186,8 +184,7 @@ class VolumeBackups:
         table = self._leader.state.node_table()
         with_data = table.using(*table.engines_with(volume)) & table.ready
         able = with_data if kind == "backup" or with_data.any() else table.ready & table.is_real
-        found = np.flatnonzero(able).tolist()
-        return table.records[found[0]].name if found else ""
+        return next((node.name for node in table.among(able)), "")
 
 
 def _engine_of(leader: LeadingNode, node: str) -> str:

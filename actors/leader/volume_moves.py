@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-import numpy as np
-
 from ..messages import VolumeJob, VolumeJobStatus
 from ..state.commands import Command, ContinueVolumeMove, EndVolumeMove, MoveVolume, VolumeRemoved
 from ..state.machine import ClusterState
@@ -173,8 +171,7 @@ def _unreachable(state: ClusterState, move: VolumeMove) -> str:
     table = state.node_table()
     for engine in (move.source, move.target):
         if not table.is_reachable(engine):
-            there = np.flatnonzero(table.using(engine)).tolist()
-            return table.records[there[0]].name if there else move.node
+            return next((node.name for node in table.among(table.using(engine))), move.node)
     return ""
 
 

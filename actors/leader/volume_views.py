@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Literal
 
-import numpy as np
-
 from .. import responses
 from ..state.machine import ClusterState
 from ..state.nodes import NodeTable
@@ -47,15 +45,13 @@ def volume_view(
     copies: list[responses.VolumeCopy] = []
     old = table.moving.old_copies(name)
     for engine in (*table.copies(name), *old):
-        on_engine = table.using(engine)
-        names = table.names(np.flatnonzero(on_engine & table.is_present).tolist())
+        names = [node.name for node in table.with_engine(engine)]
         data: Literal["current", "other", "undecided", "old"] = "current" if engine in used else "other"
         if engine in old:
             data = "old"
         elif table.is_undecided(name):
             data = "undecided"
-        is_reachable = bool((on_engine & table.ready).any())
-        copies.append({"nodes": list(names), "data": data, "is_reachable": is_reachable})
+        copies.append({"nodes": names, "data": data, "is_reachable": table.is_reachable(engine)})
     there = {node: None for copy in copies if copy["data"] == "current" for node in copy["nodes"]}
     return {
         "name": name,

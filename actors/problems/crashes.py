@@ -6,13 +6,11 @@ that crash every hour are reported as well as those that crash every second.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 import msgspec
-import numpy as np
 
-from ..state.exit_history import AT, SLOT, STATE, VERSION
-from ..state.number_runs import Ints
+from ..state.exit_history import Past
 from ..state.task_states import TaskState
 
 ENDS = 3
@@ -32,33 +30,32 @@ class Loop(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the last end was an error."""
 
 
-def worst_loop(ended: Ints, template: int, running_since_ms: Mapping[int, int], now_ms: int) -> Loop | None:
+def worst_loop(ended: Iterable[Past], template: int, running_since_ms: Mapping[int, int], now_ms: int) -> Loop | None:
     """The replica that has ended most often and has not recovered. Crashes come before ends without an error.
 
-    ended: rows of state/exit_history.py, oldest first. Those of versions before `template` do not count.
-    running_since_ms: by slot, for replicas that are running.
+    ended: oldest first. Those of versions before `template` do not count. running_since_ms: by slot, for replicas that
+    are running.
     """
-    rows = ended[ended[:, VERSION] >= template]
-    slots, counts = np.unique(rows[:, SLOT], return_counts=True)
-    worst: Loop | None = None
-    for slot in slots[counts >= ENDS].tolist():
-        of_slot = rows[rows[:, SLOT] == slot]
-        times, state = of_slot[:, AT], int(of_slot[-1, STATE])
-        between_ms = max(SHORTEST_MS, int(times[-1] - times[-ENDS]) // (ENDS - 1))
-        since_ms = running_since_ms.get(slot)
-        if since_ms is not None and now_ms - since_ms >= RECOVERS_AFTER * between_ms:
-            continue
-        loop = Loop(
-            slot=slot,
-            count=len(times),
-            span_ms=int(times[-1] - times[0]),
-            last_ms=int(times[-1]),
-            is_crash=state != TaskState.COMPLETE,
-        )
-        if worst is None or (loop.is_crash, loop.count, loop.last_ms) > (
-            worst.is_crash,
-            worst.count,
-            worst.last_ms,
-        ):
-            worst = loop
-    return worst
+    by_slot: dict[int, list[Past]] = {}
+    for past in ended:
+        if past.version >= template:
+            by_slot.setdefault(past.slot, []).append(past)
+    loops = [_loop(by_slot[slot], running_since_ms.get(slot), now_ms) for slot in sorted(by_slot)]
+    return max(filter(None, loops), key=lambda loop: (loop.is_crash, loop.count, loop.last_ms), default=None)
+
+
+def _loop(ended: list[Past], running_since_ms: int | None, now_ms: int) -> Loop | None:
+    """The ends of one slot. None if they are too few, or its replica has recovered."""
+    if len(ended) < ENDS:
+        return None
+    last = ended[-1]
+    between_ms = max(SHORTEST_MS, (last.at_ms - ended[-ENDS].at_ms) // (ENDS - 1))
+    if running_since_ms is not None and now_ms - running_since_ms >= RECOVERS_AFTER * between_ms:
+        return None
+    return Loop(
+        slot=last.slot,
+        count=len(ended),
+        span_ms=last.at_ms - ended[0].at_ms,
+        last_ms=last.at_ms,
+        is_crash=last.state != TaskState.COMPLETE,
+    )

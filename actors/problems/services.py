@@ -3,21 +3,21 @@ applies explains the others."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 
 import msgspec
-import numpy as np
 
 from ..responses import ProblemView
-from ..scheduling.reasons import why_not
-from ..state import constraints, restarts
-from ..state.exit_history import SLOT, STATE, Exit
+from ..state import restarts
+from ..state.exit_history import Exit
 from ..state.machine import ClusterState
 from ..state.node_filters import NO_RUNTIME
 from ..state.records import ServiceRecord
 from ..state.task_states import TaskState
+from ..state.tasks import Tasks
 from ..state.volume_problems import DataProblem
-from .crashes import Loop, worst_loop
+from ..state.waiting_reasons import obstacle
+from .crashes import ENDS, Loop, worst_loop
 from .deployments import refused
 from .images import explained, without_answer
 from .kinds import problem
@@ -212,12 +212,12 @@ def problem_of(service: ServiceFacts) -> Found:
     return next((found for find in FINDERS if (found := find(service)) is not None), None)
 
 
-def service_problems(state: ClusterState, now_ms: int, running: Mapping[str, int]) -> Iterator[ProblemView]:
-    """The problems of all services, at this time on the cluster clock. running: how many replicas each has running."""
+def service_problems(state: ClusterState, now_ms: int) -> Iterator[ProblemView]:
+    """The problems of all services, at this time on the cluster clock."""
     explained = 0
     for record in state.services():
         explained += bool(record.pending)
-        facts = _facts(state, record, now_ms, running.get(record.name, 0), explains=explained <= EXPLAINED)
+        facts = _facts(state, record, now_ms, explains=explained <= EXPLAINED)
         found = problem_of(facts)
         if found is not None:
             yield found
@@ -231,21 +231,19 @@ def still_simulated(services: Iterable[ServiceRecord]) -> Iterator[ProblemView]:
         yield problem("still-simulated", services=f"{some(names, 'service')} {are} still", them=them, names=names)
 
 
-def _facts(
-    state: ClusterState, record: ServiceRecord, now_ms: int, running: int, *, explains: bool
-) -> ServiceFacts:
+def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains: bool) -> ServiceFacts:
     """The facts about a service. Without `explains`, nodes are not examined."""
     name, update = record.name, record.update
     facts = ServiceFacts(
         name=name,
         replicas=record.replicas,
-        running=running,
+        running=state.running_count(name),
         pending=record.pending,
         given_up=record.done - record.completed,
         version=record.version,
         update="" if update is None else update.state,
         update_message="" if update is None else update.message,
-        is_job=record.spec.is_job or record.spec.is_cron,
+        is_job=record.spec.is_job,
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,
         runs_once=record.spec.restart.condition == "none" and not record.spec.is_job,
         broken_check=state.broken_check(name),
@@ -257,27 +255,24 @@ def _facts(
         why = state.why_not_running(name, now_ms)
         if not why.startswith(("given up", "starting")):
             facts = msgspec.structs.replace(facts, why_misplaced=why)
-    if record.pending and explains and not facts.is_rejected:
-        facts = _with_placement(facts, state, record, now_ms)
-    return facts
+    found = obstacle(state, record, now_ms) if record.pending and explains and not facts.is_rejected else None
+    if found is None:
+        return facts
+    return msgspec.structs.replace(
+        facts, missing_label=found.label, has_no_room=found.is_room, why_pending=found.counts
+    )
 
 
 def _with_ends(facts: ServiceFacts, state: ClusterState, record: ServiceRecord, now_ms: int) -> ServiceFacts:
     """How its replicas have ended, if any has."""
-    ended = state.ended(record.name)
-    if not len(ended):
+    newest = state.history(record.name, 1)
+    if not newest:
         return facts
-    # Replicas that could not be started have not crashed, and an engine that stopped is not their fault.
-    ran = ended[(ended[:, STATE] != TaskState.REJECTED) & (ended[:, STATE] != TaskState.SHUTDOWN)]
-    again, wanted = state.restarts(record.name), state.desired_tasks(record.name)
-    waiting = again[again[:, restarts.KIND] == restarts.WAITS, restarts.SLOT]
-    active = np.concatenate((waiting, wanted.slots))
-    is_running = wanted.states == TaskState.RUNNING
-    since = dict(zip(wanted.slots[is_running].tolist(), wanted.updated_ms[is_running].tolist(), strict=True))
-    loop = worst_loop(ran[np.isin(ran[:, SLOT], active)], record.template, since, now_ms)
+    replicas = state.desired_tasks(record.name)
+    loop = _worst_loop(state, record, replicas, now_ms)
     # Replicas that could not be started, and are not running now.
-    last = next((past for past in state.history(record.name, 1) if past.version >= record.template), None)
-    is_rejected = last is not None and last.state == TaskState.REJECTED and last.slot not in since
+    last = newest[0] if newest[0].version >= record.template else None
+    is_rejected = last is not None and last.state == TaskState.REJECTED and not replicas.in_slots([last.slot]).running()
     exits = state.exits(record.name)
     slot = last.slot if loop is None and last is not None else -1 if loop is None else loop.slot
     at_ms = last.at_ms if loop is None and last is not None else now_ms if loop is None else loop.last_ms
@@ -290,34 +285,16 @@ def _with_ends(facts: ServiceFacts, state: ClusterState, record: ServiceRecord, 
     )
 
 
-def _with_placement(
-    facts: ServiceFacts, state: ClusterState, record: ServiceRecord, now_ms: int
-) -> ServiceFacts:
-    """Why its replicas wait, unless they wait for another service, or for their restart."""
-    if state.why_held_back(record.name, now_ms):
-        return facts
-    pending = state.pending_of(record.name, now_ms)
-    if pending is None or pending.reason == "about to be placed":
-        return facts
-    return msgspec.structs.replace(
-        facts,
-        missing_label=_missing_label(state, record),
-        has_no_room="no room: " in pending.reason,
-        why_pending=why_not(state, record.name, 0, now_ms)[0]
-        .removeprefix("no suitable node (")
-        .removesuffix(")"),
-    )
-
-
-def _missing_label(state: ClusterState, record: ServiceRecord) -> str:
-    """The label that no node has, as `name=value`, if a constraint demands one."""
-    for rule in record.spec.placement.constraints:
-        parsed = constraints.parse(rule)
-        if parsed.attribute.startswith(constraints.LABELS) and parsed.operator == "==":
-            name = parsed.attribute.removeprefix(constraints.LABELS)
-            if not any(parsed.is_met(dict(node.labels).get(name, "")) for node in state.nodes()):
-                return f"{name}={rule.partition('==')[2].strip()}"
-    return ""
+def _worst_loop(state: ClusterState, record: ServiceRecord, replicas: Tasks, now_ms: int) -> Loop | None:
+    """Among the slots that have a replica or wait for their restart."""
+    # Replicas that could not be started have not crashed, and an engine that stopped is not their fault.
+    others = TaskState.REJECTED, TaskState.SHUTDOWN
+    ran = [past for past in state.repeated_ends(record.name, ENDS) if past.state not in others]
+    replicas = replicas.in_slots([past.slot for past in ran])
+    waiting = restarts.slots_of(state.restarts(record.name), restarts.WAITS).tolist()
+    active = {*waiting, *[task.slot for task in replicas]}
+    since = {task.slot: task.updated_ms for task in replicas.running()}
+    return worst_loop([past for past in ran if past.slot in active], record.template, since, now_ms)
 
 
 def _how(exit: Exit) -> str:

@@ -1,4 +1,4 @@
-"""Decides what to start, stop and move, on which nodes, and why not. Pure functions of the replicated state.
+"""Decides what to start, stop and move, and on which nodes. Pure functions of the replicated state.
 
 # General layout
 #
@@ -10,17 +10,18 @@
 # rolling_update.py  which replicas an update replaces next
 # preemption.py      which replicas of lower priority stop to make room
 # autoscaling.py     how many replicas a service needs
-# reasons.py         why replicas wait, node by node
 #
 # placement/         on which nodes replicas start: new ones, and those that replace lost or leaving ones
 # rebalancing/       which running replicas move to distribute the load more evenly
 # preview/           what a change would do, without making it
+#
+# Why replicas wait is explained by `state/waiting_reasons.py`.
 """
 
+from ..state.waiting_reasons import Explanation, explain, why_update_waits
 from .placement.fleet import Fleet, Reservation
 from .placement.free_slots import spread, take_away
 from .placement.scored_placer import PROFILES, Placed, Placer, Unplaced
-from .reasons import Explanation, explain, why_update_waits
 from .rebalancing.cluster_plan import EvenPlan, even_plan
 from .rebalancing.reassignment import (
     Balance,

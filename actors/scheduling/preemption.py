@@ -27,6 +27,7 @@ from ..state.nodes import Room
 from ..state.number_runs import PLAN, REPORT, Ints, collect, pack
 from ..state.records import ServiceRecord
 from ..state.settings import PRIORITY_GAP
+from ..state.tasks import NO_TASKS, Tasks
 from ..state.volumes import volumes_in
 from .reconcile import starts_in, target_of
 from .rolling_update import next_step
@@ -87,8 +88,8 @@ class _Preemption:
             for one in state.services()
             if one.spec.priority <= highest and one.placed and one.spec.cluster is None
         }
-        self._replaced: Ints = np.zeros(0, dtype=np.int64)
-        """The ID and the node of the old replica that an update replaces."""
+        self._replaced = NO_TASKS
+        """The old replica that an update replaces, if there is one."""
 
     def plan(self) -> Plan | None:
         """Make room for as many replicas as fit into one plan or, if that fails, for a single one."""
@@ -96,34 +97,30 @@ class _Preemption:
             return None
         if not self.record.pending:
             self._replaced = self._next_to_replace()
-            return self._plan_for(1) if self._replaced.size else None
-        closed = restarts.waiting(self.state.restarts(self.record.name).tobytes(), self.now_ms)
+            return self._plan_for(1) if self._replaced else None
+        closed = restarts.waiting(self.state.restarts(self.record.name), self.now_ms)
         missing = min(self.record.pending - len(closed), MOST_AT_ONCE)
         if missing <= 0:
             return None
         return self._plan_for(missing) or (self._plan_for(1) if missing > 1 else None)
 
-    def _next_to_replace(self) -> Ints:
+    def _next_to_replace(self) -> Tasks:
         tasks = self.state.desired_tasks(self.record.name)
-        is_lost = ~self.state.node_table().ready[tasks.nodes]
-        step = next_step(self.state, self.record, self.record.replicas, tasks, is_lost, self.now_ms)
-        first = step.in_turn[:1] if step.at_most > 0 else step.in_turn[:0]
-        return np.concatenate((tasks.ids[first], tasks.nodes[first]))
+        alive = tasks.on(self.state.node_table().ready)
+        step = next_step(self.state, self.record, self.record.replicas, tasks, alive, self.now_ms)
+        return step.in_turn.first(min(1, step.at_most))
 
     def _open_room(self) -> Room:
         """The free resources without the replaced replica."""
         room = self.state.room_for(self.record)
-        if self._replaced.size:
-            task, node = self._replaced.tolist()
-            tasks = self.state.desired_tasks(self.record.name)
-            kind = int(tasks.needs[tasks.ids == task][0])
-            room.take(self.state.needs(kind), -np.bincount([node], minlength=room.open.size))
+        for kind, counts in self._replaced.per_needs_and_node(room.open.size):
+            room.take(self.state.needs(kind), -counts)
         return room
 
     def _held(self) -> Ints:
         """The number of other replicas of the service on each node."""
         held = self.state.held_by_node(self.record.name)
-        return held - np.bincount(self._replaced[1:], minlength=held.size)
+        return held - self._replaced.per_node(held.size)
 
     def _plan_for(self, replicas: int) -> Plan | None:
         chosen = self._choose(replicas)
@@ -132,13 +129,13 @@ class _Preemption:
         nodes = np.array([choice.node for choice in chosen])
         wanted = np.bincount(nodes, minlength=self.state.node_table().ready.size)
         victims = self._needed([task for choice in chosen for task in choice.victims], wanted)
-        room, replaced = self._slots_for(wanted, victims), self._replaced[:1]
-        starts = starts_in(self.state, self.target, room, replaced, self.now_ms)
+        room = self._slots_for(wanted, victims)
+        starts = starts_in(self.state, self.target, room, self._replaced, self.now_ms)
         started = np.bincount(starts[:, 2], weights=starts[:, 1], minlength=wanted.size).astype(np.int64)
         if not np.array_equal(started, wanted):
             return None
         runs, devices = pack(starts[:, :3], PLAN), pack(starts[:, 3:], REPORT)
-        retires = pack(collect(replaced), REPORT)
+        retires = pack(collect(self._replaced.ids), REPORT)
         own = ServicePlan(service=self.record.name, starts=runs, devices=devices, retires=retires)
         # The service is first, because only services with too few replicas may displace others.
         return Plan(services=(own, *self._parts(victims)))
@@ -236,11 +233,9 @@ class _Preemption:
         lacks = np.stack([units - room.free(name) for name, units in resources])
         count, lowest = np.zeros(may.size, dtype=np.int64), np.zeros(may.size, dtype=np.int64)
         for one in sorted(self.lower.values(), key=lambda one: (one.spec.priority, one.number)):
-            tasks = self.state.desired_tasks(one.name)
-            for kind in np.unique(tasks.needs).tolist():
+            for kind, there in self.state.desired_tasks(one.name).per_needs_and_node(may.size):
                 takes = dict(self.state.needs(kind).more) | {SLOTS: self.state.needs(kind).slots}
                 units = np.array([takes.get(name, 0) for name, _ in resources])[:, None]
-                there = np.bincount(tasks.nodes[tasks.needs == kind], minlength=may.size)
                 helps = np.where((lacks > 0) & (units > 0), -(-lacks // np.maximum(units, 1)), 0).max(axis=0)
                 go = np.minimum(there, np.maximum(helps, 0))
                 lacks = lacks - go * units

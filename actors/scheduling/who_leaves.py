@@ -13,201 +13,152 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-import numpy as np
-
 from ..state.machine import ClusterState
 from ..state.needs import needs_of
-from ..state.number_runs import Mask
-from ..state.records import DesiredTasks
+from ..state.records import NodeRecord
 from ..state.services import at_a_time
 from ..state.specs import ServiceSpec
 from ..state.task_states import TaskState
+from ..state.tasks import NO_TASKS, Tasks
 from ..state.volumes import starts_first, volumes_in
-from .rolling_update import kept, waiting_for_restart
+from .rolling_update import outdated, rested, waiting_for_restart
 
 
-def leaving(
-    state: ClusterState,
-    name: str,
-    spec: ServiceSpec,
-    replicas: int,
-    tasks: DesiredTasks,
-    is_lost: Mask,
-    now_ms: int,
-    places: Callable[[], int],
-) -> Mask:
-    """bool[tasks]: replicas that leave now. Lost ones are not included, because they are replaced in their slots.
+class WhoLeaves:
+    """For a service that should have this spec and number of replicas. tasks: those that should run, by slot. alive:
+    those of them that are not lost. Lost ones never leave, because they are replaced in their slots."""
 
-    places: how many new replicas could be placed immediately.
-    """
-    table = state.node_table()
-    outdated = _left_behind(state, name, tasks) | _on_another_model(state, name, tasks)
-    draining = _have_to_move(state, spec, tasks) & ~is_lost
-    chosen: Mask = (~table.suitable(spec)[tasks.nodes] | outdated) & ~is_lost
-    may_not = ~table.allowed(spec.placement)[tasks.nodes] & ~is_lost & ~draining & ~outdated
-    if may_not.any() and not spec.is_global:
-        chosen &= ~may_not | _in_turn(state, name, spec, replicas, tasks, is_lost, may_not, now_ms, places)
-    elif may_not.any() and not table.allowed(spec.placement)[table.is_present].any():
-        # Constraints that no node satisfies are considered a mistake.
-        chosen &= ~may_not
-    if not draining.any():
-        return chosen
-    gentle = [
-        node
-        for node in state.nodes()
-        if node.availability == "drain"
-        and node.drain_parallel
-        and (node.drain_ms is None or now_ms < node.drain_ms)
-    ]
-    is_gentle = np.zeros(table.ready.size, dtype=bool)
-    is_gentle[[node.number for node in gentle]] = True
-    late = draining & _overdue(state, now_ms)[tasks.nodes]
-    if state.rules and spec.mode == "global" and spec.cluster is None:
-        last: Mask = late | (chosen & ~draining) | (draining & ~state.has_others(table.draining)[tasks.nodes])
-        return last
-    if _starts_first(state, name, spec):
-        waits = draining & ~late
-        chosen = late | (chosen & ~waits)
-        leaves: Mask = chosen | _replaced(state, name, spec, replicas, tasks, is_lost | chosen, waits, places)
-        return leaves
-    chosen |= draining & ~is_gentle[tasks.nodes]
-    record = state.service(name)
-    should_run = at_a_time(spec, replicas - (record.done if record is not None else 0))
-    away = should_run - int(np.count_nonzero((tasks.states == TaskState.RUNNING) & ~is_lost & ~chosen))
-    crashed = min(waiting_for_restart(state, name, tasks), max(0, should_run - tasks.slots.size))
-    for node in gentle:
-        waiting = np.flatnonzero((tasks.nodes == node.number) & ~chosen & ~is_lost)
-        on_the_move = max(0, away - min(crashed, node.drain_parallel))
-        moved = waiting[: max(0, node.drain_parallel - on_the_move)]
-        chosen[moved] = True
-        away += moved.size
-    return chosen
+    def __init__(
+        self, state: ClusterState, name: str, spec: ServiceSpec, replicas: int, tasks: Tasks, alive: Tasks, now_ms: int
+    ) -> None:
+        self._state, self._nodes, self._now_ms = state, state.node_table(), now_ms
+        self._name, self._spec, self._replicas = name, spec, replicas
+        self._tasks, self._alive = tasks, alive
 
+    def now(self, places: Callable[[], int]) -> Tasks:
+        """The replicas that leave now. places: how many new ones could be placed immediately."""
+        nodes, spec, alive = self._nodes, self._spec, self._alive
+        unfit, draining = self._unfit(), self._have_to_move()
+        chosen = alive.on(~nodes.suitable(spec)) | unfit
+        forbidden = self._forbidden() - draining - unfit if chosen else NO_TASKS
+        if forbidden and not spec.is_global:
+            chosen -= forbidden - self._in_turn(forbidden, places)
+        elif forbidden and not nodes.count(nodes.allowed(spec.placement) & nodes.is_present):
+            # Constraints that no node satisfies are considered a mistake.
+            chosen -= forbidden
+        return self._with_drained(chosen, draining, places) if draining else chosen
 
-def on_their_way(
-    state: ClusterState, name: str, spec: ServiceSpec, tasks: DesiredTasks, is_lost: Mask, now_ms: int
-) -> int:
-    """How many additional replicas may exist because those that they replace are still running, on draining nodes or
-    on nodes that the constraints no longer allow."""
-    table = state.node_table()
-    if not _starts_first(state, name, spec):
-        return 0
-    may_not = ~table.allowed(spec.placement)[tasks.nodes] & ~is_lost & ~table.draining[tasks.nodes]
-    moving = int(np.count_nonzero(may_not))
-    if moving and spec.update.parallelism:
-        resting = (tasks.states == TaskState.RUNNING) & ~_rested(spec, tasks, now_ms) & ~is_lost & ~may_not
-        moving = min(moving, max(0, spec.update.parallelism - int(np.count_nonzero(resting))))
-    if not table.has_draining:
+    def on_their_way(self) -> int:
+        """How many additional replicas may exist because those that they replace are still running, on draining nodes
+        or on nodes that the constraints no longer allow."""
+        if not self._starts_first():
+            return 0
+        update, forbidden = self._spec.update, self._forbidden().on(~self._nodes.draining)
+        moving = len(forbidden)
+        if moving and update.parallelism:
+            others = (self._alive - forbidden).running()
+            resting = len(others) - len(rested(others, update, self._now_ms))
+            moving = min(moving, max(0, update.parallelism - resting))
+        draining = self._have_to_move()
+        waits = draining - self._overdue(draining)
+        for name, many in self._nodes.by_name(waits.per_node(self._nodes.size)).items():
+            moving += min(many, self._nodes.known(name).drain_parallel or many)
         return moving
-    waits = _have_to_move(state, spec, tasks) & ~is_lost & ~_overdue(state, now_ms)[tasks.nodes]
-    many = np.bincount(tasks.nodes[waits], minlength=table.draining.size)
-    for number in np.flatnonzero(many).tolist():
-        most = table.records[number].drain_parallel
-        many[number] = min(many[number], most) if most else many[number]
-    return moving + int(many.sum())
 
+    # drains
 
-def _have_to_move(state: ClusterState, spec: ServiceSpec, tasks: DesiredTasks) -> Mask:
-    """bool[tasks]: replicas on draining nodes, without those that keep running until their data has been moved."""
-    table = state.node_table()
-    draining: Mask = table.draining[tasks.nodes]
-    return draining & table.with_open_neighbour()[tasks.nodes] if volumes_in(spec.placement) else draining
+    def _have_to_move(self) -> Tasks:
+        """Replicas on draining nodes, without those that keep running until their data has been moved."""
+        if not self._nodes.has_draining:
+            return NO_TASKS
+        draining = self._alive.on(self._nodes.draining)
+        return draining.on(self._nodes.with_open_neighbour()) if volumes_in(self._spec.placement) else draining
 
+    def _with_drained(self, chosen: Tasks, draining: Tasks, places: Callable[[], int]) -> Tasks:
+        """`chosen`, with those of the replicas on draining nodes that leave now."""
+        state, nodes, late = self._state, self._nodes, self._overdue(draining)
+        if state.rules and self._spec.mode == "global" and self._spec.cluster is None:
+            return late | (chosen - draining) | draining.on(~state.has_others(nodes.draining))
+        if self._starts_first():
+            waits = draining - late
+            chosen = late | (chosen - waits)
+            return chosen | self._replaced(waits, self._alive - chosen - waits, places)
+        gentle = [node for node in nodes.among(nodes.draining) if node.drain_parallel and not self._is_overdue(node)]
+        chosen |= draining.on(~nodes.only([node.number for node in gentle]))
+        should_run = self._should_run()
+        away = should_run - len((self._alive - chosen).running())
+        crashed = min(self._crashed(), max(0, should_run - len(self._tasks)))
+        for node in gentle:
+            on_the_move = max(0, away - min(crashed, node.drain_parallel))
+            moved = (self._alive.on_node(node.number) - chosen).first(node.drain_parallel - on_the_move)
+            chosen |= moved
+            away += len(moved)
+        return chosen
 
-def _starts_first(state: ClusterState, name: str, spec: ServiceSpec) -> bool:
-    """Whether replicas are replaced before they leave their nodes. During an update, the update determines the order.
-    """
-    return bool(state.rules) and starts_first(spec, spec.update) and state.active_update(name) is None
+    def _replaced(self, waits: Tasks, others: Tasks, places: Callable[[], int]) -> Tasks:
+        """Those of `waits`, on draining nodes, that leave now because their replacements run or cannot be placed.
+        others: the replicas that stay."""
+        should_run, running = self._should_run(), len(others.running())
+        surplus = running + len(waits) - should_run
+        missing = should_run - len(others) - self._crashed()
+        replaceable = min(missing, places()) if missing > 0 else 0
+        hopeless = len(waits) - (len(others) - running) - replaceable
+        idle = len(waits.before(TaskState.RUNNING))
+        return waits.running_last().first(max(idle, surplus, hopeless))
 
+    def _overdue(self, tasks: Tasks) -> Tasks:
+        """Those on nodes whose deadline for the drain has passed."""
+        if not tasks:
+            return NO_TASKS
+        return tasks.on(self._nodes.only([node.number for node in self._state.nodes() if self._is_overdue(node)]))
 
-def _overdue(state: ClusterState, now_ms: int) -> Mask:
-    """bool[nodes]: nodes whose deadline for the drain has passed."""
-    overdue = np.zeros(state.node_table().ready.size, dtype=bool)
-    late = [node.number for node in state.nodes() if node.drain_ms is not None and now_ms >= node.drain_ms]
-    overdue[late] = True
-    return overdue
+    def _is_overdue(self, node: NodeRecord) -> bool:
+        return node.drain_ms is not None and self._now_ms >= node.drain_ms
 
+    # constraints, GPU models and missed updates
 
-def _replaced(
-    state: ClusterState,
-    name: str,
-    spec: ServiceSpec,
-    replicas: int,
-    tasks: DesiredTasks,
-    is_gone: Mask,
-    waits: Mask,
-    places: Callable[[], int],
-) -> Mask:
-    """bool[tasks]: replicas on draining nodes that leave now, because their replacements run or cannot be placed."""
-    runs, others = tasks.states == TaskState.RUNNING, ~waits & ~is_gone
-    record = state.service(name)
-    should_run = at_a_time(spec, replicas - (record.done if record is not None else 0))
-    many = int(np.count_nonzero(others & runs)) + int(np.count_nonzero(waits)) - should_run
-    missing = should_run - int(np.count_nonzero(others)) - waiting_for_restart(state, name, tasks)
-    replaceable = min(missing, places()) if missing > 0 else 0
-    hopeless = int(np.count_nonzero(waits)) - int(np.count_nonzero(others & ~runs)) - replaceable
-    leaves: Mask = waits & ~runs
-    many = max(0, many, hopeless) - int(np.count_nonzero(leaves))
-    leaves[np.flatnonzero(waits & runs)[: max(0, many)]] = True
-    return leaves
+    def _forbidden(self) -> Tasks:
+        """Replicas on nodes that the constraints no longer allow."""
+        return self._alive.on(~self._nodes.allowed(self._spec.placement))
 
+    def _in_turn(self, forbidden: Tasks, places: Callable[[], int]) -> Tasks:
+        """Those of them that leave now: as many at a time as in an update, and only if their replacements can be
+        placed. If no node satisfies the constraints, none leaves."""
+        update, others, order = self._spec.update, self._alive - forbidden, forbidden.running_last()
+        if self._starts_first():
+            return order.first(len(others.running()) + len(forbidden) - self._should_run())
+        crashed, free = self._crashed(), places()
+        missing = max(0, self._should_run() - len(self._alive) - crashed)
+        started = min(missing, free)
+        idle = min(len(forbidden.before(TaskState.RUNNING)), free - started)
+        under_way = len(others) - len(rested(others, update, self._now_ms)) + crashed + started + idle
+        most = min((update.parallelism or self._replicas) - under_way, free - started - idle)
+        return order.first(idle + max(0, most))
 
-def _in_turn(
-    state: ClusterState,
-    name: str,
-    spec: ServiceSpec,
-    replicas: int,
-    tasks: DesiredTasks,
-    is_lost: Mask,
-    may_not: Mask,
-    now_ms: int,
-    places: Callable[[], int],
-) -> Mask:
-    """bool[tasks]: replicas on nodes that the constraints no longer allow, and that leave now: as many at a time as
-    in an update, and only if their replacements can be placed. If no node satisfies the constraints, none leaves."""
-    runs = tasks.states == TaskState.RUNNING
-    # Replicas that are not running go first.
-    order = np.flatnonzero(may_not)[np.argsort(runs[may_not], kind="stable")]
-    leaves = np.zeros(may_not.size, dtype=bool)
-    record = state.service(name)
-    should_run = at_a_time(spec, replicas - (record.done if record is not None else 0))
-    if _starts_first(state, name, spec):
-        others = int(np.count_nonzero(runs & ~is_lost & ~may_not))
-        leaves[order[: max(0, others + order.size - should_run)]] = True
-        return leaves
-    crashed, free = waiting_for_restart(state, name, tasks), places()
-    missing = max(0, should_run - int(np.count_nonzero(~is_lost)) - crashed)
-    started = min(missing, free)
-    idle = min(int(np.count_nonzero(may_not & ~runs)), free - started)
-    under_way = int(np.count_nonzero(~_rested(spec, tasks, now_ms) & ~is_lost & ~may_not)) + crashed + started + idle
-    most = min((spec.update.parallelism or replicas) - under_way, free - started - idle)
-    leaves[order[: idle + max(0, most)]] = True
-    return leaves
+    def _unfit(self) -> Tasks:
+        """Replicas on GPUs of a model that their service does not list, and those of a global service on nodes that
+        were unavailable when it was updated."""
+        record, found = self._state.service(self._name), NO_TASKS
+        if record is None:
+            return found
+        if record.spec.reservations.gpu_models:
+            # Those of an older template are replaced by the update.
+            found = self._alive.of_version(record.template).on(~self._nodes.has_model(needs_of(record.spec)))
+        if record.spec.is_global and (record.update is None or record.update.completed_ms is not None):
+            found |= outdated(self._state, record, self._alive)
+        return found
 
+    # facts about the service
 
-def _rested(spec: ServiceSpec, tasks: DesiredTasks, now_ms: int) -> Mask:
-    """bool[tasks]: replicas that have run for as long as an update monitors them."""
-    rested: Mask = (tasks.states == TaskState.RUNNING) & (now_ms - tasks.updated_ms >= spec.update.delay_s * 1_000)
-    return rested
+    def _starts_first(self) -> bool:
+        """Whether replicas are replaced before they leave their nodes. During an update, the update determines the
+        order."""
+        state, spec = self._state, self._spec
+        return bool(state.rules) and starts_first(spec, spec.update) and state.active_update(self._name) is None
 
+    def _should_run(self) -> int:
+        record = self._state.service(self._name)
+        return at_a_time(self._spec, self._replicas - (0 if record is None else record.done))
 
-def _on_another_model(state: ClusterState, name: str, tasks: DesiredTasks) -> Mask:
-    """Tasks on GPUs of a model that their service does not list. Those of an older template are replaced by the
-    update."""
-    record = state.service(name)
-    if record is None or not record.spec.reservations.gpu_models:
-        return np.zeros(tasks.slots.size, dtype=bool)
-    has_model = state.node_table().has_model(needs_of(record.spec))
-    wrong: Mask = ~has_model[tasks.nodes] & (tasks.versions == record.template)
-    return wrong
-
-
-def _left_behind(state: ClusterState, name: str, tasks: DesiredTasks) -> Mask:
-    """Tasks of a global service on nodes that were unavailable when the service was updated."""
-    record = state.service(name)
-    if record is None or not record.spec.is_global:
-        return np.zeros(tasks.slots.size, dtype=bool)
-    if record.update is not None and record.update.completed_ms is None:
-        return np.zeros(tasks.slots.size, dtype=bool)
-    left: Mask = (tasks.versions != record.template) & ~kept(state, record, tasks)
-    return left
+    def _crashed(self) -> int:
+        return waiting_for_restart(self._state, self._name, self._tasks)

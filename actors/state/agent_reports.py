@@ -11,7 +11,6 @@ from .commands import Ended, Observe, Pin
 from .exit_history import Exit, with_exits
 from .image_lookups import take_answer
 from .notices import take_notices
-from .number_runs import distinct
 from .records import Outcome
 from .tables import ClusterTables
 from .volume_commands import engine_is_known, image_is_known
@@ -63,8 +62,7 @@ def _pin(tables: ClusterTables, change: Change, pin: Pin) -> bool:
     if not service.pin(pin.version, pin.image):
         return False
     image_is_known(tables, service, has_volumes=pin.has_volumes)
-    rows = tables.tasks.of_service(service.number)
-    change.touch(distinct(tables.tasks.node[rows[tables.tasks.version[rows] == pin.version]]))
+    change.touch(tables.tasks.of_service(service.number).of_version(pin.version).node_numbers())
     change.emit("image-pinned", service=pin.service, version=pin.version, image=pin.image)
     return True
 
@@ -72,10 +70,10 @@ def _pin(tables: ClusterTables, change: Change, pin: Pin) -> bool:
 def _take_exit(tables: ClusterTables, change: Change, node: int, ended: Ended) -> bool:
     """Why a task has ended unexpectedly. This arrives before the report of the end, after which the task is
     forgotten."""
-    row = tables.desired_row(ended.task)
-    if row is None or tables.tasks.node[row] != node:
+    task = tables.desired_task(ended.task)
+    if task is None or task.node != node:
         return False
-    service, slot = tables.services.all[int(tables.tasks.service[row])], int(tables.tasks.slot[row])
+    service, slot = tables.services.all[task.service], task.slot
     reason = ended.reason[-MOST_REASON:]
     exit = Exit(task=ended.task, slot=slot, code=ended.exit_code, reason=reason)
     if exit in service.exits:

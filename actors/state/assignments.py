@@ -3,60 +3,52 @@
 from __future__ import annotations
 
 import msgspec
-import numpy as np
 
 from . import gpus
 from .image_lookups import lookups_of
-from .number_runs import collect, distinct
 from .records import AssignedTasks, Assignments, NodeRecord, Template
 from .services import Service
 from .specs import ServiceSpec, Simulated, runtime_of, wanted_runtime
 from .successors import wait_for_another
 from .tables import ClusterTables
 from .task_states import RUNNING
-from .tasks import Column
-
-_LEAVES, _WAITS = 1, 2
+from .tasks import TaskRun, Tasks
 
 
 def assignments(tables: ClusterTables, node: str) -> Assignments:
     """Empty, with version 0, for an unknown node."""
-    number = tables.nodes.number(node)
-    if number is None:
+    record, services = tables.nodes.find(node), tables.services.all
+    if record is None:
         return Assignments(node=node, version=0)
-    t, services = tables.tasks, tables.services.all
-    rows = t.of_node(number)
-    rows = rows[(t.desired[rows] == RUNNING) | tables.are_nested(rows)]
-    how = (t.desired[rows] > RUNNING).astype(np.int64)
-    how[wait_for_another(tables, rows)] = _WAITS
-    ids, slots = t.id[rows], t.slot[rows].astype(np.int64)
-    kinds = [column[rows].astype(np.int64) for column in (t.service, t.needs, t.version)]
-    runs = collect(ids, ids - slots, *kinds, how).tolist()
-    devices = held_devices(tables, t.needs[rows])
-    assigned = [
-        AssignedTasks(
-            service=services[service].name,
-            first_slot=first - shift,
-            first_task=first,
-            count=count,
-            slots_per_replica=tables.needs.all[needs].slots,
-            simulate=_behaviour(services[service], version),
-            devices=devices[needs][0],
-            gpu_milli=devices[needs][1],
-            generation=None if services[service].spec.cluster is None else service,
-            is_leaving=how == _LEAVES,
-            version=version,
+    there = tables.tasks.of_node(record.number)
+    tasks = (there.desired() | tables.nested(there)).by_id()
+    devices = held_devices(tables, tasks)
+
+    def assigned(run: TaskRun) -> AssignedTasks:
+        service = services[run.service]
+        return AssignedTasks(
+            service=service.name,
+            first_slot=run.first_slot,
+            first_task=run.first_task,
+            count=run.count,
+            slots_per_replica=tables.needs.all[run.needs].slots,
+            simulate=_behaviour(service, run.version),
+            devices=devices[run.needs][0],
+            gpu_milli=devices[run.needs][1],
+            generation=None if service.spec.cluster is None else run.service,
+            is_leaving=run.desired > RUNNING,
+            version=run.version,
         )
-        for first, count, shift, service, needs, version, how in runs
-    ]
+
+    runs, waiting = tasks.runs(), wait_for_another(tables, tasks)
     return Assignments(
         node=node,
-        version=int(tables.nodes.versions[number]),
-        runs=tuple([one for one, run in zip(assigned, runs, strict=True) if run[-1] != _WAITS]),
-        waiting=tuple([one for one, run in zip(assigned, runs, strict=True) if run[-1] == _WAITS]),
-        templates=_templates(tables.nodes.records[number], services, runs),
-        lookups=lookups_of(services, number) if tables.nodes.records[number].runtimes else (),
-        kept_images=_kept_images(tables.nodes.records[number], services, runs),
+        version=int(tables.nodes.versions[record.number]),
+        runs=tuple(map(assigned, (tasks - waiting).runs() if waiting else runs)),
+        waiting=tuple(map(assigned, waiting.runs())),
+        templates=_templates(record, services, runs),
+        lookups=lookups_of(services, record.number) if record.runtimes else (),
+        kept_images=_kept_images(record, services, runs),
     )
 
 
@@ -68,11 +60,11 @@ def _behaviour(service: Service, version: int) -> Simulated:
     return msgspec.structs.replace(service.template_at(version).simulate, usage=now.usage, demand=now.demand)
 
 
-def _templates(node: NodeRecord, services: dict[int, Service], runs: list[list[int]]) -> tuple[Template, ...]:
+def _templates(node: NodeRecord, services: dict[int, Service], runs: list[TaskRun]) -> tuple[Template, ...]:
     """The templates of the node's containers and processes, each once, including tasks that do not start yet, so that
     their images can be pulled in advance."""
     # Costs nothing if everything is simulated.
-    real = [(run[3], run[5]) for run in runs if node.runtimes or services[run[3]].spec.runtime]
+    real = [(run.service, run.version) for run in runs if node.runtimes or services[run.service].spec.runtime]
     found = []
     for number, version in dict.fromkeys(real):
         template = template_of_version(services, services[number], version)
@@ -110,21 +102,21 @@ def _siblings(services: dict[int, Service], service: Service) -> tuple[str, ...]
     return tuple([one.name for one in services.values() if one.stack == service.stack and not one.is_removed])
 
 
-def _kept_images(node: NodeRecord, services: dict[int, Service], runs: list[list[int]]) -> tuple[str, ...]:
+def _kept_images(node: NodeRecord, services: dict[int, Service], runs: list[TaskRun]) -> tuple[str, ...]:
     """The images of the versions to which the node's containers would be rolled back."""
     if "container" not in node.runtimes:
         return ()
     found = []
-    for number in dict.fromkeys([run[3] for run in runs]):
+    for number in dict.fromkeys([run.service for run in runs]):
         service = services[number]
         if service.previous is not None:
             found.append(dict(service.images).get(service.previous[0], ""))
     return tuple([image for image in dict.fromkeys(found) if image])
 
 
-def held_devices(tables: ClusterTables, kinds: Column) -> dict[int, tuple[tuple[int, ...], int]]:
+def held_devices(tables: ClusterTables, tasks: Tasks) -> dict[int, tuple[tuple[int, ...], int]]:
     """By the number of the tasks' needs: the allocated GPUs, and how much of each."""
-    held = {kind: gpus.held(tables.needs.all[kind]) for kind in distinct(kinds)}
+    held = {kind: gpus.held(tables.needs.all[kind]) for kind in tasks.needs_numbers()}
     return {
         kind: (tuple([device for device, _ in pairs]), pairs[0][1] if pairs else 0) for kind, pairs in held.items()
     }

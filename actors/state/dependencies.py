@@ -5,8 +5,6 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Iterable, Sequence
 
-import numpy as np
-
 from .jobs import is_completed, jobs_under_way
 from .services import Service
 from .specs import wanted_runtime
@@ -106,8 +104,7 @@ def _is_met(other: Service | None, condition: str, tables: ClusterTables) -> boo
         return False
     if condition == "completed":
         return is_completed(other)
-    rows = tables.desired(tables.tasks.of_service(other.number))
-    running = int(np.count_nonzero(tables.tasks.state[rows] == TaskState.RUNNING))
+    running = len(tables.replicas_of(other).running())
     if condition == "started":
         return running > 0 or other.completed > 0 or (tables.rules > 6 and _has_started(other, tables))
     return running + other.completed >= other.replicas > 0
@@ -116,11 +113,9 @@ def _is_met(other: Service | None, condition: str, tables: ClusterTables) -> boo
 def _has_started(other: Service, tables: ClusterTables) -> bool:
     """Whether a container or process of the service has started, as for `service_started` in Compose: it need not be
     healthy, and may have ended. Simulated replicas start when they are running."""
-    tasks, nodes = tables.tasks, tables.nodes
-    if not nodes.has_real or wanted_runtime(other.spec) == "simulated":
+    if not tables.nodes.has_real or wanted_runtime(other.spec) == "simulated":
         return False
-    rows = tables.desired(tasks.of_service(other.number))
-    if np.any((tasks.state[rows] >= TaskState.STARTING) & nodes.is_real[tasks.node[rows]]):
+    if tables.replicas_of(other).at_least(TaskState.STARTING).on(tables.nodes.is_real):
         return True
     return any(exit.code is not None for exit in other.exits)
 

@@ -7,6 +7,7 @@ import numpy as np
 
 from .number_runs import Ints, Mask
 from .task_states import TaskState
+from .tasks import Tasks
 
 KEPT_A_SLOT = 5
 KEPT = 20_000
@@ -52,8 +53,11 @@ def rows_of(data: bytes) -> Ints:
     return np.frombuffer(data, dtype="<i8").reshape(-1, 6)
 
 
-def added(data: bytes, rows: Ints) -> bytes:
-    """The history with these tasks added, without excess ones."""
+def added(data: bytes, tasks: Tasks, states: Ints | TaskState, now_ms: int) -> bytes:
+    """The history with these tasks added, which have ended in these states, and without excess ones."""
+    rows = np.empty((len(tasks), 6), dtype=np.int64)
+    rows[:, TASK], rows[:, SLOT], rows[:, NODE] = tasks.ids, tasks.slots, tasks.nodes
+    rows[:, VERSION], rows[:, STATE], rows[:, AT] = tasks.versions, states, now_ms
     together = np.concatenate((rows_of(data), rows))
     # For each row, the number of newer ones with the same slot.
     backwards = together[::-1, SLOT]
@@ -68,20 +72,43 @@ def added(data: bytes, rows: Ints) -> bytes:
 
 def newest(data: bytes, limit: int) -> tuple[Past, ...]:
     """Newest first."""
+    return _as_past(rows_of(data)[::-1][:limit])
+
+
+def repeated(data: bytes, version: int, times: int) -> tuple[Past, ...]:
+    """The tasks of this version and later ones, in slots where this many of them have ended. Oldest first."""
+    rows = rows_of(data)
+    rows = rows[rows[:, VERSION] >= version]
+    _, slots, counts = np.unique(rows[:, SLOT], return_inverse=True, return_counts=True)
+    return _as_past(rows[counts[slots] >= times])
+
+
+def _as_past(rows: Ints) -> tuple[Past, ...]:
     return tuple(
         [
             Past(task=task, slot=slot, node=node, version=version, state=TaskState(state), at_ms=at)
-            for task, slot, node, version, state, at in rows_of(data)[::-1][:limit].tolist()
+            for task, slot, node, version, state, at in rows.tolist()
         ]
     )
 
 
 def slots_of(data: bytes, version: int) -> Ints:
     """The slots whose last task had this version."""
-    rows = rows_of(data)[::-1]
-    slots, last = np.unique(rows[:, SLOT], return_index=True)
-    found: Ints = slots[rows[last, VERSION] == version]
+    last = _last_of_each_slot(data)
+    found: Ints = last[last[:, VERSION] == version, SLOT]
     return found
+
+
+def rejected(data: bytes) -> tuple[Past, ...]:
+    """The tasks that could not be started, and are the last ones of their slots."""
+    last = _last_of_each_slot(data)
+    return _as_past(last[last[:, STATE] == int(TaskState.REJECTED)])
+
+
+def _last_of_each_slot(data: bytes) -> Ints:
+    rows = rows_of(data)[::-1]
+    last: Ints = rows[np.unique(rows[:, SLOT], return_index=True)[1]]
+    return last
 
 
 def faulty_nodes(data: bytes, version: int, now_ms: int, nodes: int) -> Mask:

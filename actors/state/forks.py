@@ -57,17 +57,14 @@ def fork_slices(state: ClusterState) -> Generator[None, None, ClusterState]:
 
 def run_everything(state: ClusterState) -> None:
     """Change the state as if all agents on ready nodes had carried out their assignments and reported it."""
-    tasks, nodes = state._tables.tasks, state._tables.nodes
-    rows = np.flatnonzero(tasks.service >= 0)
-    rows = rows[nodes.ready[tasks.node[rows]]]
-    is_wanted = tasks.desired[rows] == TaskState.RUNNING
-    starting = rows[is_wanted & (tasks.state[rows] < TaskState.RUNNING)]
-    state._tables.count(starting, -1)
-    tasks.state[starting] = TaskState.RUNNING
-    tasks.updated[starting] = state._tables.clock_ms
-    state._tables.count(starting, +1)
-    tasks.drop(rows[~is_wanted])
-    state._tables.look_over()
+    tables = state._tables
+    tasks = tables.tasks.all().on(tables.nodes.ready)
+    starting = tasks.desired().before(TaskState.RUNNING)
+    tables.count(starting, -1)
+    tables.tasks.set_state(starting, TaskState.RUNNING, tables.clock_ms)
+    tables.count(starting, +1)
+    tables.tasks.drop(tasks.leaving())
+    tables.look_over()
 
 
 def _tasks(before: TaskTable) -> Generator[None, None, TaskTable]:

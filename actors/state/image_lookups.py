@@ -12,7 +12,6 @@ import msgspec
 from . import updates
 from .changes import Change
 from .commands import Pin
-from .number_runs import distinct
 from .records import ImageLookup, Lookup, Template
 from .services import Service
 from .specs import ServiceSpec, runtime_of
@@ -34,7 +33,7 @@ def begin(tables: ClusterTables, change: Change, service: Service, *, pulls: boo
         # The first node that needs the image looks for it anyway.
         if pulls:
             service.pulls = service.next_template
-            _touch(tables, change, service)
+            change.touch(tables.replicas_of(service).node_numbers())
         return pulls
     nodes = _nodes(tables, service)
     if not nodes:
@@ -46,20 +45,10 @@ def begin(tables: ClusterTables, change: Change, service: Service, *, pulls: boo
 
 def _nodes(tables: ClusterTables, service: Service) -> tuple[int, ...]:
     """The nodes to ask: those on which it runs, or a few on which it could."""
-    records, present = tables.nodes.records, [record.number for record in tables.nodes.present()]
-    fit = [
-        number
-        for number in present
-        if records[number].status == "ready"
-        and runtime_of(service.spec, records[number].runtimes) == "container"
-    ]
-    here = distinct(tables.tasks.node[tables.desired(tables.tasks.of_service(service.number))])
+    ready = tables.nodes.among(tables.nodes.ready)
+    fit = [node.number for node in ready if runtime_of(service.spec, node.runtimes) == "container"]
+    here = tables.replicas_of(service).node_numbers()
     return tuple([number for number in fit if number in here] or fit[:MOST_ASKED])
-
-
-def _touch(tables: ClusterTables, change: Change, service: Service) -> None:
-    rows = tables.desired(tables.tasks.of_service(service.number))
-    change.touch(distinct(tables.tasks.node[rows]))
 
 
 def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -> bool:

@@ -18,7 +18,7 @@ def check(tables: ClusterTables) -> None:
     assert np.all(np.diff(t.id) > 0), "task ids are not in ascending order"
     assert len(t) == live.size, f"{len(t)} tasks counted, {live.size} found"
     assert np.all(t.state[live] < TaskState.COMPLETE), "a task that has ended is still kept"
-    wanted = tables.desired(live)
+    wanted = live[t.desired[live] == TaskState.RUNNING]
     _check_capacity(tables, wanted)
     _check_devices(tables, wanted)
     removed = np.array([record.status == "removed" for record in nodes.records], dtype=bool)
@@ -77,10 +77,10 @@ def _check_counts(tables: ClusterTables, placed: Rows, lost: Rows) -> None:
 def _check_indexes(tables: ClusterTables) -> None:
     t = tables.tasks
     for service in tables.services.all.values():
-        found = t.of_service(service.number)
+        found = t.of_service(service.number).rows
         assert np.array_equal(found, np.flatnonzero(t.service == service.number)), (
             f"{service.name}: tasks not found"
         )
     for node in tables.nodes.records:
-        found = t.of_node(node.number)
+        found = t.of_node(node.number).rows
         assert np.array_equal(found, np.flatnonzero(t.node == node.number)), f"{node.name}: tasks not found"

@@ -15,15 +15,13 @@ from .needs import Needs
 from .number_runs import Ints, distinct, expand
 from .plans import ParsedPlan
 from .services import Service
-from .tasks import Rows
+from .tasks import A_SERVICE, Tasks
 
 if TYPE_CHECKING:
     from .tables import ClusterTables
 
 FEW_NODES = 50
 """Up to this number of down nodes, their tasks are found by node. With more, all tasks are examined."""
-A_SERVICE = 1 << 32
-"""The distance between services in numbers that combine a service and a slot."""
 
 
 def replace_lost(tables: ClusterTables, change: Change, plan: tuple[ParsedPlan, ...]) -> bool:
@@ -38,17 +36,17 @@ def replace_lost(tables: ClusterTables, change: Change, plan: tuple[ParsedPlan, 
     starts = np.concatenate([part.starts for _, part in parts])
     slots, nodes = expand(starts[:, 0], starts[:, 1]), np.repeat(starts[:, 2], starts[:, 1])
     numbers = np.repeat(np.array([service.number for service in services], dtype=np.int64), counts)
-    lost = _lost_rows(tables, numbers, slots)
+    lost = _lost_tasks(tables, numbers, slots)
     if lost is None or not _may_all_go(tables, services, counts, nodes):
         return False
     kinds = [tables.needs.number(service.needs) for service in services]
     needs = np.repeat(np.array(kinds, dtype=np.int64), counts)
     if not _fit_together(tables, needs, nodes):
         return False
-    gone = {number: (many, runs) for number, many, runs in tables.runs_by_service(lost)}
-    change.touch(distinct(tables.tasks.node[lost]))
+    gone = {number: (many, runs) for number, many, runs in lost.runs_by_service()}
+    change.touch(lost.node_numbers())
     tables.give_up(lost)
-    rows = tables.tasks.add(
+    new = tables.tasks.add(
         service=numbers,
         slots=slots,
         nodes=nodes,
@@ -56,9 +54,9 @@ def replace_lost(tables: ClusterTables, change: Change, plan: tuple[ParsedPlan, 
         version=np.repeat(np.array([service.template for service in services], dtype=np.int64), counts),
         now_ms=tables.clock_ms,
     )
-    tables.count(rows, +1)
+    tables.count(new, +1)
     change.touch(distinct(nodes))
-    come = {number: (many, runs) for number, many, runs in tables.runs_by_service(rows)}
+    come = {number: (many, runs) for number, many, runs in new.runs_by_service()}
     for service in services:
         service.has_begun = True
         for kind, told in (("tasks-lost", gone), ("tasks-placed", come)):
@@ -79,24 +77,23 @@ def _taking_part(tables: ClusterTables, part: ParsedPlan) -> Service | None:
     return service
 
 
-def _lost_rows(tables: ClusterTables, numbers: Ints, slots: Ints) -> Rows | None:
+def _lost_tasks(tables: ClusterTables, numbers: Ints, slots: Ints) -> Tasks | None:
     """The lost task in each of these slots. None if one is missing."""
     tasks, nodes = tables.tasks, tables.nodes
     down = np.flatnonzero(nodes.is_present & ~nodes.ready & (nodes.used > 0)).tolist()
     if len(down) <= FEW_NODES:
-        rows = np.concatenate([np.zeros(0, dtype=np.int64), *[tasks.of_node(number) for number in down]])
+        rows = np.concatenate([np.zeros(0, dtype=np.int64), *[tasks.of_node(number).rows for number in down]])
     else:
         rows = np.flatnonzero((tasks.node >= 0) & ~nodes.ready[tasks.node])
-    rows = tables.desired(rows)
-    keys = tasks.service[rows].astype(np.int64) * A_SERVICE + tasks.slot[rows]
+    lost = Tasks(tasks, rows).desired()
+    keys = lost.places({})
     order = np.argsort(keys, kind="stable")
-    keys, rows = keys[order], rows[order]
+    keys, lost = keys[order], lost[order]
     asked = numbers * A_SERVICE + slots
     place = np.searchsorted(keys, asked)
     if place.size and (not keys.size or int(place.max()) >= keys.size or np.any(keys[place] != asked)):
         return None
-    found: Rows = rows[place]
-    return found
+    return lost[place]
 
 
 def _may_all_go(tables: ClusterTables, services: list[Service], counts: list[int], nodes: Ints) -> bool:

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, TypedDict
 
-import numpy as np
-
-from .task_states import RUNNING, TaskState
+from .task_states import TaskState
 
 if TYPE_CHECKING:
     from .tables import ClusterTables
@@ -31,16 +29,14 @@ class ClusterCounts(TypedDict):
 
 
 def cluster_counts(tables: ClusterTables) -> ClusterCounts:
-    """Replicas are counted as arrays: a million in 8 ms."""
-    tasks, nodes, services = tables.tasks, tables.nodes, tuple(tables.services)
-    is_placed = (tasks.service >= 0) & (tasks.desired == RUNNING) & nodes.ready[tasks.node]
-    placed = np.bincount(tasks.state[is_placed], minlength=RUNNING + 1)
+    nodes, services = tables.nodes, tuple(tables.services)
+    placed = tables.tasks.desired_by_state(nodes.ready)
     by_availability = {"ready": nodes.open, "paused": nodes.paused, "draining": nodes.ready & nodes.draining}
     return {
-        "nodes": {state: int(np.count_nonzero(which)) for state, which in by_availability.items()}
-        | {"down": int(np.count_nonzero(nodes.is_present & ~nodes.ready))},
+        "nodes": {state: nodes.count(which) for state, which in by_availability.items()}
+        | {"down": nodes.count(nodes.is_present & ~nodes.ready)},
         "replicas": {"pending": sum([service.pending for service in services])}
-        | {state.name.lower(): int(placed[state]) for state in _PLACED},
+        | {state.name.lower(): placed[state] for state in _PLACED},
         "services": [
             ServiceCounts(one.name, one.replicas - one.completed, tables.running.get(one.number, 0))
             for one in services

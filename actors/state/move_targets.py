@@ -6,11 +6,9 @@ from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING
 
 import msgspec
-import numpy as np
 
-from .node_filters import detail, failed_filters, within_limit
+from .node_filters import NodeFilters, places_left
 from .nodes import Room
-from .number_runs import Ints
 from .records import NodeRecord
 from .volume_commands import volumes_at
 from .volumes import SLOT, Located, of_slot
@@ -84,15 +82,12 @@ def _why_no_room(tables: ClusterTables, room: Room, service: Service, count: int
     nodes, spec = tables.nodes, service.located
     if isinstance(spec.placement, Located):
         spec = msgspec.structs.replace(spec, placement=msgspec.structs.replace(spec.placement, volumes=()))
-    rows = tables.desired(tables.tasks.of_service(service.number))
-    held: Ints = np.bincount(tables.tasks.node[rows], minlength=nodes.ready.size)
-    fits = np.where(nodes.suitable(spec), room.fits(service.needs), 0)
-    fits = within_limit(spec.placement, fits, lambda: held)
+    held = tables.replicas_of(service).per_node(nodes.size)
+    fits = places_left(nodes, spec, room.fits(service.needs), lambda: held)
     if int(fits.sum()) >= count:
-        room.take(service.needs, np.clip(count - (np.cumsum(fits) - fits), 0, fits))
+        room.take_first(service.needs, count, fits)
         return ""
-    for failed in failed_filters(nodes, room, spec, held):
-        if failed.nodes[node.number]:
-            why = detail(nodes, room, service.needs, spec.placement, held, node.number, failed.kind)
-            return f"{service.name} cannot run on {node.name}: {why}"
+    filters = NodeFilters(nodes, room, spec, lambda: held)
+    if filters.first_failed(node):
+        return f"{service.name} cannot run on {node.name}: {filters.reason(node)}"
     return f"{node.name} has room for {int(fits.sum())} of {count} replicas of {service.name}"

@@ -80,13 +80,9 @@ def records(tables: ClusterTables) -> tuple[NestedRecord, ...]:
         service = services.all[number]
         if service.is_removed:
             continue
-        rows = tables.desired(tables.tasks.of_service(number))
-        ids, on, kinds = (
-            getattr(tables.tasks, column)[rows].tolist() for column in ("id", "node", "needs")
-        )
         tasks = tuple(
-            (task, nodes.records[node].name, _offered(service, tables.needs.all[kind]))
-            for task, node, kind in zip(ids, on, kinds, strict=True)
+            (task.id, nodes.records[task.node].name, _offered(service, tables.needs.all[task.needs]))
+            for task in tables.replicas_of(service)
         )
         found.append(NestedRecord(service=service.name, generation=number, tasks=tasks))
     return tuple(found)

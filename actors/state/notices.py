@@ -53,12 +53,8 @@ def notice_of(service: Service, tables: ClusterTables, now_ms: int) -> str:
     """The first notice about a replica of the service, in words. Empty if there is none."""
     for node in sorted(tables.notices):
         for stored in tables.notices[node]:
-            row = tables.desired_row(stored.notice.task)
-            if (
-                row is None
-                or tables.tasks.service[row] != service.number
-                or tables.tasks.node[row] != node
-            ):
+            task = tables.desired_task(stored.notice.task)
+            if task is None or task.service != service.number or task.node != node:
                 continue
             text = stored.notice.text[-MOST_TEXT:]
             if stored.next_ms is None:

@@ -39,6 +39,12 @@ def unpack(data: bytes, width: int, dtype: np.dtype[np.signedinteger]) -> Ints |
     return rows
 
 
+def as_lists(data: bytes, width: int, dtype: np.dtype[np.signedinteger]) -> list[list[int]]:
+    """The rows in bytes that this program has packed."""
+    rows: list[list[int]] = np.frombuffer(data, dtype=dtype).reshape(-1, width).tolist()
+    return rows
+
+
 def expand(first: Ints, count: Ints) -> Ints:
     """All numbers in the runs, in order."""
     total = int(count.sum())

@@ -8,6 +8,7 @@ import numpy as np
 
 from . import exit_history, gpus, restarts, updates, volume_commands
 from .changes import Change
+from .commands import RebalanceMove
 from .lost_replicas import replace_lost
 from .needs import Needs
 from .node_filters import within_limit
@@ -16,7 +17,7 @@ from .plans import ParsedPlan
 from .services import Service, at_a_time
 from .settings import PRIORITY_GAP
 from .specs import UpdatePolicy
-from .tasks import Rows
+from .tasks import Tasks
 from .volumes import starts_first
 
 if TYPE_CHECKING:
@@ -39,31 +40,43 @@ def carry_out(tables: ClusterTables, change: Change, plan: tuple[ParsedPlan, ...
             _start(tables, change, service, part.starts, part.devices)
 
 
+def move(tables: ClusterTables, change: Change, what: RebalanceMove, needs: Needs) -> None:
+    """Stop a task with these needs, and start another one in its slot on the target."""
+    devices = np.zeros(0, dtype=np.int64)
+    if needs.gpus:
+        devices = gpus.choose(tables.nodes.room().gpu_free(), needs, np.array([what.target]))
+    plan = ParsedPlan(
+        what.service,
+        starts=np.array([[what.slot, 1, what.target]], dtype=np.int64),
+        stops=np.zeros((0, 2), dtype=np.int64),
+        retires=np.array([[what.task, 1]], dtype=np.int64),
+        devices=devices,
+    )
+    carry_out(tables, change, (plan,))
+
+
 def _stop(tables: ClusterTables, change: Change, service: Service, stops: Ints) -> None:
     """Stop the tasks in these slots, in the order of the plan, but never more than there are surplus ones."""
-    rows = tables.desired(tables.tasks.of_service(service.number))
-    order = rows[np.argsort(tables.tasks.slot[rows], kind="stable")]
-    slots = tables.tasks.slot[order].astype(np.int64)
+    replicas = tables.replicas_of(service).by_slot()
+    slots = replicas.slots
     low = np.searchsorted(slots, stops[:, 0])
-    found = order[expand(low, np.searchsorted(slots, stops[:, 0] + stops[:, 1]) - low)]
-    surplus = max(0, service.placed + service.lost - service.replicas)
+    found = replicas[expand(low, np.searchsorted(slots, stops[:, 0] + stops[:, 1]) - low)]
+    surplus = found.first(service.placed + service.lost - service.replicas)
     if service.replicas:  # With 0 replicas, it is only stopped.
-        volume_commands.forget_slots(tables, service, tables.tasks.slot[found[:surplus]])
-    tables.release(change, found[:surplus], "tasks-stopped")
+        volume_commands.forget_slots(tables, service, surplus)
+    tables.release(change, surplus, "tasks-stopped")
 
 
 def _retire(
     tables: ClusterTables, change: Change, service: Service, retires: Ints, preempted_by: str
 ) -> None:
     """End these tasks, whose slots are still needed. IDs are never reused, so an outdated plan does no harm."""
-    low, many = tables.tasks.between(retires[:, 0], retires[:, 1])
-    rows = expand(low, many)
-    rows = tables.desired(rows[tables.tasks.service[rows] == service.number])
+    replicas = tables.tasks.in_runs(retires).of_services([service.number]).desired()
     if not preempted_by:
-        tables.release(change, rows, "tasks-stopped")
-    elif rows.size and _may_preempt(tables, preempted_by, service):
+        tables.release(change, replicas, "tasks-stopped")
+    elif replicas and _may_preempt(tables, preempted_by, service):
         tables.preempted[service.number] = preempted_by
-        tables.release(change, rows, "tasks-preempted", by=preempted_by)
+        tables.release(change, replicas, "tasks-preempted", by=preempted_by)
 
 
 def _may_preempt(tables: ClusterTables, name: str, victim: Service) -> bool:
@@ -84,15 +97,13 @@ def _start(tables: ClusterTables, change: Change, service: Service, starts: Ints
         masks = np.repeat(devices, starts[:, 1])
     if needs.gpus:
         fits[fits] = gpus.are_sound(tables.nodes.devices(), needs, nodes[fits], masks[fits])
-    current = tables.desired(tables.tasks.of_service(service.number))
-    held = tables.tasks.slot[current].astype(np.int64)
-    lost = ~tables.nodes.ready[tables.tasks.node[current]]
-    fits &= ~are_among(slots, held[~lost])
-    replaces = are_among(slots, held[lost])
+    current = tables.replicas_of(service)
+    placed, lost = current.on(tables.nodes.ready), current.on(~tables.nodes.ready)
+    fits &= ~are_among(slots, placed.slots)
+    replaces = are_among(slots, lost.slots)
     taken = service.placed + (0 if service.spec.is_global else service.lost)
-    rows = restarts.rows_of(service.restarts)
-    reopened = are_among(slots, rows[rows[:, restarts.KIND] == restarts.WAITS, restarts.SLOT])
-    fits &= ~are_among(slots, rows[rows[:, restarts.KIND] >= restarts.GIVEN_UP, restarts.SLOT])
+    reopened = are_among(slots, restarts.slots_of(service.restarts, restarts.WAITS))
+    fits &= ~are_among(slots, restarts.slots_of(service.restarts, restarts.GIVEN_UP, restarts.COMPLETED))
     is_updating = service.update is not None and service.update.is_active
     policy = updates.policy_of(service)
     surges = is_updating and _starts_first(tables, service, policy)
@@ -109,13 +120,15 @@ def _start(tables: ClusterTables, change: Change, service: Service, starts: Ints
     if version is None:
         return
     slots, nodes = slots[fits], nodes[fits]
-    kept = _within_capacity(tables, service, nodes, current[~lost])
+    kept = _within_capacity(tables, service, nodes, placed)
     if needs.gpus:
         kept[kept] = gpus.accepted(tables.nodes.room().gpu_free(), needs, nodes[kept], masks[fits][kept])
-    kept[kept] = volume_commands.claim(tables, service, slots[kept], nodes[kept])
+    if service.volumes and tables.rules >= volume_commands.RECORDED:
+        places = zip(slots[kept].tolist(), nodes[kept].tolist(), strict=True)
+        kept[kept] = [volume_commands.claim(tables, service, slot, node) for slot, node in places]
     slots, nodes = slots[kept], nodes[kept]
-    updated = _updated(tables, service, rows, current[lost])
-    tables.release(change, current[lost & are_among(held, slots)], "tasks-lost")
+    updated = _updated(tables, service, lost)
+    tables.lose(change, lost.in_slots(slots))
     kinds = _kinds(tables, needs, masks[fits][kept])
     versions = np.where(are_among(slots, updated), service.template, version)
     _add_tasks(tables, change, service, slots, nodes, kinds, versions)
@@ -128,17 +141,17 @@ def _starts_first(tables: ClusterTables, service: Service, policy: UpdatePolicy)
     return starts_first(service.located, policy)
 
 
-def _updated(tables: ClusterTables, service: Service, ended: Ints, lost: Rows) -> Ints:
+def _updated(tables: ClusterTables, service: Service, lost: Tasks) -> Ints:
     """The slots that keep the version of the service while its update is paused: those whose task has failed or
     is lost, and had that version. With start-first, a failed one has not replaced any other, so it does not count.
     """
     if not service.is_paused:
         return np.zeros(0, dtype=np.int64)
-    slots: Ints = tables.tasks.slot[lost[tables.tasks.version[lost] == service.template]]
+    slots = lost.of_version(service.template).slots
     if _starts_first(tables, service, service.spec.update):
         return slots
     failed = exit_history.slots_of(service.history, service.template)
-    return np.concatenate((slots, failed[np.isin(failed, ended[:, restarts.SLOT])]))
+    return np.concatenate((slots, failed[np.isin(failed, restarts.rows_of(service.restarts)[:, restarts.SLOT])]))
 
 
 def _kinds(tables: ClusterTables, needs: Needs, masks: Ints) -> int | Ints:
@@ -162,12 +175,10 @@ def _may_go(tables: ClusterTables, service: Service, slots: Ints, nodes: Ints) -
     return fits
 
 
-def _within_capacity(tables: ClusterTables, service: Service, nodes: Ints, current: Rows) -> Mask:
+def _within_capacity(tables: ClusterTables, service: Service, nodes: Ints, placed: Tasks) -> Mask:
     """Which of these placements fit, with priority for earlier ones on each node."""
     most = tables.nodes.room().fits(service.needs, tables.nodes.staying(service.volumes))
-    most = within_limit(
-        service.spec.placement, most, lambda: np.bincount(tables.tasks.node[current], minlength=most.size)
-    )
+    most = within_limit(service.spec.placement, most, lambda: placed.per_node(most.size))
     wanted = np.bincount(nodes, minlength=most.size)
     if np.all(wanted <= most):
         return np.ones(nodes.size, dtype=bool)
@@ -188,7 +199,7 @@ def _add_tasks(
 ) -> None:
     if not slots.size:
         return
-    rows = tables.tasks.add(
+    new = tables.tasks.add(
         service=service.number,
         slots=slots,
         nodes=nodes,
@@ -196,9 +207,9 @@ def _add_tasks(
         version=versions,
         now_ms=tables.clock_ms,
     )
-    tables.count(rows, +1)
+    tables.count(new, +1)
     service.has_begun = True
     if service.restarts:
         service.set_restarts(restarts.started(service.restarts, slots))
         tables.services.settle(service)
-    tables.tell_tasks(change, rows, "tasks-placed")
+    tables.tell_tasks(change, new, "tasks-placed")

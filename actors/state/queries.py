@@ -6,9 +6,8 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 
 import msgspec
-import numpy as np
 
-from . import assignments, exit_history, nested, restarts, temporary_services
+from . import assignments, exit_history, jobs, nested, restarts, temporary_services
 from .call_queue import CallQueue, QueuedCall
 from .certificates import CertificateRecord
 from .commands import Notice, ServiceRequest
@@ -22,14 +21,13 @@ from .needs import Needs, needs_of
 from .nodes import NodeTable, Room
 from .notices import BROKEN_CHECK, notice_of
 from .notifications import Notifying
-from .number_runs import Ints, Mask, distinct, expand
+from .number_runs import Ints, Mask
 from .rebalancing import is_due
 from .records import (
     Assignments,
     CallRecord,
     ClusterRecord,
     CronService,
-    DesiredTasks,
     NestedRecord,
     NodeRecord,
     Pending,
@@ -46,21 +44,18 @@ from .settings import Settings
 from .simulated_usage import waits_for_its_beginning
 from .specs import Reservations, ServiceSpec, UpdatePolicy, is_temporary, runtime_of, wanted_runtime
 from .tables import ClusterTables
-from .task_states import RUNNING, STATES, TaskState
-from .tasks import Rows, TaskTable
+from .task_states import STATES
+from .tasks import NO_TASKS, Tasks, TaskTable
 from .tokens import TokenRecord
 from .unreported_events import UnreportedEvents
-from .updates import policy_of
+from .updates import is_complete, policy_of
 from .volume_backups import BackedUp, BackupRecord, backed_up
 from .volume_commands import tasks_with
 from .volume_drains import drained
 from .volume_problems import DataProblem, data_problem
 from .volume_restores import target_after_loss
 from .volumes import is_among, of_slot
-from .waiting_reasons import held, why_held_back, why_not_running, why_waiting
-
-FEW_TASKS = 1 << 16
-"""Up to this number, examining all tasks is faster than finding those of the nodes."""
+from .waiting_reasons import why_held_back, why_not_running, why_waiting
 
 
 class Queries:
@@ -85,7 +80,7 @@ class Queries:
         """The names of draining nodes, in the order in which they joined."""
         # Usually there are none, and the leader asks in every round.
         table = self._tables.nodes
-        return table.names(np.flatnonzero(table.draining).tolist()) if table.has_draining else ()
+        return tuple([node.name for node in table.among(table.draining)]) if table.has_draining else ()
 
     def node(self, name: str) -> NodeRecord | None:
         return self._tables.nodes.find(name)
@@ -106,11 +101,12 @@ class Queries:
 
     def has_others(self, nodes: Mask) -> Mask:
         """bool[nodes]: which of these have tasks of services that are not global."""
-        found, t, services = nodes.copy(), self._tables.tasks, self._tables.services.all
-        for number in np.flatnonzero(nodes).tolist():
-            there = distinct(t.service[t.of_node(number)])
-            found[number] = any(services[service].spec.mode != "global" for service in there)
-        return found
+        table, services = self._tables.nodes, self._tables.services.all
+
+        def has_other(node: NodeRecord) -> bool:
+            return any(services[one].spec.mode != "global" for one in self.tasks_on(node.name).service_numbers())
+
+        return table.only([node.number for node in table.among(nodes) if has_other(node)])
 
     def node_table(self) -> NodeTable:
         """The nodes in columns. Must not be changed."""
@@ -127,10 +123,10 @@ class Queries:
         for service in tables.services.unsettled():
             if service.held > service.done and restarts.any_due(service.restarts, clock_ms, now_ms):
                 return True
-            if tables.is_updated(service, now_ms):
+            if is_complete(service, tables, now_ms):
                 return True
         for service in tables.services.limited():
-            if tables.overdue(service, now_ms).size or temporary_services.waits_for_time(service, now_ms):
+            if jobs.overdue(service, tables, now_ms) or temporary_services.waits_for_time(service, now_ms):
                 return True
         return tables.services.is_watched and any(
             waits_for_its_beginning(service) for service in tables.services.loaded()
@@ -212,73 +208,50 @@ class Queries:
         """The replicas of a service that should run, by node name, on ready nodes, in the order in which these
         joined."""
         found = self._tables.services.find(service)
-        return {} if found is None else dict(self._tables.shares([found.number]))
+        return {} if found is None else self._tables.shares([found])
 
-    def desired_tasks(self, service: str) -> DesiredTasks:
+    def desired_tasks(self, service: str) -> Tasks:
         """A service's tasks that should run, by slot. Empty for an unknown service."""
-        found, t = self._tables.services.find(service), self._tables.tasks
-        rows = np.zeros(0, np.int64)
-        if found is not None:
-            rows = self._tables.desired(t.of_service(found.number))
-            rows = rows[np.argsort(t.slot[rows], kind="stable")]
-        return self._columns(rows)
+        found = self._tables.services.find(service)
+        return NO_TASKS if found is None else self._tables.replicas_of(found).by_slot()
 
-    def _columns(self, rows: Rows) -> DesiredTasks:
-        t = self._tables.tasks
-        return DesiredTasks(
-            ids=t.id[rows],
-            services=t.service[rows].astype(np.int64),
-            slots=t.slot[rows].astype(np.int64),
-            nodes=t.node[rows].astype(np.int64),
-            states=t.state[rows].astype(np.int64),
-            versions=t.version[rows].astype(np.int64),
-            needs=t.needs[rows].astype(np.int64),
-            updated_ms=t.updated[rows],
-        )
-
-    def desired_tasks_on(self, nodes: Ints) -> DesiredTasks:
+    def desired_tasks_on(self, nodes: Ints) -> Tasks:
         """The tasks of these nodes, given by number, that should run, ordered by ID."""
-        t = self._tables.tasks
-        if len(t) <= FEW_TASKS:
-            there = np.zeros(self._tables.nodes.ready.size, dtype=bool)
-            there[nodes] = True
-            rows = np.flatnonzero(t.service >= 0)
-            rows = rows[there[t.node[rows]]]
-        else:
-            none = np.zeros(0, dtype=np.int64)
-            rows = np.sort(np.concatenate([none, *[t.of_node(number) for number in nodes.tolist()]]))
-        return self._columns(self._tables.desired(rows))
+        return self._tables.tasks.of_nodes(self._tables.nodes.only(nodes)).desired()
+
+    def tasks_on(self, node: str) -> Tasks:
+        """All tasks of a node that have not ended, by ID. Empty for an unknown node."""
+        number = self._tables.nodes.number(node)
+        return NO_TASKS if number is None else self._tables.tasks.of_node(number)
+
+    def _tasks_in(self, service: str) -> Tasks:
+        found = self._tables.services.find(service)
+        return NO_TASKS if found is None else self._tables.tasks.of_service(found.number)
 
     def held_by_node(self, service: str) -> Ints:
         """int64[nodes]: the number of replicas of a service on each node."""
         found = self._tables.services.find(service)
-        if found is None:
-            return np.zeros(self._tables.nodes.ready.size, dtype=np.int64)
-        return held(found, self._tables)
+        return NO_TASKS.per_node(self._tables.nodes.size) if found is None else self._tables.held(found)
 
     def replicas_on(self, node: str) -> dict[str, int]:
         """The number of replicas on a node by service, in the order in which the services were created."""
-        number = self._tables.nodes.number(node)
-        if number is None:
-            return {}
-        t, services = self._tables.tasks, self._tables.services.all
-        counts = np.bincount(t.service[self._tables.desired(t.of_node(number))])
-        return {services[n].name: int(counts[n]) for n in np.flatnonzero(counts).tolist()}
+        services = self._tables.services.all
+        return {services[number].name: many for number, many in self.tasks_on(node).desired().per_service().items()}
 
-    def restarts(self, service: str) -> Ints:
-        """Slots whose tasks have ended by themselves, as rows of `restarts.py`."""
+    def restarts(self, service: str) -> bytes:
+        """Slots whose tasks have ended by themselves, for the functions of `restarts.py`."""
         found = self._tables.services.find(service)
-        return restarts.rows_of(b"" if found is None else found.restarts)
+        return b"" if found is None else found.restarts
 
     def history(self, service: str, limit: int = 100) -> tuple[Past, ...]:
         """Tasks that have ended by themselves, newest first."""
         found = self._tables.services.find(service)
         return exit_history.newest(b"" if found is None else found.history, limit)
 
-    def ended(self, service: str) -> Ints:
-        """Tasks that have ended by themselves, as rows of `exit_history.py`, oldest first."""
+    def repeated_ends(self, service: str, times: int) -> tuple[Past, ...]:
+        """Those since the current template, in slots where this many have ended, oldest first."""
         found = self._tables.services.find(service)
-        return exit_history.rows_of(b"" if found is None else found.history)
+        return () if found is None else exit_history.repeated(found.history, found.template, times)
 
     def exits(self, service: str) -> dict[int, Exit]:
         """By slot: how the last task ended, as far as this was reported."""
@@ -303,13 +276,13 @@ class Queries:
 
     def faulty_nodes(self, service: str, now_ms: int) -> Mask:
         """bool[nodes]: nodes on which the service has failed often recently."""
-        found, nodes = self._tables.services.find(service), self._tables.nodes.ready.size
+        found, nodes = self._tables.services.find(service), self._tables.nodes.size
         if found is None:
-            return np.zeros(nodes, dtype=bool)
+            return self._tables.nodes.only([])
         return exit_history.faulty_nodes(found.history, found.template, now_ms, nodes)
 
     def active_update(self, service: str) -> UpdatePolicy | None:
-        """The progress of the service's update. None if there was none."""
+        """The policy of the service's update or rollback. None unless one is in progress."""
         found = self._tables.services.find(service)
         if found is None or found.update is None or not found.update.is_active:
             return None
@@ -348,10 +321,10 @@ class Queries:
     def loaded_on(self, node: str) -> tuple[tuple[str, int | None], ...]:
         """The services with relevant usage on a node, each with the time on the cluster clock at which its demand was
         set."""
-        number, t = self._tables.nodes.number(node), self._tables.tasks
+        number = self._tables.nodes.number(node)
         if number is None:
             return ()
-        services = [self._tables.services.all[one] for one in distinct(t.service[t.of_node(number)])]
+        services = [self._tables.services.all[one] for one in self.tasks_on(node).service_numbers()]
         is_real = bool(self._tables.nodes.is_real[number])
         return tuple(
             [
@@ -363,18 +336,13 @@ class Queries:
 
     def replica_counts(self) -> dict[str, tuple[dict[str, int], int]]:
         """`load_distribution` and `running_count` of all services that have replicas on ready nodes, in one step."""
-        t, nodes = self._tables.tasks, self._tables.nodes
-        rows = self._tables.desired(np.flatnonzero(t.service >= 0))
-        rows = rows[nodes.ready[t.node[rows]]]
-        services, width = t.service[rows].astype(np.int64), nodes.ready.size
-        pairs, many = np.unique(services * width + t.node[rows], return_counts=True)
-        running = np.bincount(services[t.state[rows] == TaskState.RUNNING], minlength=int(services.max(initial=0)) + 1)
-        names = nodes.names((pairs % width).tolist())
+        tables, nodes = self._tables, self._tables.nodes
+        placed = tables.tasks.all().desired().on(nodes.ready)
         found: dict[int, dict[str, int]] = {}
-        for number, node, count in zip((pairs // width).tolist(), names, many.tolist(), strict=True):
-            found.setdefault(number, {})[node] = count
-        all = self._tables.services.all
-        return {all[number].name: (shares, int(running[number])) for number, shares in found.items()}
+        for service, node, count in placed.per_service_and_node(nodes.size):
+            found.setdefault(service, {})[nodes.records[node].name] = count
+        services = tables.services.all
+        return {services[number].name: (shares, tables.running.get(number, 0)) for number, shares in found.items()}
 
     def running_count(self, service: str) -> int:
         """How many of a service's replicas are running, as far as their nodes have reported it."""
@@ -424,86 +392,54 @@ class Queries:
 
     def tasks_of(self, node: str) -> tuple[TaskRecord, ...]:
         """All tasks of a node that have not ended, by ID."""
-        number = self._tables.nodes.number(node)
-        return () if number is None else self._task_records(self._tables.tasks.of_node(number))
+        return self._task_records(self.tasks_on(node))
 
     def task_states(self, node: str | None = None) -> tuple[Ints, Ints, Ints]:
         """int64[tasks]: IDs, observed and desired states of all tasks that have not ended, or of those of a node, by
-        ID."""
-        t = self._tables.tasks
-        if node is None:
-            rows = np.flatnonzero(t.service >= 0)
-        else:
-            number = self._tables.nodes.number(node)
-            rows = np.zeros(0, np.int64) if number is None else t.of_node(number)
-        return t.id[rows].astype(np.int64), t.state[rows].astype(np.int64), t.desired[rows].astype(np.int64)
+        ID. These are copies, for checkers."""
+        tasks = self._tables.tasks.all() if node is None else self.tasks_on(node)
+        return tasks.ids, tasks.states, tasks.desired_states
 
     def tasks(self, ids: Ints) -> tuple[TaskRecord, ...]:
         """Which of these tasks have not ended, by ID."""
-        t = self._tables.tasks
-        return self._task_records(np.flatnonzero((t.service >= 0) & np.isin(t.id, ids)))
+        return self._task_records(self._tables.tasks.with_ids(ids))
 
     def task_page(self, service: str | None, offset: int, limit: int) -> tuple[int, tuple[TaskRecord, ...]]:
         """(total number, at most `limit` tasks starting at `offset`), by ID, for one service or for all."""
-        t = self._tables.tasks
-        if service is None:
-            rows = np.flatnonzero(t.service >= 0)
-        else:
-            found = self._tables.services.find(service)
-            rows = np.zeros(0, np.int64) if found is None else t.of_service(found.number)
-        return int(rows.size), self._task_records(rows[offset : offset + limit])
+        tasks = self._tables.tasks.all() if service is None else self._tasks_in(service)
+        return len(tasks), self._task_records(tasks[offset : offset + limit])
 
     def tasks_of_service(self, service: str) -> tuple[TaskRecord, ...]:
         """All tasks of a service that have not ended, by ID."""
-        found = self._tables.services.find(service)
-        return () if found is None else self._task_records(self._tables.tasks.of_service(found.number))
+        return self._task_records(self._tasks_in(service))
 
     def task(self, id: int) -> TaskRecord | None:
         """A task that has not ended."""
-        t = self._tables.tasks
-        return next(iter(self._task_records(np.flatnonzero((t.id == id) & (t.service >= 0)))), None)
+        return next(iter(self._task_records(self._tables.tasks.with_id(id))), None)
 
-    def _task_records(self, rows: Rows) -> tuple[TaskRecord, ...]:
-        t, services, nodes = self._tables.tasks, self._tables.services.all, self._tables.nodes.records
-        columns = (t.id, t.service, t.slot, t.node, t.state, t.desired, t.needs, t.version, t.updated)
-        devices = assignments.held_devices(self._tables, t.needs[rows])
+    def _task_records(self, tasks: Tasks) -> tuple[TaskRecord, ...]:
+        services, nodes = self._tables.services.all, self._tables.nodes.records
+        devices = assignments.held_devices(self._tables, tasks)
         return tuple(
             TaskRecord(
-                id=id,
-                service=services[service].name,
-                slot=slot,
-                node=nodes[node].name,
-                state=STATES[state],
-                desired=STATES[desired],
-                slots=self._tables.needs.all[needs].slots,
-                version=version,
-                updated_ms=updated,
-                devices=devices[needs][0],
-                gpu_milli=devices[needs][1],
+                id=task.id,
+                service=services[task.service].name,
+                slot=task.slot,
+                node=nodes[task.node].name,
+                state=STATES[task.state],
+                desired=STATES[task.desired],
+                slots=self._tables.needs.all[task.needs].slots,
+                version=task.version,
+                updated_ms=task.updated_ms,
+                devices=devices[task.needs][0],
+                gpu_milli=devices[task.needs][1],
             )
-            for id, service, slot, node, state, desired, needs, version, updated in zip(
-                *(column[rows].tolist() for column in columns), strict=True
-            )
+            for task in tasks
         )
-
-    def leaving(self, node: str) -> Ints:
-        """The IDs of a node's tasks that should stop, and have not been reported to have ended."""
-        number = self._tables.nodes.number(node)
-        if number is None:
-            return np.zeros(0, np.int64)
-        rows = self._tables.tasks.of_node(number)
-        ids: Ints = self._tables.tasks.id[rows[self._tables.tasks.desired[rows] > RUNNING]]
-        return ids
 
     def news_in(self, node: str, updates: Ints) -> Ints:
         """The rows (first task ID, count, state) of a node's report that contain new information."""
-        number, t = self._tables.nodes.number(node), self._tables.tasks
-        low, many = t.between(updates[:, 0], updates[:, 1])
-        rows = expand(low, many)
-        is_new = (t.node[rows] == number) & (np.repeat(updates[:, 2], many) > t.state[rows])
-        of = np.repeat(np.arange(len(updates)), many)
-        news: Ints = updates[np.bincount(of[is_new], minlength=len(updates)) > 0]
-        return news
+        return self._tables.tasks.news_in(updates, self._tables.nodes.number(node))
 
     def assignments_version(self, node: str) -> int:
         """The log index at which a node's assignments last changed. 0 for an unknown one. Costs nothing."""
@@ -521,7 +457,7 @@ class Queries:
         """The services that are clusters, in the order of creation."""
         return nested.records(self._tables)
 
-    def why_not(self, requests: tuple[ServiceRequest, ...]) -> str:
+    def fault_of_call(self, requests: tuple[ServiceRequest, ...]) -> str:
         """Why a call with these requests cannot be applied to the existing services. Empty if it can."""
         if any(request.cluster is not None for request in requests):
             fault = nested.fault_of_hosts(self._tables)
@@ -599,11 +535,10 @@ class Queries:
         found = self._tables.services.find(service)
         return "" if found is None else why_waiting(found, self._tables)
 
-    def why_not_running(self, service: str, now_ms: int | None = None, *, all_run: bool = False) -> str:
-        """What prevents a service from running as it should, although no replica waits. Otherwise empty. `all_run`: its
-        replicas are known to be running."""
+    def why_not_running(self, service: str, now_ms: int | None = None) -> str:
+        """What prevents a service from running as it should, although no replica waits. Otherwise empty."""
         found = self._tables.services.find(service)
-        return "" if found is None else why_not_running(found, self._tables, now_ms, all_run=all_run)
+        return "" if found is None else why_not_running(found, self._tables, now_ms)
 
     def template_to_start(self, service: str) -> Template | None:
         """What additional replicas of the service are created from. None if none can start now."""
@@ -624,8 +559,8 @@ class Queries:
     def with_notices(self) -> frozenset[int]:
         """The numbers of the services to whose replicas the notices of all nodes refer."""
         tables = self._tables
-        rows = [tables.desired_row(one.notice.task) for told in tables.notices.values() for one in told]
-        return frozenset([int(tables.tasks.service[row]) for row in rows if row is not None])
+        tasks = [tables.desired_task(one.notice.task) for told in tables.notices.values() for one in told]
+        return frozenset([task.service for task in tasks if task is not None])
 
     def notices(self, node: str) -> tuple[Notice, ...]:
         """What a node has reported about replicas that have not ended."""
@@ -635,14 +570,11 @@ class Queries:
 
     def staying_on(self, node: str) -> dict[str, int]:
         """The number of replicas that stay on a draining node, by service, because no other node has their data."""
-        table, tasks, record = self._tables.nodes, self._tables.tasks, self.node(node)
         found: dict[str, int] = {}
-        if record is None:
-            return found
-        for row in self._tables.desired(tasks.of_node(record.number)).tolist():
-            service = self._tables.services.all[int(tasks.service[row])]
-            volumes = of_slot(service.volumes, int(tasks.slot[row]))
-            if volumes and table.staying(volumes)[record.number]:
+        for task in self.tasks_on(node).desired():
+            service = self._tables.services.all[task.service]
+            volumes = of_slot(service.volumes, task.slot)
+            if volumes and self._tables.nodes.staying(volumes)[task.node]:
                 found[service.name] = found.get(service.name, 0) + 1
         return found
 
@@ -667,13 +599,11 @@ class Queries:
     def silent_user(self, volume: str) -> str:
         """A node that does not respond, and may still run a replica with this volume. Empty if there is none."""
         nodes = self._tables.nodes
-        there = self._tables.tasks.node[np.array(tasks_with(self._tables, volume), dtype=np.int64)]
-        return next(iter(nodes.names(there[~nodes.ready[there]].tolist())), "")
+        return next((nodes.records[task.node].name for task in tasks_with(self._tables, volume).on(~nodes.ready)), "")
 
     def can_restore(self, volume: str) -> bool:
         """Whether no replica that uses the volume still runs, as far as nodes respond."""
-        rows = np.array(tasks_with(self._tables, volume), dtype=np.int64)
-        return not self._tables.nodes.ready[self._tables.tasks.node[rows]].any()
+        return not tasks_with(self._tables, volume).on(self._tables.nodes.ready)
 
     def target_after_loss(self, volume: str) -> str:
         """The node on which a lost volume should be restored. Empty if there is none."""
@@ -729,7 +659,7 @@ class Queries:
         return {
             "applied_index": self.applied_index,
             "nodes": len(nodes.present()),
-            "nodes_ready": int(np.count_nonzero(nodes.ready)),
+            "nodes_ready": nodes.count(nodes.ready),
             "capacity": int(nodes.capacity[nodes.ready].sum()),
             "load": int(nodes.used.sum()),
             "services": len(services),

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 import msgspec
-import numpy as np
 
 from .commands import AddNode, Command, RemoveCluster, RemoveNode
 from .hosts import Hosts
@@ -50,8 +49,7 @@ def keep_one_host(
     )
     lost = sorted(backed_up | left.keys())
     nodes.volumes = {name: Volume(name=name, engines=(LOST,), is_used=True) for name in lost}
-    users = [row for name in nodes.volumes for row in tasks_with(state._tables, name)]
-    state._tables.give_up(state._tables.desired(np.array(sorted(dict.fromkeys(users)), dtype=np.int64)))
+    state._tables.give_up(tasks_with(state._tables, *lost).desired())
     state._tables.backups = {
         name: msgspec.structs.replace(record, job=None, snapshots=None, ended_ms=0)
         for name, record in state._tables.backups.items()

@@ -15,9 +15,7 @@ from .needs import Needs
 from .nodes import NodeTable, Room
 from .number_runs import Ints
 from .services import Service, ServiceTable
-
-A_SERVICE = 1 << 32
-"""The distance between services in numbers that combine a service and a slot."""
+from .tasks import A_SERVICE
 
 
 class Returning:

@@ -4,11 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import numpy as np
-
 from . import exit_history, restarts
-from .number_runs import Ints
-from .task_states import TaskState
 
 if TYPE_CHECKING:
     from .services import Service
@@ -21,7 +17,7 @@ TRIED_AGAIN = 7
 def has_refused(tables: ClusterTables) -> bool:
     """Whether the restart of a node would start any replica again."""
     return tables.rules >= TRIED_AGAIN and any(
-        bool(_refused(service).size) for service in tables.services if service.held
+        _refused(service) for service in tables.services if service.held
     )
 
 
@@ -30,22 +26,15 @@ def try_again(tables: ClusterTables, nodes: list[int]) -> None:
     if tables.rules < TRIED_AGAIN:
         return
     for service in tables.services:
-        slots = _refused(service, nodes) if service.held else None
-        if slots is not None and slots.size:
-            held = restarts.rows_of(service.restarts)[:, restarts.SLOT]
-            service.set_restarts(restarts.only(service.restarts, np.setdiff1d(held, slots)))
+        slots = _refused(service, nodes) if service.held else []
+        if slots:
+            service.set_restarts(restarts.without(service.restarts, slots))
             service.exits = tuple([exit for exit in service.exits if exit.slot not in slots])
             tables.services.settle(service)
 
 
-def _refused(service: Service, nodes: list[int] | None = None) -> Ints:
+def _refused(service: Service, nodes: list[int] | None = None) -> list[int]:
     """The slots without a replica whose last one was refused, by any node or one of these."""
-    rows = exit_history.rows_of(service.history)[::-1]
-    slots, last = np.unique(rows[:, exit_history.SLOT], return_index=True)
-    is_refused = rows[last, exit_history.STATE] == TaskState.REJECTED
-    if nodes is not None:
-        is_refused &= np.isin(rows[last, exit_history.NODE], nodes)
-    refused = slots[is_refused]
-    again = restarts.rows_of(service.restarts)
-    held: Ints = again[again[:, restarts.KIND] != restarts.RUNS, restarts.SLOT]
-    return np.intersect1d(refused, held)
+    slots = [past.slot for past in exit_history.rejected(service.history) if nodes is None or past.node in nodes]
+    refused: list[int] = restarts.slots_of(service.restarts, *restarts.IDLE, among=slots).tolist()
+    return refused

@@ -6,6 +6,8 @@ previous one stopped.
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 
 from .number_runs import Ints, Mask
@@ -17,6 +19,8 @@ SLOT, ATTEMPTS, SINCE, READY, KIND = range(5)
 clock."""
 RUNS, WAITS, GIVEN_UP, COMPLETED = range(4)
 """RUNS: the number of attempts is still relevant. WAITS: the slot restarts at its time. The others never restart."""
+IDLE = (WAITS, GIVEN_UP, COMPLETED)
+"""The kinds of slots without a replica."""
 
 
 def rows_of(data: bytes) -> Ints:
@@ -24,9 +28,34 @@ def rows_of(data: bytes) -> Ints:
     return np.frombuffer(data, dtype="<i8").reshape(-1, 5)
 
 
-def count(rows: Ints) -> int:
+def count(data: bytes) -> int:
     """How many of these ends were followed by a restart, or will be. The last end of the other slots was final."""
-    return int(rows[:, ATTEMPTS].sum() - np.count_nonzero(rows[:, KIND] >= GIVEN_UP)) if len(rows) else 0
+    if not data:
+        return 0
+    rows = rows_of(data)
+    return int(rows[:, ATTEMPTS].sum() - np.count_nonzero(rows[:, KIND] >= GIVEN_UP))
+
+
+def attempts(data: bytes) -> dict[int, int]:
+    """By slot: how often its replicas have ended, as counted by the restart policy."""
+    return dict(rows_of(data)[:, [SLOT, ATTEMPTS]].tolist())
+
+
+def slot_counts(data: bytes) -> tuple[int, int, int]:
+    """The numbers of slots that (are not running, will not restart, have completed)."""
+    _, waits, given_up, completed = np.bincount(rows_of(data)[:, KIND], minlength=4).tolist()
+    return waits + given_up + completed, given_up + completed, completed
+
+
+def slots_of(data: bytes, *kinds: int, among: Ints | list[int] | None = None) -> Ints:
+    """The slots of these kinds: all, or those among the given ones."""
+    rows = rows_of(data)
+    if not data:
+        return rows[:, SLOT]
+    is_wanted = np.zeros(4, dtype=bool)
+    is_wanted[list(kinds)] = True
+    slots: Ints = rows[is_wanted[rows[:, KIND]], SLOT]
+    return slots if among is None else slots[np.isin(slots, among)]
 
 
 def ended(
@@ -159,6 +188,20 @@ def waiting(data: bytes, now_ms: int) -> Ints:
     return found
 
 
+class Delay(NamedTuple):
+    """How many slots wait for a time, the earliest of these times, and the most attempts of any of them."""
+
+    slots: int
+    next_ms: int
+    attempts: int
+
+
+def delay(data: bytes, now_ms: int) -> Delay | None:
+    """None if no slot waits for a later time than this."""
+    rows = waiting(data, now_ms)
+    return Delay(len(rows), int(rows[:, READY].min()), int(rows[:, ATTEMPTS].max())) if len(rows) else None
+
+
 def retried(data: bytes, now_ms: int) -> bytes:
     """The rows if all slots that wait for a time restart now."""
     rows = rows_of(data)
@@ -188,17 +231,16 @@ def not_done(data: bytes) -> bytes:
     return _packed(rows[rows[:, KIND] < GIVEN_UP])
 
 
-def completed(data: bytes) -> Ints:
-    """The slots that have completed successfully."""
-    rows = rows_of(data)
-    found: Ints = rows[rows[:, KIND] == COMPLETED, SLOT]
-    return found
-
-
-def only(data: bytes, slots: Ints) -> bytes:
+def only(data: bytes, *slots: Ints | list[int]) -> bytes:
     """The rows of these slots."""
     rows = rows_of(data)
-    return _packed(rows[np.isin(rows[:, SLOT], slots)]) if len(rows) else data
+    return _packed(rows[np.isin(rows[:, SLOT], np.concatenate(slots))]) if len(rows) else data
+
+
+def without(data: bytes, slots: list[int]) -> bytes:
+    """The rows of all other slots."""
+    rows = rows_of(data)
+    return _packed(rows[~np.isin(rows[:, SLOT], slots)])
 
 
 def _starts_again(succeeded: Mask, policy: RestartPolicy, is_job: bool) -> Mask:

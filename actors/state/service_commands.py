@@ -284,7 +284,8 @@ def set_spec(
     is_newer = tables.rules > 2
     is_new_policy = (spec.restart, spec.time_limit_s) != (service.spec.restart, service.spec.time_limit_s)
     if is_newer and is_new_policy and not spec.is_cron:
-        service.set_restarts(restarts.only(service.restarts, restarts.completed(service.restarts)))
+        completed = restarts.slots_of(service.restarts, restarts.COMPLETED)
+        service.set_restarts(restarts.only(service.restarts, completed))
     if keeps_template:
         service.become(spec, change.index, keeps_template=True, scales=scales)
     elif updates.become(service, spec, change.index, scales=scales, skips_failed=is_newer):

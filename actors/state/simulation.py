@@ -8,10 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import numpy as np
-
 from .specs import wanted_runtime
-from .task_states import RUNNING
+from .task_states import TaskState
 
 if TYPE_CHECKING:
     from .services import Service
@@ -40,8 +38,7 @@ def runtimes_changed(tables: ClusterTables, *, was_real: bool, since: int) -> No
 
 def _has_run(tables: ClusterTables, service: Service) -> bool:
     """Whether a replica was simulated. Nodes with a runtime start none before they have reported it."""
-    rows = tables.tasks.of_service(service.number)
-    return bool(service.history) or bool(np.any(tables.tasks.state[rows] >= RUNNING))
+    return bool(service.history or tables.tasks.of_service(service.number).at_least(TaskState.RUNNING))
 
 
 def is_kept(tables: ClusterTables, service: Service) -> bool:

@@ -12,9 +12,8 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 
 import msgspec
-import numpy as np
 
-from .number_runs import PLAN
+from .number_runs import PLAN, as_lists
 from .records import Happening, NodeRecord, StateEvent
 
 LIMIT = 4096
@@ -62,8 +61,7 @@ class UnreportedEvents:
 
 def runs_of(event: StateEvent) -> list[list[int]]:
     """[node number, first slot, last slot] for each run of an event that is still encoded."""
-    rows: list[list[int]] = np.frombuffer(event.runs, dtype=PLAN).reshape(-1, 3).tolist()
-    return rows
+    return as_lists(event.runs, 3, PLAN)
 
 
 def spelled_out(happening: Happening, nodes: Sequence[NodeRecord]) -> Happening:

@@ -7,18 +7,19 @@ are made here, and are the same on every member.
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 import msgspec
-import numpy as np
 
 from .changes import Change
 from .services import Service, UpdateStatus, with_count_of
 from .specs import ServiceSpec, UpdatePolicy, is_same_template
 from .task_states import TaskState
-from .tasks import Rows, TaskTable
+from .tasks import Tasks
 
-ACTIVE = ("updating", "rollback_started")
+if TYPE_CHECKING:
+    from .tables import ClusterTables
+
 PAUSED = {"updating": "paused", "rollback_started": "rollback_paused"}
 COMPLETED = {"updating": "completed", "rollback_started": "rollback_completed"}
 
@@ -56,13 +57,23 @@ def pause(service: Service, change: Change, message: str) -> None:
     _tell(service, change)
 
 
+def failures_among(early: Tasks, service: Service, rules: int) -> int:
+    """How many of these tasks, which have ended before they ran or soon after, count as failures of the update."""
+    failed = early.of_version(service.template)
+    if service.spec.is_job or (rules and service.spec.restart.condition != "any"):
+        failed -= failed.in_state(TaskState.COMPLETE)
+    if rules > 6:
+        failed -= failed.in_state(TaskState.SHUTDOWN)
+    return len(failed)
+
+
 def count_failures(
     service: Service, change: Change, failures: int, clock_ms: int, *, keeps_count: bool = False
 ) -> None:
     """This many new replicas have failed, before they ran or soon after. If these are too many, the update pauses or
     is rolled back."""
     update = service.update
-    if update is None or update.state not in ACTIVE or not failures:
+    if update is None or not update.is_active or not failures:
         return
     policy = policy_of(service)
     failed = update.failures + failures
@@ -141,31 +152,40 @@ def has_failed(service: Service) -> bool:
     return service.is_paused and service.update is not None and service.update.failures > 0
 
 
-def is_complete(service: Service, tasks: TaskTable, wanted: Rows, now_ms: int, staying: int = 0) -> bool:
+def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
     """Whether all desired replicas are running with the new template, and have been monitored for long enough.
 
-    wanted: the rows of its tasks on ready nodes. Those on other nodes are replaced when these return, and those on
-    paused nodes when these are active again. staying: how many stay with their data on draining nodes.
+    Those on nodes that are down are replaced when these return, and those of a global service on paused nodes when
+    these are active again.
     """
-    if service.update is None or service.update.state not in ACTIVE:
+    if service.update is None or not service.update.is_active:
         return False
-    policy = policy_of(service)
-    if not service.is_placed_with(staying):
+    nodes = tables.nodes
+    placed = tables.replicas_of(service).on(nodes.ready)
+    if service.spec.is_global:
+        placed -= placed.not_of_version(service.template).on(nodes.paused)
+    if not service.is_placed_with(len(placed.on(nodes.staying(service.volumes)))):
         return False
-    if np.any(tasks.version[wanted] != service.template) or np.any(tasks.state[wanted] != TaskState.RUNNING):
+    if len(placed.of_version(service.template).running()) < len(placed):
         return False
-    newest = int(tasks.updated[wanted].max(initial=service.update.started_ms))
+    return now_ms >= placed.last_change_ms(service.update.started_ms) + monitored_ms(policy_of(service))
+
+
+def monitored_ms(policy: UpdatePolicy) -> float:
+    """For how long the last new replica has to run until the update is complete."""
     # As in Swarm, a monitor period that does not exceed the delay would have no effect.
-    monitor_s = policy.monitor_s if policy.monitor_s > policy.delay_s else policy.delay_s + 1
-    return now_ms >= newest + monitor_s * 1_000
+    return 1_000 * (policy.monitor_s if policy.monitor_s > policy.delay_s else policy.delay_s + 1)
 
 
-def complete(service: Service, change: Change, clock_ms: int) -> None:
-    """The update is complete."""
-    assert service.update is not None
-    state = COMPLETED[service.update.state]
-    service.update = msgspec.structs.replace(service.update, state=state, completed_ms=clock_ms)
-    _tell(service, change)
+def end_complete(tables: ClusterTables, change: Change) -> None:
+    """End the updates that are complete by now."""
+    for service in tables.services.unsettled():
+        if service.update is not None and is_complete(service, tables, tables.clock_ms):
+            state = COMPLETED[service.update.state]
+            service.update = msgspec.structs.replace(service.update, state=state, completed_ms=tables.clock_ms)
+            _tell(service, change)
+            tables.services.settle(service)
+            tables.forget_templates(service)
 
 
 def _tell(service: Service, change: Change) -> None:

@@ -5,10 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-import numpy as np
-
 from .move_targets import connected
-from .records import Refused
+from .records import NodeRecord, Refused
 from .volume_move_commands import planned_move
 
 if TYPE_CHECKING:
@@ -22,8 +20,7 @@ def drained(tables: ClusterTables) -> Iterator[tuple[str, str] | None]:
     engines = _leaving(tables)
     if not engines:
         return
-    free = nodes.room().slots
-    targets = sorted(np.flatnonzero(nodes.open).tolist(), key=lambda number: -int(free[number]))
+    targets = nodes.emptiest_first(nodes.open)
     for volume in sorted(nodes.volumes):
         # One that could not be moved waits for the user.
         if volume in nodes.volumes and nodes.engines_with(volume)[0] in engines and not nodes.moving.move_of(volume):
@@ -40,10 +37,10 @@ def _leaving(tables: ClusterTables) -> tuple[str, ...]:
     return tuple([nodes.engine_of(number) for number in leaving if not stays[number]])
 
 
-def _target(tables: ClusterTables, volume: str, targets: list[int]) -> tuple[str, str] | None:
+def _target(tables: ClusterTables, volume: str, targets: list[NodeRecord]) -> tuple[str, str] | None:
     together = connected(tables, volume)
-    for number in targets:
-        record = tables.nodes.records[number]
+    for target in targets:
+        record = tables.nodes.records[target.number]  # It may have changed since.
         try:
             planned_move(tables, volume, record, together=together)
         except Refused:

@@ -6,13 +6,11 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import msgspec
-import numpy as np
 
 from .changes import Change
 from .commands import ContinueVolumeMove, EndVolumeMove, MoveVolume, VolumeRemoved
 from .move_targets import connected, why_not_there
 from .records import NodeRecord, Outcome, Refused
-from .task_states import TaskState
 from .volume_commands import (
     forget_copy,
     mounted_by,
@@ -26,7 +24,7 @@ from .volumes import Volume
 
 if TYPE_CHECKING:
     from .tables import ClusterTables
-    from .tasks import Rows
+    from .tasks import Tasks
 
 
 def move_volume(tables: ClusterTables, change: Change, command: MoveVolume) -> Outcome:
@@ -97,7 +95,7 @@ def continue_move(tables: ClusterTables, change: Change, command: ContinueVolume
         number = move.round + 1
         _go_on(tables, change, msgspec.structs.replace(move, phase="copying", round=number, first_round=number))
         return Outcome(services=True)
-    users = [row for volume in move.volumes for row in tasks_with(tables, volume)]
+    users = tasks_with(tables, *move.volumes)
     if move.phase == "stopping" and users:
         raise Refused("in-use", f"replicas still use {' and '.join(move.volumes)}")
     if move.phase == "copying" and not command.is_enough:
@@ -116,8 +114,7 @@ def continue_move(tables: ClusterTables, change: Change, command: ContinueVolume
         return _finish(tables, change, move)
     if move.phase == "copying":
         _go_on(tables, change, msgspec.structs.replace(move, phase="stopping"))
-        rows = np.array(sorted(dict.fromkeys(users)), dtype=np.int64)
-        tables.release(change, tables.desired(rows), "tasks-stopped")
+        tables.release(change, users.desired(), "tasks-stopped")
     else:
         _go_on(tables, change, msgspec.structs.replace(move, phase="finishing", round=move.round + 1))
     return Outcome(services=True)
@@ -195,7 +192,7 @@ def _discard(tables: ClusterTables, change: Change, move: VolumeMove) -> None:
 
 def _leave(tables: ClusterTables, change: Change, engine: str, volume: str, *, is_kept: bool) -> None:
     nodes = tables.nodes
-    if (nodes.using(engine) & nodes.is_present).any():
+    if nodes.with_engine(engine):
         leftover = Leftover(id=change.index, engine=engine, volume=volume, is_kept=is_kept)
         nodes.moving.leftovers[engine, volume] = leftover
 
@@ -226,14 +223,13 @@ def volume_removed(tables: ClusterTables, change: Change, command: VolumeRemoved
     return Outcome(duplicate=not gone, services=bool(gone))
 
 
-def take_report(tables: ClusterTables, change: Change, rows: Rows) -> None:
+def take_report(tables: ClusterTables, change: Change, reported: Tasks) -> None:
     """Replicas have reached new states. Once one runs with the new copy, nobody needs the old one."""
     leftovers = tables.nodes.moving.leftovers
     if not leftovers:
         return
-    for row in rows[tables.tasks.state[rows] == TaskState.RUNNING].tolist():
-        engine = tables.nodes.engine_of(int(tables.tasks.node[row]))
-        for one in _replaced(tables, mounted_by(tables, row), engine):
+    for task in reported.running():
+        for one in _replaced(tables, mounted_by(tables, task), tables.nodes.engine_of(task.node)):
             leftovers[one.engine, one.volume] = msgspec.structs.replace(one, is_kept=False)
             tell_engines(tables, change, one.engine)
 

@@ -5,9 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Literal
 
 import msgspec
-import numpy as np
 
-from .number_runs import Ints
 from .volumes import Away, find_away, of_slot
 
 if TYPE_CHECKING:
@@ -36,7 +34,7 @@ def data_problem(service: Service, tables: ClusterTables) -> DataProblem | None:
     if not service.volumes:
         return None
     if service.pending:
-        found = away_of(service, tables, missing_slots(service, tables))
+        found = cannot_start(service, tables)
         is_explained = found is not None and (nodes.is_awaited(found.volume) or nodes.moving.destination(found.volume))
         if found is None or not found.volume or is_explained:
             return None
@@ -49,10 +47,8 @@ def data_problem(service: Service, tables: ClusterTables) -> DataProblem | None:
             others=others,
             has_backups=found.volume in tables.backups,
         )
-    rows = tables.desired(tables.tasks.of_service(service.number))
-    names = dict.fromkeys(
-        [name for slot in tables.tasks.slot[rows].tolist() for name in of_slot(service.volumes, slot)]
-    )
+    volumes = service.volumes
+    names = dict.fromkeys([name for task in tables.replicas_of(service) for name in of_slot(volumes, task.slot)])
     for name in names:
         if len(nodes.engines_with(name)) > 1:
             return DataProblem(kind="divided", volume=name, where=nodes.where(name))
@@ -63,29 +59,25 @@ def data_problem(service: Service, tables: ClusterTables) -> DataProblem | None:
         if others and name in nodes.volumes and not nodes.volumes[name].is_chosen:
             return DataProblem(kind="copies", volume=name, where=nodes.where(name), others=others)
     if service.misplaced:
-        stays = away_of(service, tables, draining_slots(service, tables), moves=True)
+        stays = cannot_leave(service, tables)
         if stays is not None and stays.volume:
             return DataProblem(kind="stays", volume=stays.volume, where=nodes.where(stays.volume))
     return None
 
 
-def missing_slots(service: Service, tables: ClusterTables) -> Ints:
-    """The slots without a replica on a ready node."""
-    rows = tables.desired(tables.tasks.of_service(service.number))
-    rows = rows[tables.nodes.ready[tables.tasks.node[rows]]]
-    return np.setdiff1d(np.arange(1, service.replicas + 1), tables.tasks.slot[rows])
+def cannot_start(service: Service, tables: ClusterTables) -> Away | None:
+    """Why none of the replicas that are on no ready node can be placed where its data is. None if one can."""
+    slots = tables.replicas_of(service).on(tables.nodes.ready).unused_slots(service.replicas)
+    return _away(service, tables, slots, moves=False)
 
 
-def draining_slots(service: Service, tables: ClusterTables) -> Ints:
-    """The slots whose replicas are on draining nodes."""
-    rows = tables.desired(tables.tasks.of_service(service.number))
-    slots: Ints = tables.tasks.slot[rows[tables.nodes.draining[tables.tasks.node[rows]]]]
-    return slots
+def cannot_leave(service: Service, tables: ClusterTables) -> Away | None:
+    """Why none of the replicas on draining nodes can leave them, because of its data. None if one can."""
+    slots = [task.slot for task in tables.replicas_of(service).on(tables.nodes.draining)]
+    return _away(service, tables, slots, moves=True)
 
 
-def away_of(service: Service, tables: ClusterTables, slots: Ints, *, moves: bool = False) -> Away | None:
-    """Why none of the replicas in these slots can be placed where its data is, or, with `moves`, can leave its draining
-    node. None if one can."""
-    volumes = dict.fromkeys([of_slot(service.volumes, slot) for slot in slots.tolist()])
+def _away(service: Service, tables: ClusterTables, slots: list[int], *, moves: bool) -> Away | None:
+    volumes = dict.fromkeys([of_slot(service.volumes, slot) for slot in slots])
     found = [find_away(tables.nodes, names, moves=moves) for names in volumes]
     return found[0] if found and all(one is not None for one in found) else None

@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import msgspec
-import numpy as np
 
 from .changes import Change
 from .commands import EndBackupJob, RestoreVolume
@@ -26,7 +25,7 @@ if TYPE_CHECKING:
 
 def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume) -> Outcome:
     """Begin to restore a volume. The job starts as soon as no replica uses it any more."""
-    nodes, t, name = tables.nodes, tables.tasks, command.volume
+    nodes, name = tables.nodes, command.volume
     record = tables.backups.get(name)
     snapshot = None if record is None else record.find(command.snapshot)
     if record is not None and record.snapshots is None:
@@ -61,11 +60,10 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
         is_automatic=command.is_automatic,
     )
     _keep(tables, change, msgspec.structs.replace(record, job=job, restore_problem=""), engine)
-    users = tables.desired(np.array(tasks_with(tables, name), dtype=np.int64))
-    is_up = nodes.ready[t.node[users]]
-    change.touch(t.node[users].tolist())
-    tables.release(change, users[is_up], "tasks-stopped")
-    tables.lose(change, users[~is_up])
+    users = tasks_with(tables, name).desired()
+    running, lost = users.on(nodes.ready), users.on(~nodes.ready)
+    tables.release(change, running, "tasks-stopped")
+    tables.lose(change, lost)
     return Outcome(services=True)
 
 
@@ -84,10 +82,9 @@ def target_after_loss(tables: ClusterTables, name: str) -> str:
     possible = nodes.open & (nodes.using(*others) if others else ~nodes.using(*nodes.copies(name)))
     leftovers = nodes.moving.leftovers.values()
     possible &= ~nodes.using(*[one.engine for one in leftovers if one.volume == name and not one.is_kept])
-    free = nodes.room().slots
-    for number in sorted(np.flatnonzero(possible).tolist(), key=lambda number: -int(free[number])):
-        if not why_not_there(tables, group, nodes.records[number]):
-            return nodes.records[number].name
+    for node in nodes.emptiest_first(possible):
+        if not why_not_there(tables, group, node):
+            return node.name
     return ""
 
 
@@ -100,11 +97,11 @@ def _discard(tables: ClusterTables, job: BackupJob, name: str) -> None:
 
 def _node_with_data(tables: ClusterTables, name: str) -> str:
     nodes = tables.nodes
-    there = np.flatnonzero(nodes.using(*nodes.engines_with(name)) & nodes.ready).tolist()
+    there = nodes.among(nodes.using(*nodes.engines_with(name)) & nodes.ready)
     if not there:
         where = f"the data of {name} is {nodes.where(name)}" if nodes.copies(name) else f"no node has {name}"
         raise Refused("unreachable", f"{where}; choose where to restore it: --to NODE")
-    return nodes.records[there[0]].name
+    return there[0].name
 
 
 def end_restore(
@@ -112,7 +109,7 @@ def end_restore(
 ) -> Outcome:
     """Replicas continue: with the restored data, or with what they had."""
     nodes, name, problem = tables.nodes, record.volume, command.problem
-    there = nodes.names(np.flatnonzero(nodes.using(job.engine) & nodes.is_present).tolist())
+    there = [one.name for one in nodes.with_engine(job.engine)]
     node = job.node if job.node in there or not there else there[0]
     problem = problem or ("" if there else f"{node} has left")
     if problem:

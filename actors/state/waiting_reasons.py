@@ -1,24 +1,42 @@
-"""Explains in one line why replicas wait, with the relevant numbers."""
+"""Why replicas wait, do not run, or are not updated, in words for users.
+
+`why_waiting` answers in a sentence: replicas are held back by another service, their data or their restart, or else no
+node can take them. `explain` adds the reason of each node, which is the first filter in `node_filters.py` that it
+fails. This is part of `state/` because the result of a service call records the sentence.
+"""
 
 from __future__ import annotations
 
-import numpy as np
+from typing import TYPE_CHECKING
 
-from . import exit_history, restarts
+import msgspec
+
+from . import constraints, exit_history, restarts
 from .dependencies import CIRCLE_HINT, circle_of, in_words, unmet, unmet_for_update
-from .node_filters import TOO_FEW_SLOTS, counts_of, failed_filters
+from .node_filters import TOO_FEW_SLOTS, NodeFilters
 from .nodes import Room
 from .notices import notice_of
-from .number_runs import Ints
+from .records import Pending, ServiceRecord
 from .services import Service
 from .tables import ClusterTables
 from .task_states import TaskState
-from .volume_problems import away_of, data_problem, draining_slots, missing_slots
+from .volume_problems import cannot_leave, cannot_start, data_problem
+from .volumes import starts_first
 
+if TYPE_CHECKING:
+    from .queries import Queries
+
+ROOM = "room for the next plan"
+"""For a node that can take another replica."""
+_NEXT_PLAN = "about to be placed"
+_NO_ROOM = "no room: "
 SLOW_MS = 10_000
 """Replicas that have been starting for this long are reported."""
 MOST_NAMED = 10
 """The maximum number of services that a reason names. Each service could wait for hundreds."""
+
+
+# in a sentence
 
 
 def why_waiting(
@@ -33,8 +51,19 @@ def why_waiting(
         return ""
     by = tables.preempted.get(service.number)
     why = why_held_back(service, tables, now_ms, is_recorded=is_recorded)
-    why = why or _why(service, tables, is_recorded=is_recorded)
+    why = why or _why_no_node(service, tables, is_recorded=is_recorded)
     return (f"preempted by {by}; " if by else "") + why
+
+
+def why_call_waits(services: list[Service], tables: ClusterTables) -> str:
+    """What the result of a call records about the waiting replicas of its services, for the first ten by name."""
+    short = [service for service in services if service.pending]
+    told = [why_waiting(service, tables, is_recorded=True) for service in short[:10]]
+    if len(services) > 1:
+        told = [f"{service.name}: {why}" for service, why in zip(short, told, strict=False)]
+    if len(short) > 10:
+        told.append(f"and {len(short) - 10} more services")
+    return "; ".join(told)
 
 
 def why_held_back(
@@ -52,41 +81,37 @@ def why_held_back(
     if tables.version_to_start(service) is None:
         others = unmet_for_update(service, tables) or ("its update, which changes its volumes",)
         return f"not started yet: waiting for {', and for '.join(others)}"
-    away = away_of(service, tables, missing_slots(service, tables)) if service.volumes else None
+    away = cannot_start(service, tables) if service.volumes else None
     if away is not None:
         return f"no suitable node: {_who(service, is_recorded=is_recorded)}; {away}"
     now_ms = tables.clock_ms if now_ms is None else now_ms
-    waits = restarts.waiting(service.restarts, now_ms)
-    if not service.pending or service.pending > len(waits):
+    delay = restarts.delay(service.restarts, now_ms)
+    if delay is None or not 0 < service.pending <= delay.slots:
         return ""
-    seconds = max(0.1, round((int(waits[:, restarts.READY].min()) - now_ms) / 1_000, 1))
-    worst = int(waits[:, restarts.ATTEMPTS].max())
-    times, last = f"exited {worst} times" if worst > 1 else "exited once", _last_exit(service)
+    seconds = max(0.1, round((delay.next_ms - now_ms) / 1_000, 1))
+    times, last = f"exited {delay.attempts} times" if delay.attempts > 1 else "exited once", _last_exit(service)
     if not is_recorded and _was_rejected(service):
         times, last = times.replace("exited", "failed to start"), last.replace("last exit", "last error", 1)
     who = _who(service, is_recorded=is_recorded)
     return f"restarting: {who}; next attempt in {seconds:g} s; {times}{last}"
 
 
-def why_not_running(
-    service: Service, tables: ClusterTables, now_ms: int | None = None, *, all_run: bool = False
-) -> str:
-    """What prevents a service from running as it should, although no replica waits. Otherwise empty. `all_run`: its
-    replicas are known to be running."""
+def why_not_running(service: Service, tables: ClusterTables, now_ms: int | None = None) -> str:
+    """What prevents a service from running as it should, although no replica waits. Otherwise empty."""
     if service.pending:
         return ""
     nodes, name = tables.nodes, f"{service.misplaced} of {max(service.replicas, service.placed)} replicas"
     is_nowhere = service.spec.is_global and not service.replicas and not service.placed
     if service.misplaced and service.volumes:
-        stays = away_of(service, tables, draining_slots(service, tables), moves=True)
+        stays = cannot_leave(service, tables)
         if stays is not None:
             return f"{name} stay where they are: {stays}"
     if is_nowhere or service.misplaced:
-        found = failed_filters(nodes, nodes.room(), service.located, held(service, tables))
-        counts = counts_of(found)
+        filters = NodeFilters(nodes, nodes.room(), service.located, lambda: tables.held(service))
+        counts = _in_counts(filters.counts())
         if is_nowhere:
             return f"no suitable node: it runs on every suitable node, and there is none; {counts}"
-        if sum(int(np.count_nonzero(failed.nodes)) for failed in found) >= len(nodes.present()):
+        if not filters.passed:
             return f"no suitable node: {name} are on nodes that are no longer suitable, and stay there; {counts}"
     data = data_problem(service, tables) if service.volumes else None
     if data is not None and data.kind == "divided":
@@ -101,20 +126,20 @@ def why_not_running(
     now_ms = tables.clock_ms if now_ms is None else now_ms
     if tables.notices and (notice := notice_of(service, tables, now_ms)):
         return notice
-    if all_run or tables.running.get(service.number) == service.placed:
+    return _why_slow(service, tables, now_ms)
+
+
+def _why_slow(service: Service, tables: ClusterTables, now_ms: int) -> str:
+    """A sentence about replicas that have been starting for a long time. Empty if there are none."""
+    if tables.running.get(service.number) == service.placed:
         return ""
-    t = tables.tasks
-    rows = tables.desired(t.of_service(service.number))
-    rows = rows[(t.state[rows] < TaskState.RUNNING) & nodes.ready[t.node[rows]]]
-    if not rows.size:
-        return ""
-    longest_ms = now_ms - int(t.updated[rows].min())
+    starting = tables.replicas_of(service).on(tables.nodes.ready).before(TaskState.RUNNING)
+    longest_ms = now_ms - starting.first_change_ms() if starting else 0
     if longest_ms < SLOW_MS:
         return ""
-    has_ended = any(exit.slot in t.slot[rows] for exit in service.exits)
-    why = _last_exit(service) if has_ended else ""
-    late = f"for up to {longest_ms // 1_000} s{why}"
-    return f"starting: {rows.size} of {service.replicas} replicas are not running, {late}"
+    has_ended = bool(starting.in_slots([exit.slot for exit in service.exits]))
+    late = f"for up to {longest_ms // 1_000} s{_last_exit(service) if has_ended else ''}"
+    return f"starting: {len(starting)} of {service.replicas} replicas are not running, {late}"
 
 
 def _last_exit(service: Service) -> str:
@@ -138,9 +163,9 @@ def _who(service: Service, *, is_recorded: bool = False) -> str:
     return f"{service.pending} of {service.replicas} replicas {verb}"
 
 
-def _why(service: Service, tables: ClusterTables, *, is_recorded: bool) -> str:
+def _why_no_node(service: Service, tables: ClusterTables, *, is_recorded: bool) -> str:
     nodes, who = tables.nodes, _who(service, is_recorded=is_recorded)
-    ready = int(np.count_nonzero(nodes.ready))
+    ready = nodes.count(nodes.ready)
     if not ready:
         return f"no node is ready: {who}; {len(nodes.present())} nodes are known; start or add one"
     room = nodes.room()
@@ -148,16 +173,16 @@ def _why(service: Service, tables: ClusterTables, *, is_recorded: bool) -> str:
     reserved = []
     if not is_recorded:
         reserved = tables.returning().take(room, service.name, service.spec.priority, service.needs)
-    found = failed_filters(nodes, room, service.located, held(service, tables))
+    filters = NodeFilters(nodes, room, service.located, lambda: tables.held(service))
+    if filters.passed:
+        return _NEXT_PLAN
+    failed = filters.counts(is_recorded=is_recorded)
+    if any(kind not in ("down", TOO_FEW_SLOTS) for kind in failed):
+        return f"no suitable node: {who}; {_in_counts(failed)}"
     where = f"on {ready} ready node{'s' if ready > 1 else ''}"
-    kept = sum(int(np.count_nonzero(failed.nodes)) for failed in found)
-    if kept < len(nodes.present()):
-        return "about to be placed"
-    if any(failed.kind not in ("down", TOO_FEW_SLOTS) for failed in found):
-        return f"no suitable node: {who}; {counts_of(found, is_recorded=is_recorded)}"
     slots = sum(needs.slots * int(counts.sum()) for needs, counts in reserved)
     others = f", {slots} of them kept for replicas that wait for their restart" if slots else ""
-    return f"no room: {who}; {total} of {capacity} slots free {where}{others}{_need(service, room)}; {_HELP}"
+    return f"{_NO_ROOM}{who}; {total} of {capacity} slots free {where}{others}{_need(service, room)}; {_HELP}"
 
 
 _HELP = "add a node or reduce the number of replicas"
@@ -168,12 +193,127 @@ def _need(service: Service, room: Room) -> str:
     return "" if size == 1 else f"; each needs {size} slots, and no node has more than {widest} free"
 
 
-def held(service: Service, tables: ClusterTables) -> Ints:
-    """int64[nodes]: the replicas of a service that should run, on any node. For a global service, including those
-    that have ended and do not restart, or not yet."""
-    rows = tables.desired(tables.tasks.of_service(service.number))
-    found: Ints = np.bincount(tables.tasks.node[rows], minlength=tables.nodes.ready.size)
-    if service.spec.is_global:
-        ended = restarts.rows_of(service.restarts)
-        found[ended[ended[:, restarts.KIND] != restarts.RUNS, restarts.SLOT] - 1] += 1
-    return found
+def _in_counts(counts: dict[str, int]) -> str:
+    """`too few free slots on 3 nodes; down on 1 node`, the most common first."""
+    ordered = sorted(counts.items(), key=lambda item: (-item[1], item[0]))
+    return "; ".join(f"{kind} on {count} node{'s' if count > 1 else ''}" for kind, count in ordered)
+
+
+# node by node
+
+
+class Explanation(msgspec.Struct, frozen=True, kw_only=True):
+    """`summary` counts nodes by the reason why they cannot take a replica. `nodes` contains the reason of each node,
+    or of those that joined first. If replicas do not wait for a node, `summary` says what they wait for, and `nodes`
+    is empty."""
+
+    pending: Pending
+    summary: str
+    nodes: tuple[tuple[str, str], ...]
+
+
+def explain(
+    state: Queries, service: str, most: int | None = None, now_ms: int | None = None
+) -> Explanation | None:
+    """Why the replicas of a service wait. None if none waits or the service does not exist.
+
+    most: the maximum number of nodes with individual reasons, or None for all. now_ms: the time on the cluster clock,
+    if it is later than in the log.
+    """
+    record, pending = state.service(service), state.pending_of(service, now_ms)
+    if record is None or pending is None:
+        return None
+    held_back = state.why_held_back(service, now_ms)
+    if held_back:
+        return Explanation(pending=pending, summary=held_back, nodes=())
+    filters = _filters(state, record)
+    nodes = tuple([(node.name, filters.reason(node)) for node in state.nodes()[:most]])
+    return Explanation(pending=pending, summary=_summary(filters), nodes=nodes)
+
+
+class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
+    """Why no node takes the waiting replicas of a service.
+
+    counts: the number of nodes for each reason. is_room: only free slots are missing. label: one that a constraint
+    demands and no node has, as `name=value`.
+    """
+
+    counts: str
+    is_room: bool
+    label: str
+
+
+def obstacle(state: Queries, record: ServiceRecord, now_ms: int) -> Obstacle | None:
+    """None if the wait ends by itself, or is for something other than a node."""
+    if state.why_held_back(record.name, now_ms):
+        return None
+    pending = state.pending_of(record.name, now_ms)
+    if pending is None or pending.reason == _NEXT_PLAN:
+        return None
+    counts = _all_nodes(_filters(state, record))
+    return Obstacle(counts=counts, is_room=_NO_ROOM in pending.reason, label=_missing_label(state, record))
+
+
+def is_held_up(state: Queries, service: str) -> bool:
+    """Whether replicas of a service wait although a node would take one, and nothing else is waited for."""
+    record = state.service(service)
+    if record is None or not record.pending or state.why_held_back(service):
+        return False
+    return bool(_filters(state, record).passed)
+
+
+def why_update_waits(state: Queries, service: str, now_ms: int | None = None) -> str:
+    """Why an update does not continue: it waits for a job, for room, or for a new replica to run. Otherwise empty."""
+    record, policy = state.service(service), state.active_update(service)
+    if record is None or policy is None:
+        return ""
+    jobs = state.unmet_for_update(service)
+    if jobs:
+        return f"waiting for {', and for '.join(jobs)}"
+    replicas = state.desired_tasks(service)
+    new = replicas.of_version(record.template)
+    now_ms = state.clock_ms() if now_ms is None else now_ms
+    starting = new.before(TaskState.RUNNING)
+    longest_ms = now_ms - starting.first_change_ms() if starting else 0
+    if longest_ms >= SLOW_MS:
+        many = f"{len(starting)} new replicas are" if len(starting) > 1 else "1 new replica is"
+        return f"{many} not running after {longest_ms // 1_000} s"
+    if len(new) == len(replicas):
+        return state.why_not_running(service, now_ms)
+    filters = _filters(state, record)
+    if filters.passed:
+        return ""
+    summary = _summary(filters)
+    if starts_first(record.located, policy):
+        return f"start-first needs room for an additional replica: {summary}; free some room, or use stop-first"
+    if starting or record.update is None or now_ms - record.update.started_ms < SLOW_MS:
+        return ""
+    is_resting = now_ms - new.last_change_ms(0) < policy.delay_s * 1_000
+    return "" if is_resting else f"no room for new replicas: {summary}"
+
+
+def _filters(state: Queries, record: ServiceRecord) -> NodeFilters:
+    room = state.room_for(record)
+    return NodeFilters(state.node_table(), room, record.located, lambda: state.held_by_node(record.name))
+
+
+def _summary(filters: NodeFilters) -> str:
+    """In the form that SwarmKit uses: `no suitable node (too few free slots on 3 nodes; down on 1 node)`."""
+    return _all_nodes(filters) if filters.passed else f"no suitable node ({_all_nodes(filters)})"
+
+
+def _all_nodes(filters: NodeFilters) -> str:
+    """The number of nodes for each reason, including those that have room."""
+    counts = filters.counts() | ({ROOM: filters.passed} if filters.passed else {})
+    return _in_counts(counts) or "there are no nodes"
+
+
+def _missing_label(state: Queries, record: ServiceRecord) -> str:
+    """The label that no node has, as `name=value`, if a constraint demands one."""
+    for rule in record.spec.placement.constraints:
+        parsed = constraints.parse(rule)
+        if parsed.attribute.startswith(constraints.LABELS) and parsed.operator == "==":
+            name = parsed.attribute.removeprefix(constraints.LABELS)
+            if not any(parsed.is_met(dict(node.labels).get(name, "")) for node in state.nodes()):
+                return f"{name}={rule.partition('==')[2].strip()}"
+    return ""

@@ -22,12 +22,12 @@ from yard import Yard
 
 from raftyard.actors.requests import ChangeService, ChangeSettings, RebalanceRequest, StopRebalance
 from raftyard.actors.scenarios.checkers.calls import Retold
-from raftyard.actors.scheduling.reasons import why_update_waits
 from raftyard.actors.state import restarts
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.needs import needs_of
 from raftyard.actors.state.records import NodeRecord, ServiceRecord
 from raftyard.actors.state.task_states import TaskState
+from raftyard.actors.state.waiting_reasons import why_update_waits
 
 LEFT_ALONE_S = 90.0
 QUIET_S = 3.0
@@ -204,7 +204,7 @@ def _why_service(state: ClusterState, service: ServiceRecord) -> str | None:
     is_updating = update is not None and update.is_active
     if service.placed + lost > max(0, service.replicas - service.done) and not is_updating:
         return f"too many of {service}"
-    waits = restarts.waiting(state.restarts(service.name).tobytes(), state.clock_ms())
+    waits = restarts.waiting(state.restarts(service.name), state.clock_ms())
     policy = state.active_update(service.name)
     has_extra = policy is not None and service.spec.starts_first(policy) and not service.pending
     takes_one = node_for_one_more(state, service, displaces=not has_extra)
@@ -254,7 +254,7 @@ def node_for_one_more(state: ClusterState, service: ServiceRecord, displaces: bo
 
 
 def _has_ended(state: ClusterState, service: ServiceRecord, node: NodeRecord) -> bool:
-    rows = state.restarts(service.name)
+    rows = restarts.rows_of(state.restarts(service.name))
     return bool(((rows[:, restarts.SLOT] == node.number + 1) & (rows[:, restarts.KIND] != restarts.RUNS)).any())
 
 

@@ -87,7 +87,7 @@ VOLUMES: dict[str, Mutant] = {
         STORIES,
     ),
     "continues with other data while a replica uses a volume": (
-        "use_volume", "if nodes.ready[t.node[row]]:", "if False:",
+        "use_volume", "elsewhere.on(nodes.ready)", "()",
         with_database(volumes.test_after_a_loss_a_user_can_continue_with_what_another_host_has),
     ),
     "deletes the only copy without being told to": (
@@ -96,7 +96,7 @@ VOLUMES: dict[str, Mutant] = {
         with_database(volumes.test_a_copy_is_the_last_one_if_the_host_with_the_data_is_lost),
     ),
     "drains data that cannot move": (
-        "_have_to_move", " & table.with_open_neighbour()[tasks.nodes]", "",
+        "_have_to_move", ".on(self._nodes.with_open_neighbour())", "",
         with_database(volumes.test_a_database_keeps_running_on_a_node_that_drains),
         EVENTS,
         volumes.test_replicas_that_share_data_on_a_draining_node_are_not_started_twice,

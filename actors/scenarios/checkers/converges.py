@@ -6,9 +6,9 @@ import numpy as np
 
 from ...leader import VOTERS
 from ...node import Node
-from ...scheduling.reasons import explain, is_held_up, why_update_waits
 from ...state.machine import ClusterState
 from ...state.task_states import TaskState
+from ...state.waiting_reasons import explain, is_held_up, why_update_waits
 from ..inside import Inside
 from ..views import View
 from .base import Checker

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import numpy as np
 
-from ...scheduling.reasons import is_held_up
 from ...state.machine import ClusterState
 from ...state.task_states import TaskState
+from ...state.waiting_reasons import is_held_up
 from ..histories import History
 from ..inside import Inside
 from .base import Checker
@@ -86,5 +86,5 @@ def _not_placed(state: ClusterState) -> list[str]:
     return [
         f"{service.name} has {service.placed} of {service.replicas} replicas, with room for more,"
         for service in state.unsettled()
-        if not state.restarts(service.name).size and is_held_up(state, service.name)
+        if not state.restarts(service.name) and is_held_up(state, service.name)
     ]

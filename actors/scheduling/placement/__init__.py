@@ -11,5 +11,6 @@
 # mixed_profile.py   the same for `mixed`, which leaves few unusable GPUs
 # measured_usage.py  the same for `usage`, which ranks by measurements
 # gpu_demand.py      which kinds of replicas request GPUs, learned for `mixed`
+# comparison.py      shows users how nodes are ranked
 # fleet.py           the free resources of all nodes, in columns
 """

@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Generator, Iterator
 from typing import Any
 
 import msgspec
-import numpy as np
 
 from ...state.machine import ClusterState
-from ...state.number_runs import Ints
 from ...state.records import Outcome, ServiceRecord
 from ...state.spec_views import redacted
 from ...state.specs import LOADS, TEMPLATE, ServiceSpec
+from ...state.waiting_reasons import explain
 from ..placement.measured_usage import Measured
-from ..reasons import why_not
 from .forecast import Forecast, ForecastStep, Tally
 from .plan_requests import (
     CallPlanRequest,
@@ -98,7 +97,7 @@ def plan_slices(
     lost = _lost(copy, plan_request)
     yield
     forecast = Forecast(copy, term, now_ms, measured)
-    fault = copy.why_not(plan_request.services) if isinstance(plan_request, CallPlanRequest) else ""
+    fault = copy.fault_of_call(plan_request.services) if isinstance(plan_request, CallPlanRequest) else ""
     if fault:
         return Planned(made_at=made_at, refusal=Outcome(ok=False, code="failed", reason=fault))
     for command in commands_of(plan_request, term):
@@ -112,8 +111,8 @@ def plan_slices(
     yield
     services = []
     for name in _concerned(plan_request, before, after, forecast, lost):
-        tally = forecast.tallies.get(name) or Tally(copy.node_table().ready.size)
-        services.append(_service(copy, before.get(name), after.get(name), tally, lost.get(name)))
+        tally = forecast.tallies.get(name) or Tally()
+        services.append(_service(copy, before.get(name), after.get(name), tally, lost.get(name, Counter())))
         yield
     return Planned(
         made_at=made_at,
@@ -123,9 +122,9 @@ def plan_slices(
     )
 
 
-def _lost(state: ClusterState, plan_request: PlanRequest) -> dict[str, Ints]:
+def _lost(state: ClusterState, plan_request: PlanRequest) -> dict[str, Counter[int]]:
     """The replicas, by service and node, that would be lost with the nodes in a plan request."""
-    found: dict[str, Ints] = {}
+    found: dict[str, Counter[int]] = {}
     if not isinstance(plan_request, LossPlanRequest):
         return found
     for node in plan_request.nodes:
@@ -133,8 +132,7 @@ def _lost(state: ClusterState, plan_request: PlanRequest) -> dict[str, Ints]:
         if record is None or record.status != "ready":
             continue
         for service, replicas in state.replicas_on(node).items():
-            counts = found.setdefault(service, np.zeros(state.node_table().ready.size, dtype=np.int64))
-            counts[record.number] = replicas
+            found.setdefault(service, Counter())[record.number] = replicas
     return found
 
 
@@ -143,7 +141,7 @@ def _concerned(
     before: dict[str, ServiceRecord],
     after: dict[str, ServiceRecord],
     forecast: Forecast,
-    lost: dict[str, Ints],
+    lost: dict[str, Counter[int]],
 ) -> Iterator[str]:
     """The services in the request, followed by those with a replica that starts, stops, is lost or starts to wait, in
     order."""
@@ -171,23 +169,18 @@ def _service(
     before: ServiceRecord | None,
     after: ServiceRecord | None,
     tally: Tally,
-    lost: Ints | None,
+    lost: Counter[int],
 ) -> ServicePlanned:
     known = after or before
     assert known is not None
-    stopped = tally.stops
-    if lost is not None:
-        # A lost replica counts as lost even if another one takes its place. The others stay where they were.
-        stopped = np.maximum(stopped, lost)
-    starts, stops = int(tally.starts.sum()), int(stopped.sum())
+    # A lost replica counts as lost even if another one takes its place. The others stay where they were.
+    stopped = tally.stops | lost
+    starts, stops = tally.starts.total(), stopped.total()
     both = min(starts, stops)
     is_updated = before is not None and after is not None and before.template != after.template
-    table = state.node_table()
-    concerned = np.flatnonzero(tally.starts + stopped)
-    columns = (concerned.tolist(), tally.starts[concerned].tolist(), stopped[concerned].tolist())
-    waits = 0 if after is None else after.pending
+    records, concerned = state.node_table().records, sorted({*tally.starts, *stopped})
     stays = state.why_not_running(known.name) if after is not None and after.misplaced else ""
-    summary, failed_filters = why_not(state, known.name, SHOWN) if waits else ("", ())
+    why = explain(state, known.name, SHOWN)
     return ServicePlanned(
         name=known.name,
         before=before,
@@ -198,13 +191,13 @@ def _service(
         moves=0 if is_updated else both,
         replaces=both if is_updated else 0,
         keeps=max(0, (0 if before is None else before.placed) - stops),
-        waits=waits,
+        waits=0 if after is None else after.pending,
         waited=0 if before is None else before.pending,
-        nodes=tuple([(table.records[n].name, more, fewer) for n, more, fewer in zip(*columns, strict=True)]),
+        nodes=tuple([(records[node].name, tally.starts[node], stopped[node]) for node in concerned]),
         preempted_by=tuple(tally.preempted.items()),
-        reason=state.why_waiting(known.name) if waits else stays,
-        summary=summary,
-        failed_filters=failed_filters,
+        reason=stays if why is None else why.pending.reason,
+        summary="" if why is None else why.summary,
+        failed_filters=() if why is None else why.nodes,
     )
 
 

@@ -7,18 +7,19 @@ later ones assume that replicas keep running, that no node fails, and that there
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Generator
 
 import msgspec
-import numpy as np
 
 from ...state import restarts
 from ...state.commands import Command, ExecuteCall, GoOnRebalance, PassTime, PlaceTasks, Plan, ServicePlan
 from ...state.forks import run_everything
 from ...state.machine import ClusterState
-from ...state.number_runs import PLAN, REPORT, Ints
+from ...state.number_runs import PLAN, REPORT
 from ...state.records import Outcome, StateEvent
 from ...state.unreported_events import runs_of
+from ...state.updates import monitored_ms
 from ..placement.measured_usage import Measured
 from ..placement.service_placer import Scores
 from ..preemption import plan_preemption
@@ -41,13 +42,13 @@ class ForecastStep(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Tally:
-    """What all steps together start and stop for one service, and where: int64[nodes], by node number. preempted: how
-    many of the stopped replicas make room for which service."""
+    """What all steps together start and stop for one service, by node number. preempted: how many of the stopped
+    replicas make room for which service."""
 
-    def __init__(self, nodes: int) -> None:
-        self.starts: Ints = np.zeros(nodes, dtype=np.int64)
-        self.stops: Ints = np.zeros(nodes, dtype=np.int64)
-        self.preempted: dict[str, int] = {}
+    def __init__(self) -> None:
+        self.starts: Counter[int] = Counter()
+        self.stops: Counter[int] = Counter()
+        self.preempted: Counter[str] = Counter()
 
 
 class Forecast:
@@ -145,13 +146,12 @@ class Forecast:
     def _count(self, event: StateEvent) -> None:
         if event.kind not in ("tasks-placed", "tasks-stopped", "tasks-lost", "tasks-preempted"):
             return
-        tally = self.tallies.setdefault(event.data["service"], Tally(self.state.node_table().ready.size))
-        column = tally.starts if event.kind == "tasks-placed" else tally.stops
+        tally = self.tallies.setdefault(event.data["service"], Tally())
+        counts = tally.starts if event.kind == "tasks-placed" else tally.stops
         for node, first, last in runs_of(event):
-            column[node] += last - first + 1
+            counts[node] += last - first + 1
         if event.kind == "tasks-preempted":
-            by = event.data["by"]
-            tally.preempted[by] = tally.preempted.get(by, 0) + event.data["replicas"]
+            tally.preempted[event.data["by"]] += event.data["replicas"]
         step = self._step.setdefault(event.data["service"], [0, 0])
         step[event.kind != "tasks-placed"] += event.data["replicas"]
 
@@ -175,20 +175,16 @@ def next_moment(state: ClusterState, now_ms: int) -> int | None:
     """The next time at which something happens only because time passes. None if there is none."""
     moments = [record.drain_ms for record in state.nodes() if record.drain_ms is not None]
     for record in state.unsettled():
-        rows = state.restarts(record.name)
-        waiting = rows[rows[:, restarts.KIND] == restarts.WAITS, restarts.READY]
-        moments += _first_after(waiting, now_ms)
+        delay = restarts.delay(state.restarts(record.name), now_ms)
+        if delay is not None:
+            moments.append(delay.next_ms)
         policy = state.active_update(record.name)
         if policy is not None and record.update is not None:
             tasks = state.desired_tasks(record.name)
-            rested = tasks.updated_ms[tasks.versions == record.template] + round(policy.delay_s * 1_000)
-            newest = int(tasks.updated_ms.max(initial=record.update.started_ms))
-            watched_s = policy.monitor_s if policy.monitor_s > policy.delay_s else policy.delay_s + 1
-            moments += [*_first_after(rested, now_ms), newest + math.ceil(watched_s * 1_000)]
+            new, delay_ms = tasks.of_version(record.template), round(policy.delay_s * 1_000)
+            resting = new - new.unchanged_for(delay_ms, now_ms)
+            if resting:
+                moments.append(resting.first_change_ms() + delay_ms)
+            moments.append(tasks.last_change_ms(record.update.started_ms) + math.ceil(monitored_ms(policy)))
     later = [moment for moment in moments if moment > now_ms]
     return min(later) if later else None
-
-
-def _first_after(moments: Ints, now_ms: int) -> list[int]:
-    later = moments[moments > now_ms]
-    return [int(later.min())] if later.size else []

@@ -24,8 +24,9 @@ from ...state.machine import ClusterState
 from ...state.needs import PORT, SLOTS, needs_of
 from ...state.node_filters import places_left, within_limit
 from ...state.number_runs import Ints, Mask, distinct
-from ...state.records import DesiredTasks, ServiceRecord
+from ...state.records import ServiceRecord
 from ...state.slices import finished
+from ...state.tasks import Tasks
 from ...state.volumes import volumes_in
 from ..placement.service_placer import is_plain
 from .layout import Layout
@@ -97,9 +98,8 @@ class _ClusterColumns:
 
     def __init__(self, state: ClusterState) -> None:
         table = state.node_table()
-        present = np.array([record.status != "removed" for record in table.records], dtype=bool)
         self.state, self.table = state, table
-        self.nodes = np.flatnonzero(table.ready & ~table.draining & present)
+        self.nodes = np.flatnonzero(table.ready & ~table.draining)
         self.resources = list(table.resources)
         self.taken: Ints = table.amounts()[1][:, self.nodes].T
         self.capacity: Ints = np.minimum(table.amounts()[0][:, self.nodes].T, ENDLESS)
@@ -173,7 +173,7 @@ class _ClusterColumns:
         return found
 
     def services(self) -> dict[int, ServiceRecord]:
-        """The numbers of the nodes whose tasks are considered."""
+        """The services whose tasks are considered, by number."""
         return self._of
 
     def _units(self, needs: int) -> list[int]:
@@ -362,13 +362,13 @@ class _Spreading:
         self._place[task] = target
 
 
-def _some_of_each(wanted: DesiredTasks) -> DesiredTasks:
+def _some_of_each(wanted: Tasks) -> Tasks:
     """The newest tasks of each node, alternating between sizes."""
     order = np.lexsort((-wanted.ids, wanted.needs, wanted.nodes))
     turn = _rank(wanted.nodes[order] * (int(wanted.needs.max(initial=0)) + 1) + wanted.needs[order])
     order = order[np.lexsort((-wanted.ids[order], turn, wanted.nodes[order]))]
     kept = np.sort(order[_rank(wanted.nodes[order]) < MOST_A_SOURCE])
-    return DesiredTasks(**{name: getattr(wanted, name)[kept] for name in DesiredTasks.__struct_fields__})
+    return wanted[kept]
 
 
 def _rank(keys: Ints) -> Ints:

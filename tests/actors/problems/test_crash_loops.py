@@ -1,17 +1,16 @@
 """When a replica counts as one that keeps ending, for all times between its ends."""
 
-import numpy as np
 import pytest
 
 from raftyard.actors.problems.crashes import worst_loop
+from raftyard.actors.state.exit_history import Past
 from raftyard.actors.state.task_states import TaskState
 
 HOUR_MS = 3_600_000
 
 
 def ends(*at_ms, slot=1, version=1, state=TaskState.FAILED):
-    """Rows of state/exit_history.py."""
-    return np.array([[task, slot, 0, version, state, at] for task, at in enumerate(at_ms)], dtype=np.int64)
+    return [Past(task=task, slot=slot, node=0, version=version, state=state, at_ms=at) for task, at in enumerate(at_ms)]
 
 
 @pytest.mark.parametrize("between_ms", [10_000, 60_000, HOUR_MS, 24 * HOUR_MS])
@@ -32,6 +31,6 @@ def test_a_replica_that_does_not_run_has_not_recovered():
 
 
 def test_crashes_come_before_ends_without_an_error():
-    rows = np.concatenate((ends(0, 1, 2, 3, slot=1, state=TaskState.COMPLETE), ends(0, 1, 2, slot=2)))
+    rows = ends(0, 1, 2, 3, slot=1, state=TaskState.COMPLETE) + ends(0, 1, 2, slot=2)
     assert worst_loop(rows, 1, {}, 10).slot == 2
     assert not worst_loop(rows[:4], 1, {}, 10).is_crash

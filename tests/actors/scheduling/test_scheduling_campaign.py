@@ -7,11 +7,11 @@ import pytest
 from control_loop import ControlLoop
 
 from raftyard.actors.parsing.specs import read_spec
-from raftyard.actors.scheduling.reasons import explain, why_update_waits
 from raftyard.actors.state import commands as c
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.number_runs import report_updates
 from raftyard.actors.state.task_states import TaskState
+from raftyard.actors.state.waiting_reasons import explain, why_update_waits
 
 SERVICES = ("web", "api", "db")
 REASONS = ("no room", "no node is ready", "no suitable node", "not started yet")

@@ -255,7 +255,7 @@ def test_two_replicas_change_places_if_no_single_move_helps():
 def test_a_large_cluster_is_looked_at_where_it_is_fullest(monkeypatch):
     monkeypatch.setattr("raftyard.actors.scheduling.rebalancing.cluster_plan.MOST_TASKS", 10)
     monkeypatch.setattr("raftyard.actors.scheduling.rebalancing.cluster_plan.MOST_A_SOURCE", 2)
-    monkeypatch.setattr("raftyard.actors.state.queries.FEW_TASKS", 1)
+    monkeypatch.setattr("raftyard.actors.state.tasks.FEW_TASKS", 1)
     loop = grown()
     plan = even_plan(loop.state, 100)
     assert len(plan.moves) == 10  # two of each of the five

@@ -3,10 +3,10 @@
 import pytest
 from control_loop import ControlLoop
 
+from raftyard.actors.scheduling.placement.comparison import compare
 from raftyard.actors.scheduling.placement.measured_usage import Measured
 from raftyard.actors.scheduling.placement.service_placer import Scores
 from raftyard.actors.scheduling.preview.forecast import Forecast
-from raftyard.actors.scheduling.reasons import compare
 from raftyard.actors.scheduling.reconcile import plan_repair
 from raftyard.actors.state import commands as c
 from raftyard.actors.state.forks import fork

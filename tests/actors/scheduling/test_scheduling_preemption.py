@@ -263,7 +263,7 @@ def test_a_service_that_waits_for_a_dependency_preempts_nothing():
 @pytest.mark.parametrize("few", [0, 1_000])
 def test_nothing_is_preempted_if_that_would_not_make_enough_room(few, monkeypatch):
     """few: up to so many tasks they are all looked through, else those of the nodes in question, here of none."""
-    monkeypatch.setattr("raftyard.actors.state.queries.FEW_TASKS", few)
+    monkeypatch.setattr("raftyard.actors.state.tasks.FEW_TASKS", few)
     loop = full(low=20)
     loop.put("high", replicas=1, priority=60, reservations={"slots": 5})
     loop.settle()

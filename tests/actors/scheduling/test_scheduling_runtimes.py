@@ -5,10 +5,10 @@ from control_loop import ControlLoop
 
 from raftyard.actors.leader.answers import answer
 from raftyard.actors.messages import Question
-from raftyard.actors.scheduling.reasons import explain
-from raftyard.actors.state import commands as c
+from raftyard.actors.state import commands as c, restarts
 from raftyard.actors.state.number_runs import report_updates
 from raftyard.actors.state.task_states import TaskState
+from raftyard.actors.state.waiting_reasons import explain
 
 
 class Loop(ControlLoop):
@@ -150,7 +150,7 @@ def test_a_container_starts_again_nearly_at_once_unless_its_spec_names_a_delay(r
     for _ in seconds:
         loop.settle()
         loop.end(loop.tasks()[1][1])
-        (row,) = loop.state.restarts("web").tolist()
+        (row,) = restarts.rows_of(loop.state.restarts("web")).tolist()
         waited.append((row[3] - loop.state.clock_ms()) / 1_000)
         loop.pass_time(waited[-1])
     assert waited == seconds

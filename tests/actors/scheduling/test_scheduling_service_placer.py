@@ -8,7 +8,7 @@ from control_loop import ControlLoop
 
 from raftyard.actors.scheduling import Fleet, Placer, Reservation
 from raftyard.actors.scheduling.placement import service_placer
-from raftyard.actors.scheduling.reasons import compare
+from raftyard.actors.scheduling.placement.comparison import compare
 from raftyard.actors.scheduling.reconcile import plan_repair
 from raftyard.actors.state import commands as c
 

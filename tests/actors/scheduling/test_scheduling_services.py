@@ -3,11 +3,11 @@
 import pytest
 from control_loop import ControlLoop
 
-from raftyard.actors.scheduling.reasons import explain
 from raftyard.actors.scheduling.reconcile import plan_repair
 from raftyard.actors.state import commands as c
 from raftyard.actors.state.number_runs import report_updates
 from raftyard.actors.state.task_states import TaskState
+from raftyard.actors.state.waiting_reasons import explain
 
 
 def zones(*names):

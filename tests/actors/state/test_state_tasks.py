@@ -20,23 +20,19 @@ def test_tasks_are_found_by_service_and_by_node_whatever_was_dropped(monkeypatch
                 np.arange(count),
                 np.array([rng.randrange(5) for _ in range(count)], dtype=np.int64),
             )
-            for row in table.add(
-                service=service, slots=slots, nodes=nodes, needs=0, version=1, now_ms=1
-            ).tolist():
-                model[int(table.id[row])] = (service, int(table.node[row]))
-            low, many = table.between(np.array([rng.randrange(1, 300)]), np.array([rng.randrange(60)]))
-            rows = np.arange(low[0], low[0] + many[0])
-            rows = rows[table.service[rows] >= 0]
-            for id in table.id[rows].tolist():
-                del model[id]
-            table.drop(rows)
+            for task in table.add(service=service, slots=slots, nodes=nodes, needs=0, version=1, now_ms=1):
+                model[task.id] = (service, task.node)
+            ended = table.in_runs(np.array([[rng.randrange(1, 300), rng.randrange(60)]]))
+            for task in ended:
+                del model[task.id]
+            table.drop(ended)
             table.close_up(always=rng.random() < 0.1)
             assert len(table) == len(model), f"seed {seed}"
             for key in range(5):
-                assert table.id[table.of_service(key)].tolist() == [i for i in model if model[i][0] == key], (
+                assert table.of_service(key).ids.tolist() == [i for i in model if model[i][0] == key], (
                     f"seed {seed}"
                 )
-                assert table.id[table.of_node(key)].tolist() == [i for i in model if model[i][1] == key], (
+                assert table.of_node(key).ids.tolist() == [i for i in model if model[i][1] == key], (
                     f"seed {seed}"
                 )
 
@@ -55,8 +51,8 @@ def test_ids_are_never_given_twice_even_after_all_tasks_are_gone():
     again = table.add(
         service=0, slots=np.arange(1), nodes=np.zeros(1, dtype=np.int64), needs=0, version=1, now_ms=1
     )
-    assert table.id[again].tolist() == [4]
+    assert again.ids.tolist() == [4]
     copy = TaskTable()
     copy.load(table.columns(), table.next_id)
     assert copy.columns() == table.columns()
-    assert copy.of_service(0).tolist() == [0]
+    assert copy.of_service(0).rows.tolist() == [0]
