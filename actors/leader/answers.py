@@ -16,7 +16,6 @@ from ..state.machine import ClusterState
 from ..state.needs import Needs
 from ..state.records import NodeRecord, ServiceRecord, StackRecord, TaskRecord
 from ..state.spec_views import spec_view
-from ..state.specs import nested_cluster
 from ..state.waiting_reasons import explain, why_update_waits
 from . import usage_answers
 from .backup_answers import backups_view
@@ -165,37 +164,15 @@ def _slots(state: ClusterState, record: ServiceRecord) -> Value:
 
 
 def _service(state: ClusterState, record: ServiceRecord, cluster: str, now_ms: int) -> responses.ServiceSummary:
-    view: responses.ServiceSummary = {
-        "name": record.name,
-        "version": record.version,
-        "mode": record.spec.mode,
-        "replicas": record.replicas,
-        "placed": record.placed,
-        "running": state.running_count(record.name),
-        "pending": record.pending,
-        "misplaced": record.misplaced,
-        "completed": record.completed,
-        "given_up": record.done - record.completed,
-        "spec": spec_view(record.spec, rules=state.rules),
-        "runtime": state.runtime_of(record),
-    }
-    if record.spec.cluster is not None:
-        view["cluster"] = {"id": nested_cluster(cluster, record.name)}
+    view = cast(responses.ServiceSummary, views.service_status(state, record, cluster, now_ms))
+    view["misplaced"] = record.misplaced
+    view["spec"] = spec_view(record.spec, rules=state.rules)
     if record.update is not None:
-        view["update"] = {
-            "state": record.update.state,
-            "failures": record.update.failures,
-            "message": record.update.message,
-        }
+        view["update"]["failures"] = record.update.failures
+        view["update"]["message"] = record.update.message
     lookup = record.lookup
     if lookup is not None:
         view["image_check"] = {"state": "checking" if lookup.nodes else "failed", "message": lookup.problem}
-    if record.stack:
-        view["stack"] = record.stack
-    pending = state.pending_of(record.name, now_ms)
-    reason = state.why_not_running(record.name, now_ms) if pending is None else pending.reason
-    if reason:
-        view["reason"] = reason
     return view
 
 

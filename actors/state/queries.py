@@ -530,10 +530,10 @@ class Queries:
         """Whether moves can now be completed, started or dropped."""
         return is_due(self._tables)
 
-    def why_waiting(self, service: str) -> str:
+    def why_waiting(self, service: str, now_ms: int | None = None) -> str:
         """Why replicas of that service wait, in a sentence. Empty if none does."""
         found = self._tables.services.find(service)
-        return "" if found is None else why_waiting(found, self._tables)
+        return "" if found is None else why_waiting(found, self._tables, now_ms)
 
     def why_not_running(self, service: str, now_ms: int | None = None) -> str:
         """What prevents a service from running as it should, although no replica waits. Otherwise empty."""
@@ -631,12 +631,8 @@ class Queries:
     def last_call(self) -> CallRecord | None:
         return _record(self._queue.last())
 
-    def newest_calls(self) -> dict[str, CallRecord]:
-        """The newest call for each service, as far as calls are stored."""
-        return {name: queued.record() for name, queued in self._queue.newest().items()}
-
-    def queued_calls(self) -> dict[str, QueuedCall]:
-        """Like `newest_calls`, without the cost of records. Must not be changed."""
+    def newest_calls(self) -> dict[str, QueuedCall]:
+        """The newest call for each service, as far as calls are stored. Must not be changed."""
         return self._queue.newest()
 
     def pending_calls(self) -> tuple[CallRecord, ...]:

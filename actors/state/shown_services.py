@@ -33,7 +33,7 @@ class ShownServices:
         """Returns whether the views stay the same until the next log entry."""
         table, nodes = state.service_table(), state.node_table()
         around = self, nodes.roster, nodes.has_real, cluster
-        calls, noticed = state.queued_calls(), state.with_notices()
+        calls, noticed = state.newest_calls(), state.with_notices()
         found: dict[str, View] = {}
         changed: list[Service] = []
         for service in table:
@@ -43,21 +43,12 @@ class ShownServices:
             else:
                 found[name] = {}
                 changed.append(service)
-        if len(changed) > FEW:
-            counts = state.replica_counts()
-        else:
-            counts = {
-                one.name: (state.load_distribution(one.name), state.running_count(one.name))
-                for one in changed
-            }
-        waiting = [state.pending_of(one.name, now_ms) for one in changed]
-        why = {one.service: one.reason for one in waiting if one is not None}
+        counts = state.replica_counts() if len(changed) > FEW else {}
         is_settled = True
         for service in changed:
             name, call = service.name, calls.get(service.name)
-            view = found[name] = service_view(
-                state, service.record(), call, why, address, cluster, now_ms, counts
-            )
+            shares = counts[name][0] if name in counts else state.load_distribution(name)
+            view = found[name] = service_view(state, service.record(), call, shares, address, cluster, now_ms)
             is_calm = "reason" not in view and view["running"] == view["placed"]
             is_settled &= is_calm
             if is_calm and not (service.misplaced or service.volumes):

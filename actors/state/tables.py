@@ -312,7 +312,7 @@ class ClusterTables:
     def shares(self, services: list[Service]) -> dict[str, int]:
         """The replicas of these services together, by the name of each ready node, in the order of joining."""
         nodes = self.nodes
-        counts = [self.replicas_of(service).per_node(nodes.size) for service in services]
+        counts = [self.replicas_of(service).per_node(nodes.size) for service in services if service.placed]
         return nodes.by_name(sum(counts[1:], counts[0]) * nodes.ready) if counts else {}
 
     def lose(self, change: Change, replicas: Tasks) -> None:

@@ -189,7 +189,7 @@ def test_only_the_newest_finished_calls_are_kept(monkeypatch):
     assert [len(call.load_distribution) for call in finished(log.state)] == [0, 1, 1]
     assert log.state.call("call-1") is None
     assert not log.submit(id="call-1", web=9).duplicate
-    assert {name: call.id for name, call in log.state.newest_calls().items()} == {"web": "call-1"}
+    assert {name: one.call.id for name, one in log.state.newest_calls().items()} == {"web": "call-1"}
     copy = ClusterState()
     copy.restore(log.state.snapshot())
     assert finished(copy) == finished(log.state)
@@ -222,7 +222,7 @@ def test_the_newest_call_for_each_service_is_remembered(monkeypatch):
     log.submit(web=1, api=1)
     log.submit(web=2)
     log.submit(db=1)
-    assert {name: call.id for name, call in log.state.newest_calls().items()} == {
+    assert {name: one.call.id for name, one in log.state.newest_calls().items()} == {
         "api": "call-1",
         "web": "call-2",
         "db": "call-3",
