@@ -245,9 +245,7 @@ class ControlLoop:
         if refusal.ref == self._proposal:
             self._proposal = 0
             for node in self._proposed_reports:
-                number = self._leader.state.node_table().number(node)
-                if number is not None:
-                    self._assigning.forget(number)
+                self._assign_again(node)
             self._proposed_reports = {}
 
     def applied(self, outcome: Outcome) -> None:
@@ -272,7 +270,7 @@ class ControlLoop:
         leader = self._leader
         if leader.applied < self.first_index:
             return
-        many = len(leader.state.node_table().records)
+        many = leader.state.node_table().size
         self._liveness.know(many, leader.context.now_ns())
         self._assigning.know(many)
         if self._is_free():

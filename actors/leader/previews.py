@@ -7,7 +7,7 @@ plan and the cluster are independent.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Generator
+from collections.abc import Generator
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -21,6 +21,7 @@ from ..scheduling.rebalancing.cluster_plan import even_slices
 from ..state.forks import fork_slices
 from ..state.machine import ClusterState
 from ..state.spec_views import spec_view
+from ..state.views import Address
 from .backup_copies import BackupCopies
 from .rebalance_answers import even_plan_view
 
@@ -34,7 +35,6 @@ SHOWN = 100
 """The maximum number of services in an answer, and of nodes for each. Others are only counted."""
 STEPS_SHOWN = 20
 
-Address = Callable[[str | None], str | None]
 Value = dict[str, Any]
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -11,8 +10,7 @@ from ..scheduling.rebalancing.cluster_plan import EvenPlan
 from ..state.commands import RebalanceMove
 from ..state.machine import ClusterState
 from ..state.moves import Rebalance
-
-Address = Callable[[str | None], str | None]
+from ..state.views import Address
 
 
 def even_plan_view(plan: EvenPlan, state: ClusterState, address: Address) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from ..state.commands import Command, EndBackupJob, RestoreVolume, StartBackupJo
 from ..state.specs import wanted_runtime
 from ..state.volume_backups import BackedUp, BackupJob, BackupJobKind, BackupRecord
 from ..units import NS_PER_MS, NS_PER_S
+from .cron import MOST_AHEAD_MS
 from .cron_schedules import WrongSchedule, due_after, due_before
 
 if TYPE_CHECKING:
@@ -20,8 +21,6 @@ if TYPE_CHECKING:
 
 LOOK_TICKS = 10
 """The interval at which schedules are evaluated."""
-MOST_AHEAD_MS = 60_000
-"""How far the clocks of leaders may differ. If a time was handled further ahead, that clock was wrong."""
 AGAIN_MS = 3_600_000
 """The delay after which a failed backup is repeated, even if none is scheduled."""
 LIST_AGAIN_MS = 60_000

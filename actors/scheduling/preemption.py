@@ -127,7 +127,7 @@ class _Preemption:
         if not chosen:
             return None
         nodes = np.array([choice.node for choice in chosen])
-        wanted = np.bincount(nodes, minlength=self.state.node_table().ready.size)
+        wanted = np.bincount(nodes, minlength=self.state.node_table().size)
         victims = self._needed([task for choice in chosen for task in choice.victims], wanted)
         room = self._slots_for(wanted, victims)
         starts = starts_in(self.state, self.target, room, self._replaced, self.now_ms)

@@ -68,7 +68,7 @@ class RepairQueue:
     def _some(self, state: ClusterState) -> dict[int, Target]:
         """The next services that fit into one plan, by their position in the order."""
         targets: dict[int, Target] = {}
-        work, nodes = 0, state.node_table().ready.size
+        work, nodes = 0, state.node_table().size
         while work < SLICE_WORK and not self._is_at_end:
             number = self._order[self._next]
             work += A_LOOK

@@ -39,7 +39,7 @@ def _check_capacity(tables: ClusterTables, wanted: Rows) -> None:
             units[name][kind] += many
     found = {}
     for name, of_kind in units.items():
-        sums = np.zeros(nodes.ready.size, dtype=np.int64)
+        sums = np.zeros(nodes.size, dtype=np.int64)
         np.add.at(sums, t.node[wanted], of_kind[t.needs[wanted]])
         found[name] = sums.tolist()
     assert found == nodes.used_columns(), f"taken: counted {nodes.used_columns()}, found {found}"

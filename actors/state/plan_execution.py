@@ -165,7 +165,7 @@ def _kinds(tables: ClusterTables, needs: Needs, masks: Ints) -> int | Ints:
 
 def _may_go(tables: ClusterTables, service: Service, slots: Ints, nodes: Ints) -> Mask:
     """Which of these starts are on nodes that allow replicas of this service."""
-    known = (nodes >= 0) & (nodes < tables.nodes.ready.size)
+    known = (nodes >= 0) & (nodes < tables.nodes.size)
     fits = np.zeros(nodes.size, dtype=bool)
     accepts = tables.nodes.open | tables.nodes.staying(service.volumes)
     may = accepts & tables.nodes.suitable(service.spec)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
 import msgspec
@@ -39,10 +39,10 @@ from .records import (
 from .registry_logins import RegistryLogin
 from .reserved_room import Returning
 from .restarted_nodes import has_refused
-from .services import Service, ServiceTable
+from .services import Service, ServiceTable, version_of_stack
 from .settings import Settings
 from .simulated_usage import waits_for_its_beginning
-from .specs import Reservations, ServiceSpec, UpdatePolicy, is_temporary, runtime_of, wanted_runtime
+from .specs import Reservations, ServiceSpec, UpdatePolicy, runtime_of, wanted_runtime
 from .tables import ClusterTables
 from .task_states import STATES
 from .tasks import NO_TASKS, Tasks, TaskTable
@@ -157,14 +157,14 @@ class Queries:
 
     def stacks(self) -> tuple[StackRecord, ...]:
         """In the order in which their first services were created."""
-        found: dict[str, list[ServiceRecord]] = {}
+        found: dict[str, list[Service]] = {}
         for service in self._tables.services:
             if service.stack:
-                found.setdefault(service.stack, []).append(service.record())
-        return tuple([_stack(name, records) for name, records in found.items()])
+                found.setdefault(service.stack, []).append(service)
+        return tuple([_stack(name, services) for name, services in found.items()])
 
     def stack(self, name: str) -> StackRecord | None:
-        found = [service.record() for service in self._tables.services.of_stack(name)]
+        found = self._tables.services.of_stack(name)
         return _stack(name, found) if found else None
 
     def document_of(self, stack: str) -> tuple[str, dict[str, str]]:
@@ -668,9 +668,9 @@ class Queries:
         }
 
 
-def _stack(name: str, records: list[ServiceRecord]) -> StackRecord:
-    version = max([record.stack_index for record in records if not is_temporary(record.spec)], default=0)
-    return StackRecord(name=name, version=version, services=tuple(records))
+def _stack(name: str, services: Sequence[Service]) -> StackRecord:
+    records = tuple([service.record() for service in services])
+    return StackRecord(name=name, version=version_of_stack(services), services=records)
 
 
 def _record(queued: QueuedCall | None) -> CallRecord | None:

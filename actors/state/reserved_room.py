@@ -23,7 +23,7 @@ class Returning:
 
     def __init__(self, services: ServiceTable, table: NodeTable, held: Callable[[Service], Ints]) -> None:
         """held: int64[nodes], the replicas of a service."""
-        waiting, nodes = services.restarting(), table.ready.size
+        waiting, nodes = services.restarting(), table.size
         self.attributes = table.attributes
         self._places = {service.name: place for place, service in enumerate(waiting)}
         self._of, self._where = _last_nodes(waiting)

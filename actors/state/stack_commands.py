@@ -6,7 +6,7 @@ from . import commands as c, service_commands
 from .changes import Change
 from .publishing import check_ports
 from .records import Outcome, Refused
-from .services import Service
+from .services import Service, version_of_stack
 from .specs import is_temporary
 from .tables import ClusterTables
 
@@ -37,7 +37,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
         if service.name not in named and not is_temporary(service.spec):
             service_commands.remove_service(tables, change, c.RemoveService(name=service.name))
             is_changed = True
-    version = _version(tables.services.of_stack(command.name))
+    version = version_of_stack(tables.services.of_stack(command.name))
     if not is_changed:
         return Outcome(duplicate=True, version=version)
     change.emit("stack-set", stack=command.name, services=tuple(named), version=version)
@@ -53,7 +53,7 @@ def remove_stack(tables: ClusterTables, change: Change, command: c.RemoveStack) 
     for service in services:
         service_commands.remove_service(tables, change, c.RemoveService(name=service.name))
     change.emit("stack-removed", stack=command.name, services=tuple([service.name for service in services]))
-    return Outcome(services=True, version=_version(services))
+    return Outcome(services=True, version=version_of_stack(services))
 
 
 def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutStack) -> None:
@@ -74,15 +74,10 @@ def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutSta
 
 
 def _check_version(name: str, services: tuple[Service, ...], wanted: int | None) -> None:
-    present = _version(services)
+    present = version_of_stack(services)
     if wanted is None or wanted == present:
         return
     if not present:
         raise Refused("stale-version", f"there is no stack {name}, so it has no version {wanted}")
     hint = "it exists already" if wanted == 0 else "read it again before you change it"
     raise Refused("stale-version", f"stack {name} is at version {present}, not {wanted}; {hint}")
-
-
-def _version(services: tuple[Service, ...]) -> int:
-    lasting = [service for service in services if not is_temporary(service.spec)]
-    return max([max(service.updated_index, service.stack_index) for service in lasting], default=0)

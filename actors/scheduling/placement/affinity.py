@@ -18,7 +18,7 @@ Started = Mapping[str, Ints]
 def weights(state: ClusterState, placement: Placement, started: Started) -> Ints:
     """int64[nodes]: the sum of the weights of all affinities that each node satisfies."""
     table = state.node_table()
-    total = np.zeros(table.ready.size, dtype=np.int64)
+    total = np.zeros(table.size, dtype=np.int64)
     for affinity in placement.affinities:
         if affinity.service:
             held = state.held_by_node(affinity.service)
@@ -27,8 +27,7 @@ def weights(state: ClusterState, placement: Placement, started: Started) -> Ints
             total += affinity.weight * (held > 0)
         else:
             rule = constraints.parse(affinity.constraint)
-            codes, values = table.attribute(rule.attribute)
-            total += affinity.weight * np.array([rule.is_met(value) for value in values], dtype=bool)[codes]
+            total += affinity.weight * table.having(rule.attribute, rule.is_met)
     return total
 
 

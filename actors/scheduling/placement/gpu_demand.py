@@ -65,21 +65,20 @@ class Demand:
         if self._seen < self._look_at:
             return
         self._look_at = min(2 * self._seen, self._seen + LOOK)
-        if _drift(self._counts, self._last) > DRIFT:
-            self._last = dict(self._counts)
-            self.version += 1
-            self.mix = _mix(self._fleet, self._last)
+        self._follow_drift()
         if self._seen >= MEMORY:
             self._counts = {kind: count // 2 for kind, count in self._counts.items() if count > 1}
             self._seen = sum(self._counts.values())
             self._look_at = self._seen + LOOK
-
 
     def know(self, counts: Mapping[Reservation, int]) -> None:
         """Replace all previous arrivals with these numbers for each kind."""
         self._counts = {kind: count for kind, count in counts.items() if kind.gpus and count > 0}
         self._seen = sum(self._counts.values())
         self._look_at = self._seen + LOOK
+        self._follow_drift()
+
+    def _follow_drift(self) -> None:
         if self._counts and _drift(self._counts, self._last) > DRIFT:
             self._last = dict(self._counts)
             self.version += 1

@@ -122,7 +122,7 @@ class Measured:
         if not found:
             for metric in METRICS:
                 if metric in measured:
-                    found[metric] = np.full(table.ready.size, max(1e-9, float(self.used(state, metric).max())))
+                    found[metric] = np.full(table.size, max(1e-9, float(self.used(state, metric).max())))
         return found
 
     def used(self, state: ClusterState, metric: str) -> Floats:
@@ -145,7 +145,7 @@ class Loads:
         self._measured = measured
         self._has = measured.metrics(state)
         self._used = {metric: measured.used(state, metric) for metric in self._has}
-        self._size = state.node_table().ready.size
+        self._size = state.node_table().size
 
     def percent(self) -> Ints:
         """int64[nodes]: the usage in percent of the capacity, for the most heavily used metric. May exceed 100."""

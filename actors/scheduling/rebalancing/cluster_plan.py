@@ -112,7 +112,7 @@ class _ClusterColumns:
         if not is_small:
             wanted = _some_of_each(wanted)
         self.ids, self.slots, self.needs, self.service = wanted.ids, wanted.slots, wanted.needs, wanted.services
-        position = np.full(table.ready.size, -1, dtype=np.int64)
+        position = np.full(table.size, -1, dtype=np.int64)
         position[self.nodes] = np.arange(self.nodes.size)
         self.home: Ints = position[wanted.nodes]
         self._of = {number: state.service_numbered(number) for number in distinct(self.service)}
