@@ -485,7 +485,7 @@ class TaskTable:
         self._cut_views()
 
     def all(self) -> Tasks:
-        """Ordered by ID, as are the results of the following methods."""
+        """Ordered by ID, as are the results of the following methods unless they say otherwise."""
         return Tasks(self, (self.service != HOLE).nonzero()[0])
 
     def leaving(self) -> Tasks:
@@ -512,6 +512,10 @@ class TaskTable:
         """One task or none."""
         row = int(self.id.searchsorted(id))
         return self._existing(np.array([row])) if row < self._end and int(self.id[row]) == id else NO_TASKS
+
+    def of_services(self, numbers: Sequence[int]) -> Tasks:
+        """In the order of these services."""
+        return Tasks(self, np.concatenate([_no_rows(), *[self.of_service(number).rows for number in numbers]]))
 
     def in_runs(self, runs: Ints) -> Tasks:
         """The tasks in runs (first task ID, count), in the order of these."""
