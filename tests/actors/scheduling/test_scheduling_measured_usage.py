@@ -180,7 +180,7 @@ def test_a_forecast_goes_by_what_is_measured_and_leaves_it_alone():
         forecast = Forecast(fork(loop.state), 1, 0, found)
         for _ in forecast.settle():
             pass
-        assert forecast.tallies["web"].starts.tolist() == [1, 3]
+        assert forecast.tallies["web"].starts == {0: 1, 1: 3}
     settle(loop, found)
     assert placed(loop) == {"n0": 1, "n1": 3}
 
