@@ -15,9 +15,7 @@ from .needs import Needs
 from .nodes import NodeTable, Room
 from .number_runs import Ints
 from .services import Service, ServiceTable
-
-A_SERVICE = 1 << 32
-"""The distance between services in numbers that combine a service and a slot."""
+from .tasks import A_SERVICE
 
 
 class Returning:
@@ -25,7 +23,7 @@ class Returning:
 
     def __init__(self, services: ServiceTable, table: NodeTable, held: Callable[[Service], Ints]) -> None:
         """held: int64[nodes], the replicas of a service."""
-        waiting, nodes = services.restarting(), table.ready.size
+        waiting, nodes = services.restarting(), table.size
         self.attributes = table.attributes
         self._places = {service.name: place for place, service in enumerate(waiting)}
         self._of, self._where = _last_nodes(waiting)

@@ -3,10 +3,10 @@
 import pytest
 from control_loop import ControlLoop
 
+from raftyard.actors.scheduling.placement.comparison import compare
 from raftyard.actors.scheduling.placement.measured_usage import Measured
 from raftyard.actors.scheduling.placement.service_placer import Scores
 from raftyard.actors.scheduling.preview.forecast import Forecast
-from raftyard.actors.scheduling.reasons import compare
 from raftyard.actors.scheduling.reconcile import plan_repair
 from raftyard.actors.state import commands as c
 from raftyard.actors.state.forks import fork
@@ -180,7 +180,7 @@ def test_a_forecast_goes_by_what_is_measured_and_leaves_it_alone():
         forecast = Forecast(fork(loop.state), 1, 0, found)
         for _ in forecast.settle():
             pass
-        assert forecast.tallies["web"].starts.tolist() == [1, 3]
+        assert forecast.tallies["web"].starts == {0: 1, 1: 3}
     settle(loop, found)
     assert placed(loop) == {"n0": 1, "n1": 3}
 
