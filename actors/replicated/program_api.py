@@ -64,6 +64,11 @@ def leases_actor(group: str) -> str:
     return f"{group}/leases"
 
 
+def _check_timeout(timeout_s: float) -> None:
+    if not timeout_s >= 0:  # also NaN
+        raise InvalidRequest(f"a timeout of {timeout_s:g} s is not possible", hint="use 0 s or more")
+
+
 class Replicated:
     """A state machine of which several members keep identical copies, in one process or in several.
 
@@ -328,8 +333,7 @@ class Replicated:
     @contextmanager
     def _user_errors(self, within_s: float) -> Iterator[None]:
         """Convert errors about the group's actor to those that callers expect."""
-        if not within_s >= 0:
-            raise InvalidRequest(f"a timeout of {within_s:g} s is not possible", hint="use 0 s or more")
+        _check_timeout(within_s)
         try:
             yield
         except AskTimeout:
@@ -376,8 +380,8 @@ class Replicated:
         """For tests: compare the states of all members that take part, by their snapshots.
 
         Raises AssertionError if they differ although the same commands were applied. In this case, `apply` or
-        `snapshot` depends on something else, such as a clock, random numbers or the order of a set. Do not send
-        commands in the meantime. All members must run in this process.
+        `snapshot` depends on something else, such as a clock, random numbers or the order of a set, or `read`
+        changes the state. Do not send commands in the meantime. All members must run in this process.
         """
         if self.here != self.members:
             raise InvalidRequest(
@@ -402,6 +406,7 @@ class Replicated:
 
     def _ask_members(self, question: SaveState | ShowState, timeout_s: float) -> dict[str, Any]:
         """The answers of the members that take part, by name."""
+        _check_timeout(timeout_s)
         failed, until_ns = self.failed(), self.system.now_ns + ns_from_s(timeout_s)
         answers = {}
         for member in self.here:
@@ -428,6 +433,7 @@ class Replicated:
         the others would not be a majority, or another member is being replaced; NoLeader; InvalidRequest; and
         TimedOut, after which the replacement continues.
         """
+        _check_timeout(timeout_s)
         self.system.ask(self.actor, ReplaceMember(member=member, within_s=timeout_s), timeout_s + SLACK_S)
 
     def add(self, address: str, timeout_s: float = 5.0) -> None:
@@ -523,21 +529,13 @@ class Session:
     def call(self, command: Any, timeout_s: float = 5.0, sequence: int | None = None) -> Any:
         """Like Replicated.call. With `sequence`, repeat a command that may have been sent before. Also raises
         SessionExpired, and Conflict if another command of this session is in progress."""
-        message, number = self._message(command, timeout_s, sequence)
-        try:
+        with self._numbered(command, timeout_s, sequence) as message:
             return self._group._ask(message)
-        except (NoLeader, QueueFull, Conflict):
-            self.sequence = number
-            raise
 
     async def call_async(self, command: Any, timeout_s: float = 5.0, sequence: int | None = None) -> Any:
         """Like `call`, for asyncio."""
-        message, number = self._message(command, timeout_s, sequence)
-        try:
+        with self._numbered(command, timeout_s, sequence) as message:
             return await self._group._ask_async(message)
-        except (NoLeader, QueueFull, Conflict):
-            self.sequence = number
-            raise
 
     def retry(self, timeout_s: float = 5.0) -> Any:
         """Send the last command again, with the same number."""
@@ -549,9 +547,14 @@ class Session:
         command, number = self._last
         return await self.call_async(command, timeout_s, number)
 
-    def _message(self, command: Any, timeout_s: float, sequence: int | None) -> tuple[ApplyCommand, int]:
-        """The message to send, and the last number of the session in case it is rejected."""
+    @contextmanager
+    def _numbered(self, command: Any, timeout_s: float, sequence: int | None) -> Iterator[ApplyCommand]:
+        """The message to send. If it is not accepted, the next command gets its number."""
         number = self.sequence + 1 if sequence is None else sequence
         message = ApplyCommand.of(command, timeout_s, session=self.name, sequence=number)
         before, self.sequence, self._last = self.sequence, max(self.sequence, number), (command, number)
-        return message, before
+        try:
+            yield message
+        except (NoLeader, QueueFull, Conflict, InvalidRequest):
+            self.sequence = before
+            raise

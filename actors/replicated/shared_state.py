@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from inspect import signature
 from typing import Any
 
 import msgspec
@@ -66,12 +67,14 @@ class SharedState:
             "release": self._release,
             "renew": self._renew,
         }
+        self._arguments = {verb: len(signature(method).parameters) for verb, method in self._commands.items()}
+        """How many each verb takes."""
 
     def apply(self, command: list[Any]) -> Any:
         """A command is [verb, arguments…], with the arguments of the method for that verb."""
         if self.group_time_ms > self._expired_ms:
             self._end_leases()
-        if not isinstance(command, list) or not command or command[0] not in self._commands:
+        if not self._is_known(command):
             raise ValueError(
                 f"SharedState has no command {str(command)[:60]!r}; change it through SharedDict, SharedLock and "
                 "SharedQueue, or write a state machine of your own"
@@ -83,6 +86,12 @@ class SharedState:
         if verb in _EMPTYING:
             self._forget_if_empty(arguments[0])
         return result
+
+    def _is_known(self, command: Any) -> bool:
+        match command:
+            case [str(verb), *arguments]:
+                return len(arguments) == self._arguments.get(verb)
+        return False
 
     def read(self, query: list[str]) -> Any:
         """get, NAME, KEY: the value in a list, which is empty if there is none; items, size, holder and waiting, NAME.
@@ -99,7 +108,7 @@ class SharedState:
                 return self._locks.get(name, 0)
             case ["waiting", name]:
                 return len(self._queues.get(name, ()))
-        raise ValueError(f"unknown query {query}")
+        raise ValueError(f"unknown query {query}; read a SharedState through SharedDict, SharedLock and SharedQueue")
 
     def snapshot(self) -> bytes:
         """Leases end at a group time, which continues after a restore."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -673,6 +674,36 @@ def test_an_apply_that_is_not_deterministic_is_found() -> None:
         group.call("a")
         with pytest.raises(AssertionError, match="member_0 and member_1 applied the same .* have different states"):
             group.check_members()
+
+
+def test_a_read_that_changes_the_state_is_found() -> None:
+    class Odd(Diary):
+        def read(self, query: Any) -> Any:
+            return self.apply("somebody has read this")
+
+    with Virtual(seed=3) as system, Replicated(system, "diary", Odd) as group:
+        group.read()
+        with pytest.raises(AssertionError, match="have different states: .* or `read` changes the state"):
+            group.check_members()
+
+
+def test_a_negative_timeout_is_refused_before_anything_happens() -> None:
+    with Virtual(seed=3) as system, Replicated(system, "diary", Diary) as group:
+        group.call("a")
+        session = group.session("ann")
+        for method in (
+            partial(group.read, None),
+            partial(group.replace, "member_1"),
+            partial(session.call, "refused"),
+            group.snapshot,
+            group.check_members,
+        ):
+            with pytest.raises(InvalidRequest, match="a timeout of -1 s is not possible"):
+                method(-1)
+        session.call("b")
+        assert session.sequence == 1
+        system.run(5.0)
+        assert "node-removed" not in [event.kind for event in system.events.since(0)]
 
 
 def test_a_group_that_was_closed_answers_with_an_error_of_raftyard() -> None:

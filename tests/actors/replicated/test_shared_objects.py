@@ -210,9 +210,11 @@ def test_shared_objects_do_not_write_into_other_state_machines(kind: type[Shared
 
 
 def test_mistakes_are_named(group: Replicated) -> None:
-    for command in (["add", "d", 1], "set", []):
+    for command in (["add", "d", 1], "set", [], ["set", "key", 1], ["put"], [{"add": 1}]):
         with pytest.raises(MachineRaised, match="SharedState has no command .* change it through SharedDict"):
             group.call(command)
+    with pytest.raises(MachineRaised, match="unknown query key; read a SharedState through SharedDict"):
+        group.read("key")
     for timeout_s in (-1, float("nan")):
         with pytest.raises(InvalidRequest, match="a timeout of .* s is not possible"):
             group.call(["put", "jobs", 1], timeout_s)
