@@ -27,7 +27,6 @@ class Control(Enum):
     WIND_DOWN = "wind down"  # a child has ended: continue with the stop or restart that waits for it
     RESTART = "restart"
     OFFER = "offer"  # an ordinary message that `intake` has not examined yet
-    PYKKA = "pykka"  # the message is a Pykka envelope
     PAUSE = "pause"  # from now on, keep messages instead of handling them
     RESUME = "resume"  # handle the kept messages in order, before those in the mailbox
 

@@ -16,8 +16,6 @@ from .messages import Restart
 from .promise import Promise
 
 if TYPE_CHECKING:
-    from pykka._envelope import Envelope
-
     from .actor import Actor
     from .system import System
 
@@ -235,7 +233,7 @@ class Context(ABC):
             kind, cluster=cluster, node=node, term=term, cause=self.cause, **data
         )
 
-    # -- for Pykka's references (pykka_bridge.py)
+    # -- the state of this actor
 
     @property
     def is_current(self) -> bool:
@@ -246,11 +244,3 @@ class Context(ABC):
     def depth(self) -> int:
         """The number of waiting messages. A paused actor, which keeps others, does not ask."""
         return len(self.cell.mailbox)
-
-    def put_envelope(self, envelope: Envelope[Any]) -> None:
-        """Queue a Pykka envelope."""
-        self.system.put_envelope(self, envelope)
-
-    def wait_outside(self, promise: Promise, timeout_s: float | None) -> None:
-        """Make sure that waiting for `promise` can end: run virtual time, and refuse to wait inside handlers."""
-        self.system.await_promise(promise, timeout_s)

@@ -1,36 +1,53 @@
-"""Makes our actors compatible with Pykka: its references, asks and proxies use their mailboxes."""
+"""Lets Pykka's references, asks and proxies use the mailboxes of our actors. docs/decisions/pykka.md says which
+internals of Pykka this needs, and why."""
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pykka
-from pykka._envelope import Envelope
 
 from .promise import Promise
 
 if TYPE_CHECKING:
+    from pykka._envelope import Envelope
+
     from .context import Context
+    from .system import System
+
+
+@dataclass(frozen=True)
+class FromPykka:
+    """A message from a Pykka reference or proxy."""
+
+    message: Any
+
+    @property
+    def is_stop(self) -> bool:
+        """Whether `ActorRef.stop` has sent it."""
+        return isinstance(self.message, pykka.messages._ActorStop)
+
+    def handle(self, actor: pykka.Actor) -> Any:
+        """Do what a proxy asks for, or call `on_receive`."""
+        return actor._handle_receive(self.message)
 
 
 class Reply(pykka.ThreadingFuture[Any]):
     """A Pykka future whose `get` runs the system in virtual time, and refuses to wait inside a handler."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._context: Context | None = None
-        self._promise = Promise()
+    _awaited: tuple[System, Promise] | None = None
 
-    def attach(self, context: Context) -> Promise:
-        """The promise that resolves this future. Pykka creates futures from a class, so the system is set later."""
-        self._context = context
-        self._promise.on_settled(self._settle)
-        return self._promise
+    def follow(self, system: System, promise: Promise) -> None:
+        """Resolve with the result of `promise`. Pykka creates futures without arguments, so this is set later."""
+        self._awaited = system, promise
+        promise.on_settled(self._settle)
 
     def get(self, *, timeout: float | None = None) -> Any:
         """The answer. Raises pykka.Timeout after `timeout` seconds on the system's clock."""
-        if self._context is not None:
-            self._context.wait_outside(self._promise, timeout)
+        if self._awaited is not None:
+            system, promise = self._awaited
+            system.await_promise(promise, timeout)
         return super().get(timeout=timeout)
 
     def _settle(self, promise: Promise) -> None:
@@ -47,8 +64,14 @@ class Inbox:
         self._context = context
 
     def put(self, envelope: Envelope[Any], /) -> None:
-        """Queue an envelope as a message."""
-        self._context.put_envelope(envelope)
+        """Queue the message as a request. After a `tell`, nobody waits for the answer."""
+        context, promise = self._context, Promise()
+        if isinstance(envelope.reply_to, Reply):
+            envelope.reply_to.follow(context.system, promise)
+        if context.is_current:
+            context.system.post_request(context.cell, FromPykka(envelope.message), promise)
+        else:
+            promise.fail(pykka.ActorDeadError(f"{context.name} has ended"))
 
     def get(self) -> Envelope[Any]:
         """Never used, because the system reads the mailbox."""

@@ -16,7 +16,6 @@ from types import TracebackType
 from typing import Any, Self, TypeAlias
 
 import pykka
-from pykka._envelope import Envelope
 
 from .actor import Actor
 from .callables import why_not_run
@@ -26,7 +25,7 @@ from .errors import ActorCrashed, ActorError, MailboxFull, NameTaken, NoSuchActo
 from .events import EventLog
 from .messages import Restart, Statistics, Traced
 from .promise import Promise
-from .pykka_bridge import Reply
+from .pykka_bridge import FromPykka
 from .supervision import Supervision
 
 _logger = logging.getLogger("raftyard")
@@ -37,8 +36,6 @@ Arrival: TypeAlias = tuple[str, Any, "Callable[[], bool] | None", Cell, Origin, 
 Scheduled: TypeAlias = "Timer | Arrival | Callable[[], None]"
 Number: TypeAlias = "int | float | str"
 
-
-_HELD = (Control.OFFER, Control.PYKKA)  # control messages that contain a user's message
 DROPPED_INTERVAL_S = 10
 """The interval between warnings about full mailboxes."""
 
@@ -439,21 +436,12 @@ class System(Supervision):
                 cell.dropped += 1
             raise MailboxFull(name, cell.capacity)
         promise = Promise()
-        cell.mailbox.append((message, None, None, promise))
-        self._wake(cell)
+        self.post_request(cell, message, promise)
         return promise
 
-    def put_envelope(self, context: Context, envelope: Envelope[Any]) -> None:
-        """Queue a message from a Pykka reference."""
-        cell = context.cell
-        if isinstance(envelope.reply_to, Reply):
-            promise = envelope.reply_to.attach(context)
-            if not context.is_current:
-                promise.fail(pykka.ActorDeadError(f"{context.name} has ended"))
-                return
-            cell.mailbox.append((envelope, None, None, promise))
-        else:
-            cell.mailbox.append((envelope, None, None, Control.PYKKA))
+    def post_request(self, cell: Cell, message: Any, promise: Promise) -> None:
+        """Queue a message whose answer resolves the promise, regardless of the limit."""
+        cell.mailbox.append((message, None, None, promise))
         self._wake(cell)
 
     def arrive(self, arrival: Arrival) -> None:
@@ -516,7 +504,7 @@ class System(Supervision):
     def _handle(self, cell: Cell, item: Item) -> None:
         """Handle an item of any kind, in the cell's turn. Never raises (except for Virtual's raise_crashes)."""
         message, _, cause, via = item
-        if cell.held is not None and (not isinstance(via, Control) or via in _HELD):
+        if cell.held is not None and (not isinstance(via, Control) or via is Control.OFFER):
             self._keep(cell, cell.held, item)
             return
         cell.context.cause = cause
@@ -572,10 +560,8 @@ class System(Supervision):
     def _result(self, cell: Cell, message: Any) -> Any:
         if isinstance(message, Statistics):
             return self._statistics_of(cell)
-        if isinstance(message, Envelope):
-            if isinstance(message.message, pykka.messages._ActorStop):
-                return self._begin_stop(cell)
-            return cell.actor._handle_receive(message.message)
+        if isinstance(message, FromPykka):
+            return self._begin_stop(cell) if message.is_stop else message.handle(cell.actor)
         return cell.receive(message)
 
     @staticmethod
@@ -619,8 +605,6 @@ class System(Supervision):
             case Control.OFFER:
                 if cell.bound < 0 or not self._offer(cell, item[0], item[1], item[2]):
                     self._tell(cell, item[0])
-            case Control.PYKKA:
-                self._tell_pykka(cell, item[0])
             case Control.PAUSE:
                 if cell.state is State.RUNNING and cell.held is None:
                     self._hold(cell)
@@ -659,13 +643,6 @@ class System(Supervision):
             self._crashed(cell, error)
             return False
         return True
-
-    def _tell_pykka(self, cell: Cell, envelope: Envelope[Any]) -> None:
-        if isinstance(envelope.message, pykka.messages._ActorStop):
-            self._begin_stop(cell)
-        else:
-            handle = cell.actor._handle_receive
-            self._run_hook(cell, lambda: handle(envelope.message))
 
     # -- tracing
 

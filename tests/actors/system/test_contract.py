@@ -940,6 +940,22 @@ def test_pykka_references_and_proxies_reach_our_actors(system: System) -> None:
     assert [n[1] for n in notes] == ["start", "told", "asked", "called", "stop"]
 
 
+def test_what_a_pykka_reference_tells_a_paused_actor_waits_in_order(system: System) -> None:
+    notes: list[Any] = []
+    system.spawn(Scripted, "a", notes)
+    ref = system.ref("a")
+    ref.ask("before")
+    system.pause("a")
+    ref.tell("told")
+    answer = ref.ask("asked", block=False)
+    with pytest.raises(pykka.Timeout):
+        answer.get(timeout=0.05)
+    assert [n[1] for n in notes] == ["start", "before"]
+    system.resume("a")
+    assert answer.get(timeout=5.0) == "asked"
+    assert [n[1] for n in notes] == ["start", "before", "told", "asked"]
+
+
 def test_starting_an_actor_as_pykka_does_says_what_to_do_instead() -> None:
     with pytest.raises(TypeError, match="start Scripted with spawn"):
         Scripted.start()
