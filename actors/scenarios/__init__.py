@@ -9,7 +9,7 @@
 # schema.py     the same for editors, as JSON Schema                 quantities.py  5s, 250ms, 5%
 # running.py    runs a scenario                                      chaos.py       random faults, followed by recovery
 # simulation.py the Python API: its verbs are in links.py, members.py, services.py,
-#               deploying.py, engines.py, rebalancing.py, settings.py and conditions.py, based on stage.py
+#               engines.py and conditions.py, based on stage.py
 # environment.py  virtual or live: inside.py and picture.py provide what conditions see there (views.py)
 # watch.py      checks the properties: checkers/, one per file       histories.py   requests of clients, and the answers
 # wording.py    describes invalid values

@@ -108,7 +108,7 @@ class _Reader:
         clock = self._field(value, "clock", Literal["virtual", "live"], "virtual")
         if self.running is not None:
             self.nodes = list(self.running)
-        conditions: list[tuple[Path, Expression]] = []
+        conditions: list[Expression] = []
         scenario = Scenario(
             title=self._title(value),
             about=str(self._field(value, "about", str, "")).strip(),
@@ -116,7 +116,7 @@ class _Reader:
             clock="virtual" if clock is _WRONG else clock,
             cluster=cluster,
             always=self._always(value, conditions),
-            conditions=tuple(condition for _, condition in conditions),
+            conditions=tuple(conditions),
             steps=self._steps(value),
             chaos=self._chaos(value),
             file=self.document.file,
@@ -151,7 +151,7 @@ class _Reader:
         return self._convert(value[name], kind, (name,)) if name in value else default
 
     def _timeouts(self, raft: RaftShape) -> None:
-        """# The rules of RaftConfig for these values."""
+        """The rules of RaftConfig for these values."""
         times = (raft.heartbeat, raft.election_min, raft.election_max)
         heartbeat_ms, min_ms, max_ms = (ns_of(time) // 1_000_000 for time in times)
         if not 0 < heartbeat_ms < min_ms <= max_ms:
@@ -160,7 +160,7 @@ class _Reader:
         if raft.lease_reads and not raft.check_quorum:
             self._wrong(("cluster", "raft", "lease_reads"), "lease_reads needs check_quorum: true")
 
-    def _always(self, value: dict[str, Any], conditions: list[tuple[Path, Expression]]) -> tuple[str, ...]:
+    def _always(self, value: dict[str, Any], conditions: list[Expression]) -> tuple[str, ...]:
         listed = value.get("always", [])
         if not isinstance(listed, list):
             self._wrong(("always",), f"expected {words_for(list[str])}, got {shown(listed)}")
@@ -176,7 +176,7 @@ class _Reader:
             else:
                 compiled = self._condition(text, ("always", at))
                 if isinstance(compiled, Expression):
-                    conditions.append((("always", at), compiled))
+                    conditions.append(compiled)
         return tuple(dict.fromkeys(names))
 
     def _chaos(self, value: dict[str, Any]) -> Chaos | None:

@@ -66,7 +66,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     """The messages between nodes, if they were requested."""
     not_watched: tuple[str, ...] = ()
     clock_of_file: str = "virtual"
-    """The title and description of the scenario."""
+    """The clock that the scenario specifies, which `clock` may have overridden."""
     url: str | None = None
     """The URL of an existing cluster, if there is one."""
     not_mended: tuple[str, ...] = ()

@@ -1,4 +1,5 @@
-"""Verbs for services: service calls, changes, and the reads and writes whose history must be linearizable."""
+"""Verbs for services: service calls, changes, stacks, placement, and the reads and writes whose history must be
+linearizable."""
 
 from __future__ import annotations
 
@@ -9,8 +10,14 @@ from ..errors import RaftyardError, Unavailable, UnknownService
 from ..messages import cluster_actor
 from ..requests import (
     ChangeService,
+    ChangeSettings,
+    ChangeStack,
+    DescribeRebalance,
+    DescribeStack,
     PauseUpdate,
+    RebalanceRequest,
     RemoveService,
+    RemoveStack,
     RestartService,
     ResumeUpdate,
     RollBackService,
@@ -28,6 +35,7 @@ from .views import ServiceView
 WRITE_S = 5.0
 READ_S = 2.0
 ASK_AGAIN_S = 1.0
+LOOK_S = 0.1
 
 
 class ServiceVerbs(Stage):
@@ -149,6 +157,74 @@ class ServiceVerbs(Stage):
         if within is None or self.pass_until(self.now_ns + ns_of(within), is_done):
             return
         raise StepFailed(f"{verb}: not done within {ns_of(within) / 1e9:g} s; {summary(self.view)}")
+
+    # -- stacks
+
+    def deploy(self, document: dict[str, Any], *, within: str | float | None = None) -> dict[str, Any]:
+        """Deploy a Compose document that also contains the name of its `stack`, and return the stack as in REST. With
+        `within`, wait until all replicas are placed, or raise StepFailed."""
+        if not isinstance(document.get("stack"), str):
+            raise ValueError("deploy: 'stack' is missing: the name of the stack")
+        body = {key: value for key, value in document.items() if key != "stack"}
+        name: str = document["stack"]
+        shown: dict[str, Any] = self.ask(ChangeStack(stack=name, body=body), "deploy")
+        if within is None:
+            return shown
+        end_ns = self.now_ns + ns_of(within)
+        while shown["pending"]:
+            if self.now_ns >= end_ns:
+                raise StepFailed(f"deploy: {shown['pending']} replicas still wait after {ns_of(within) / 1e9:g} s")
+            self.wait(LOOK_S)
+            shown = self.look_up(DescribeStack(stack=name), end_ns) or shown
+        return shown
+
+    def undeploy(self, stacks: str | list[str], *, within: str | float | None = None) -> None:
+        """Stop and remove stacks. With `within`, wait until their services no longer exist, or raise StepFailed."""
+        services: set[str] = set()
+        for name in _listed(stacks):
+            shown = self.ask(DescribeStack(stack=name), f"undeploy {name}")
+            services |= {str(service["name"]) for service in shown["services"]}
+            self.ask(RemoveStack(stack=name), f"undeploy {name}")
+
+        def left() -> list[str]:
+            return [one.name for one in self.view.services if one.name in services]
+
+        if within is not None and not self.pass_until(self.now_ns + ns_of(within), lambda: not left()):
+            raise StepFailed(f"undeploy: {', '.join(left())} still exist after {ns_of(within) / 1e9:g} s")
+
+    # -- placement
+
+    def rebalance(
+        self,
+        max_moves: int = 100,
+        *,
+        max_parallel: int = 1,
+        dry_run: bool = False,
+        within: str | float | None = None,
+    ) -> dict[str, Any]:
+        """Start to move at most this many replicas, and return the plan: moves, cost before and after. With `within`,
+        wait until all have moved, and return the result of each, or raise StepFailed."""
+        order = RebalanceRequest(max_moves=max_moves, max_parallel=max_parallel, dry_run=dry_run)
+        plan: dict[str, Any] = self.ask(order, "rebalance")
+        if dry_run or within is None or plan["state"] == "even":
+            return plan
+        end_ns = self.now_ns + ns_of(within)
+        while (shown := self.look_up(DescribeRebalance(), end_ns)) is None or shown["state"] == "running":
+            if self.now_ns >= end_ns:
+                moved = "an unknown number" if shown is None else f"{shown['moved']}"
+                message = f"not done within {ns_of(within) / 1e9:g} s: {moved} of {len(plan['moves'])} moved"
+                raise StepFailed(f"rebalance: {message}")
+            self.wait(LOOK_S)
+        return shown
+
+    def settings(self, *, preemption: bool | None = None) -> dict[str, Any]:
+        """Change the given settings of the cluster, and return all of them. They remain after the scenario, also on an
+        existing cluster. Raises StepFailed if this cannot be agreed on."""
+        body = {} if preemption is None else {"preemption": preemption}
+        shown: dict[str, Any] = self.ask(ChangeSettings(body=body), "settings")
+        return shown
+
+    # -- reads and writes
 
     def write(self, values: dict[str, int], *, within: str | float | None = None) -> bool:
         """Set numbers of replicas, and record the answer. Returns whether it was confirmed. Without `within`, an

@@ -15,27 +15,15 @@ from __future__ import annotations
 from .checkers.base import PromiseBroken
 from .checkers.converges import why_unsettled, why_unsettled_from_outside
 from .conditions import ConditionVerbs
-from .deploying import DeployVerbs
 from .engines import EngineVerbs
 from .links import LinkVerbs
 from .members import MemberVerbs
 from .quantities import ns_of
-from .rebalancing import RebalanceVerbs
 from .services import ServiceVerbs
-from .settings import SettingVerbs
 from .stage import CLUSTER
 
 
-class Simulation(
-    LinkVerbs,
-    MemberVerbs,
-    EngineVerbs,
-    ServiceVerbs,
-    DeployVerbs,
-    RebalanceVerbs,
-    SettingVerbs,
-    ConditionVerbs,
-):
+class Simulation(LinkVerbs, MemberVerbs, EngineVerbs, ServiceVerbs, ConditionVerbs):
     """A running cluster with every verb of scenario files as a method.
 
     Times are texts with units, as in a file (`for_="250ms"`), or seconds (`for_=0.25`). Fractions are texts ("5%") or

@@ -1,5 +1,6 @@
 """The basis of scenarios: a cluster with those nested in it, on one clock, and the faults that have to be undone. The
-verbs are in links.py, members.py, services.py and conditions.py. `Simulation` (simulation.py) combines them."""
+verbs are in links.py, members.py, services.py, engines.py and conditions.py. `Simulation` (simulation.py) combines
+them."""
 
 from __future__ import annotations
 

@@ -23,11 +23,10 @@ class Sent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Messages:
-    """Records the messages between the nodes of one cluster, up to a limit. `left_out` counts the others."""
+    """Records the messages between the nodes of one cluster, up to a limit."""
 
     def __init__(self, system: System, cluster: str = "0") -> None:
         self.sent: list[Sent] = []
-        self.left_out = 0
         self._wire = f"cluster/{cluster}/link/"
         self._node = f"cluster/{cluster}/node/"
         # When each message was handled, which is also when its handler sent others.
@@ -40,7 +39,6 @@ class Messages:
         if sender is None or not sender.startswith(self._wire) or not traced.to.startswith(self._node):
             return
         if len(self.sent) >= MOST:
-            self.left_out += 1
             return
         source, _, target = sender[len(self._wire) :].partition("->")
         self.sent.append(
