@@ -303,7 +303,7 @@ class Member(Proposer):
     # -- methods for subclasses ------------------------------------------------------------------------------
 
     def sessions_for(self, machine: Machine) -> Sessions:
-        """The actor that remembers the commands of clients, as long as they are needed here."""
+        """What remembers the commands of clients, as long as they are needed here."""
         return Sessions(machine)
 
     def on_running(self) -> None:

@@ -48,7 +48,7 @@ from ..raft.config import RaftConfig
 from ..raft.events import ForgetLeader
 from ..raft.sessions import MAX_RESULTS
 from ..system import Actor, Promise, Terminated, Timer
-from ..transport import GroupTransport
+from ..transport import Transport
 from .change_reports import ChangeReports
 from .group_hosts import GroupHosts, PeerLost
 from .group_members import GroupMembers
@@ -229,7 +229,7 @@ class Group(Actor):
         link_policy: LinkPolicy,
         observe: Observer | None = None,
         names: tuple[str, ...] = (),
-        transport: GroupTransport | None = None,
+        transport: Transport | None = None,
         changes: ChangeReports | None = None,
     ) -> None:
         super().__init__()

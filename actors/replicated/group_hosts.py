@@ -9,14 +9,13 @@ its data, has a new ID. The leader adds it after removing the former member with
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol
 
 from ..frontdoor.claims import Claims
 from ..host.home import Home
 from ..messages import LeaderClaim, Message, cluster_actor, link_actor, node_actor
 from ..messages.groups import DescribeGroup, GroupStatus
-from ..system import Context, Timer
-from ..transport import GroupTransport
+from ..system import Actor, Timer
+from ..transport import Transport
 
 ASK_AGAIN_S = 0.25
 DISCONNECT_S = 2.0
@@ -53,22 +52,16 @@ class MemberLocations:
         return actor.removeprefix(self._links).partition("->")[0] if actor.startswith(self._links) else None
 
 
-class GroupOfHosts(Protocol):
-    """The part of the front door that is needed here."""
-
-    context: Context
-
-
 class GroupHosts:
     """`names` are all members in order, one in each process. `home` contains the member in this process."""
 
     def __init__(
         self,
-        front: GroupOfHosts,
+        front: Actor,
         home: Home,
         claims: Claims,
         names: tuple[str, ...],
-        transport: GroupTransport,
+        transport: Transport,
         founded: Callable[[], None],
         claimed: Callable[[LeaderClaim], None],
         follow: Callable[[tuple[str, ...]], None],

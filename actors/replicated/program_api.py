@@ -44,7 +44,7 @@ from ..system import (
     SystemClosed,
     Virtual,
 )
-from ..transport import GroupTransport, connect, split
+from ..transport import Transport, connect, split
 from ..units import ns_from_s, s_from_ns
 from .change_reports import Change, ChangeReports
 from .group import ApplyCommand, ControlLink, Group, ReadState, WhoFailed, WhoLeads
@@ -155,7 +155,7 @@ class Replicated:
         self._names = names
         self.here = names if me is None else (me,)
         """The members that run in this process."""
-        self._transport: GroupTransport | None = None
+        self._transport: Transport | None = None
         self._changes: ChangeReports | None = None
         self._is_closed = False
         self._kept: Home | None = None
@@ -190,7 +190,7 @@ class Replicated:
         """The names of all members, as far as this process knows."""
         return (self._kept.members if self._kept is not None else ()) or self._names
 
-    def _connect(self, me: str, secret: str) -> GroupTransport:
+    def _connect(self, me: str, secret: str) -> Transport:
         """Connects to the processes of the other members, so that messages can be sent to their actors."""
         system, actor = self.system, self.actor
         transport = connect(

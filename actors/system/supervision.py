@@ -64,12 +64,6 @@ class Supervision(ABC):
 
     # -- crashes and restarts
 
-    def _strike(self, name: str, error: ActorError) -> None:
-        cell = self._cells.get(name)
-        if cell is None:
-            raise NoSuchActor(name)
-        self._post_control(cell, Control.CRASH, error, first=True)
-
     def _crashed(self, cell: Cell, error: BaseException, *, on_purpose: bool = False) -> None:
         """An incarnation has ended with an exception. Log it once, then restart the actor or give it up."""
         if cell.state is not State.RUNNING:

@@ -164,14 +164,14 @@ class System(Supervision):
 
     def crash(self, name: str) -> None:
         """Crash an actor as if its handler had raised an exception, for tests and random faults. Raises NoSuchActor."""
-        self._strike(name, ActorError(f"{name!r} was crashed on purpose"))
+        self._tell_control(name, Control.CRASH, ActorError(f"{name!r} was crashed on purpose"), first=True)
 
     def kill(self, name: str) -> None:
         """Crash an actor and do not restart it. Raises NoSuchActor."""
         cell = self._cells.get(name)
         if cell is not None:
             cell.restart = Restart.never()
-        self._strike(name, ActorError(f"{name!r} was killed on purpose"))
+        self._tell_control(name, Control.CRASH, ActorError(f"{name!r} was killed on purpose"), first=True)
 
     def pause(self, name: str) -> None:
         """Prevent an actor from handling anything until `resume`, like a stopped process: messages, asks and timers
@@ -211,11 +211,11 @@ class System(Supervision):
         cell = self._cells.get(name)
         return None if cell is None or cell.refuses or not cell.has_started else cell.actor
 
-    def _tell_control(self, name: str, control: Control, *, first: bool) -> None:
+    def _tell_control(self, name: str, control: Control, message: Any = None, *, first: bool) -> None:
         cell = self._cells.get(name)
         if cell is None:
             raise NoSuchActor(name)
-        self._post_control(cell, control, first=first)
+        self._post_control(cell, control, message, first=first)
 
     def names(self) -> tuple[str, ...]:
         """The names of all actors, in the order of their start."""

@@ -17,6 +17,6 @@
 pyzmq is optional (`pip install 'raftyard[hosts]'`), so only `connect` imports it.
 """
 
-from .interface import GroupTransport, Transport, connect, split
+from .interface import Transport, connect, split
 
-__all__ = ["GroupTransport", "Transport", "connect", "split"]
+__all__ = ["Transport", "connect", "split"]

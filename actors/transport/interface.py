@@ -33,10 +33,6 @@ class Transport(Protocol):
     def close(self) -> None:
         """Stop sending and receiving."""
 
-
-class GroupTransport(Transport, Protocol):
-    """A transport whose peers can change."""
-
     def follow(self, peers: tuple[str, ...]) -> None:
         """Connect to the processes with these addresses, and to no others."""
 
@@ -49,7 +45,7 @@ def connect(
     places: ActorLocations,
     deliver: Callable[[str, Any], None],
     disconnected: Callable[[str], None],
-) -> GroupTransport:
+) -> Transport:
     """Listen on `me`, and connect to each of `peers`. All addresses are HOST:PORT.
 
     `places` are the processes of all actors that can receive messages. `deliver` receives the messages for actors in
