@@ -146,7 +146,7 @@ class _Late(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _Retry(Message, frozen=True, kw_only=True, gc=False):
-    """To the group itself: repeat commands without a result."""
+    """To the group itself, every RETRY_S: repeat commands and reads without an answer."""
 
 
 # -- the front door ------------------------------------------------------------------------------------------
@@ -184,6 +184,9 @@ class _Line:
 
     A command that was sent once is repeated until it has a result, even if nobody waits for it any more. If a number
     were left out, it would never be certain whether that command can still take effect.
+
+    A cluster's CommandSender has other rules: it gives up commands that are late, and sends all others again under a
+    new name if its session was forgotten. That is not safe for the commands of a user's state machine.
     """
 
     __slots__ = ("name", "sequence", "unsent", "waiting")
@@ -249,7 +252,6 @@ class Group(Actor):
         self._version = 1
         """The version of the state machine that members in several processes have agreed on, as far as known here."""
         self._own: _Line
-        self._retry: Timer | None = None
         self._handlers: dict[type, Callable[[Any], Any]] = {
             ApplyCommand: lambda message: self._accept(message, self._take_command),
             ReadState: lambda message: self._accept(message, self._take_query),
@@ -273,6 +275,7 @@ class Group(Actor):
     def on_start(self) -> None:
         """Start the members."""
         self._own = self._new_line()
+        self.context.after(RETRY_S, _Retry())
         self._members.start_links()
         if self._hosts is None:
             self._members.start()
@@ -432,18 +435,17 @@ class Group(Actor):
     def _send_new(self, line: _Line) -> None:
         """Send the commands that were never sent, if there is a leader."""
         leader = self._claims.leader
-        if leader is not None:
-            for number in tuple(line.unsent):
-                if line is self._own and line.waiting and line.sequence - next(iter(line.waiting)) >= OWN_SPAN:
-                    break
-                if self._is_too_new(line.unsent[number]):
-                    continue
-                entry = line.unsent.pop(number)
-                line.sequence = line.sequence + 1 if line is self._own else number
-                line.waiting[line.sequence] = entry
-                self._send_to(leader, line, line.sequence, entry)
-        if self._retry is None:
-            self._retry = self.context.after(RETRY_S, _Retry())
+        if leader is None:
+            return
+        for number in tuple(line.unsent):
+            if line is self._own and line.waiting and line.sequence - next(iter(line.waiting)) >= OWN_SPAN:
+                break
+            if self._is_too_new(line.unsent[number]):
+                continue
+            entry = line.unsent.pop(number)
+            line.sequence = line.sequence + 1 if line is self._own else number
+            line.waiting[line.sequence] = entry
+            self._send_to(leader, line, line.sequence, entry)
 
     def _is_too_new(self, entry: _Entry) -> bool:
         return self._hosts is not None and entry.version > self._version
@@ -474,14 +476,12 @@ class Group(Actor):
         )
 
     def _again(self, _: _Retry) -> None:
-        self._retry = None
+        self.context.after(RETRY_S, _Retry())
         now = self.context.now()
         self._send_all(now)
         for ref, reading in self._readings.items():
             if now >= reading.due_s:
                 self._ask_member(ref, reading)
-        if self._readings or self._entries:
-            self._retry = self._retry or self.context.after(RETRY_S, _Retry())
 
     def _outcome(self, outcome: Outcome) -> None:
         line = self._lines.get(outcome.session)
@@ -549,7 +549,6 @@ class Group(Actor):
         reading = self._readings[ref] = _Reading(message.query, message.member, message.unless)
         reading.caller = self.wait(promise, message.within_s, lambda within_s: self._unread(ref, within_s))
         self._ask_member(ref, reading)
-        self._retry = self._retry or self.context.after(RETRY_S, _Retry())
 
     def _unread(self, ref: int, within_s: float) -> RaftyardError:
         reading = self._readings.pop(ref)
