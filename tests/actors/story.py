@@ -1,6 +1,14 @@
 """Random stories of a cluster, told from a seed: what happens to it, then peace, then what it must have become.
 
-`python tests/actors/story.py SEED` tells one story step by step.
+The events are those that users and failures can cause, in any order: service calls, updates, rollbacks, scaling,
+priorities with and without preemption, rebalances, drains, labels, nodes that join and leave, bad links, and crashes of
+any actor. Then no more follow, whether or not every node is back. Every call must have been executed once, and every
+desired replica must run, or wait for a valid reason (convergence.py). No node is lost permanently during a membership
+change: with two voters left, that cannot be distinguished from a lost majority.
+
+Unlike the steps of a scenario, these do not wait for their answers, so changes overlap with each other and with faults.
+
+`python tests/actors/story.py SEED` plays one story.
 """
 
 from __future__ import annotations
@@ -9,18 +17,23 @@ import random
 import sys
 from typing import Any
 
+from convergence import why_not_converged
 from yard import History, Yard
 
 from raftyard.actors.messages import LinkPolicy, agent_actor, cluster_actor, link_actor
 from raftyard.actors.raft.config import RaftConfig
+from raftyard.actors.raft.invariants import Invariants
 from raftyard.actors.requests import (
     AddNodeRequest,
     ChangeService,
+    ChangeSettings,
+    RebalanceRequest,
     RemoveNodeRequest,
     RemoveService,
     RollBackService,
     SetConnections,
     SetLinkPolicyRequest,
+    StopRebalance,
     SubmitServiceCall,
     TransferRequest,
     UpdateNodeRequest,
@@ -31,12 +44,16 @@ from raftyard.actors.system import Virtual
 SERVICES = ("web", "db", "cache", "queue", "mail")
 NAMED = ("everywhere", "shop", "search")
 MOST_NODES, FEWEST_NODES, CRASHES_EACH = 8, 3, 2
+LEFT_ALONE_S = 90.0
+"""The smallest pieces over a wire that loses a fifth take half a minute for one snapshot."""
+QUIET_S = 3.0
+"""For so long nothing is proposed any more."""
 
 
 class Story:
     """One story. What happens is drawn from the seed alone."""
 
-    def __init__(self, seed: int, steps: int = 30, **virtual: Any) -> None:
+    def __init__(self, seed: int, steps: int = 40, **virtual: Any) -> None:
         self.seed = seed
         self.random = random.Random(f"story/{seed}")
         self.told: list[str] = []
@@ -53,7 +70,7 @@ class Story:
         self.promised: dict[str, dict[str, int]] = {}
         self.unsure: set[str] = set()
         self.crashes: dict[str, int] = {}
-        self.answers: list[Any] = []
+        self.lost: list[str] = []
 
     def _raft_config(self) -> RaftConfig:
         """Mostly with snapshots so often, and in pieces so small, that members live by them."""
@@ -76,8 +93,9 @@ class Story:
                 action()
                 yard.run(self.random.choice((0.0, 0.01, 0.1, 0.3, 1.0)) * self.random.random())
             yard.heal()
-            # The smallest pieces over a wire that loses a fifth take half a minute for one snapshot.
-            yard.settle(within_s=90.0)
+            if self.random.random() < 0.4:
+                self._lose_for_good()
+            self._leave_alone()
             self._account()
             return yard
 
@@ -103,7 +121,9 @@ class Story:
             (self._remove, 2),
             (self._transfer, 1),
         ]
-        return [*actions, (self._crash_front, 1), (self._crash_orchestrator, 1)] if self.is_wild else actions
+        if self.is_wild:
+            actions += [(self._crash_front, 1), (self._crash_orchestrator, 1)]
+        return [*actions, (self._rebalance, 4), (self._stop_rebalance, 1), (self._set_preemption, 2)]
 
     # -- what may happen
 
@@ -133,6 +153,12 @@ class Story:
 
     def _put_service(self) -> None:
         """A service of its own name, so that calls and specs have an account each."""
+        name, spec = self._updated_service() if self.random.random() < 0.4 else self._competing_service()
+        self._tell(f"put {name} {spec}")
+        self.yard.later(ChangeService(service=name, body=spec))
+
+    def _updated_service(self) -> tuple[str, dict[str, Any]]:
+        """With constraints, ports, rules for updates, and replicas that fail."""
         name, draw = self.random.choice(NAMED), self.random
         spec: dict[str, Any] = {"image": draw.choice("abc"), "restart": {"delay_s": draw.choice((0.5, 2))}}
         if name == "everywhere":
@@ -153,8 +179,28 @@ class Story:
         if draw.random() < 0.2:
             spec["simulate"] = {"start_s": draw.choice((0, 0.3)), "fails_to_start": draw.random() < 0.5}
             spec["restart"] = {"delay_s": 0.2, "max_attempts": 2}
-        self._tell(f"put {name} {spec}")
-        self.yard.later(ChangeService(service=name, body=spec))
+        return name, spec
+
+    def _competing_service(self) -> tuple[str, dict[str, Any]]:
+        """With a priority, reservations, preferences and dependencies."""
+        draw = self.random
+        name = draw.choice((*NAMED[1:], "job"))
+        spec: dict[str, Any] = {"image": draw.choice("abc"), "priority": draw.choice((0, 20, 45, 50, 60, 95))}
+        spec["replicas"] = draw.choice((1, 4, 9, 30))
+        spec["reservations"] = {"slots": draw.choice((1, 1, 2, 5))}
+        spec["restart"] = {"delay_s": draw.choice((0.2, 1)), "max_attempts": draw.choice((0, 2))}
+        if name == "job":
+            spec |= {"mode": "replicated-job", "max_concurrent": draw.choice((0, 2)), "simulate": {"run_s": 0.5}}
+        elif draw.random() < 0.3:
+            spec["simulate"] = {"start_s": 0.3}
+        if draw.random() < 0.3:
+            spec["placement"] = {"max_replicas_per_node": draw.choice((1, 3)), "preferences": ["node.labels.zone"]}
+        if draw.random() < 0.2:
+            spec["placement"] = spec.get("placement", {}) | {"profile": "usage"}
+            spec["simulate"] = spec.get("simulate", {}) | {"usage": {"cpu_milli": draw.choice((5, 100))}}
+        if draw.random() < 0.2:
+            spec["depends_on"] = {draw.choice(("everywhere", "queue")): draw.choice(("started", "healthy"))}
+        return name, spec
 
     def _scale_service(self) -> None:
         name, many = self.random.choice(NAMED[1:]), self.random.choice((0, 2, 7))
@@ -170,6 +216,22 @@ class Story:
         name = self.random.choice(NAMED)
         self._tell(f"remove service {name}")
         self.yard.later(RemoveService(service=name))
+
+    def _rebalance(self) -> None:
+        order = RebalanceRequest(
+            max_moves=self.random.choice((1, 5, 100)), max_parallel=self.random.choice((1, 3)), dry_run=False
+        )
+        self._tell(f"rebalance {order.max_moves} {order.max_parallel}")
+        self.yard.later(order)
+
+    def _stop_rebalance(self) -> None:
+        self._tell("stop rebalance")
+        self.yard.later(StopRebalance())
+
+    def _set_preemption(self) -> None:
+        on = self.random.random() < 0.7
+        self._tell(f"preemption {on}")
+        self.yard.later(ChangeSettings(body={"preemption": on}))
 
     def _change_node(self) -> None:
         body: dict[str, Any] = {}
@@ -272,23 +334,60 @@ class Story:
     def _add(self) -> None:
         if len(self.yard.names()) < MOST_NODES:
             self._tell("add a node")
-            self.answers.append(self.yard.later(AddNodeRequest(capacity=self.random.choice((None, 10)))))
+            self.yard.later(AddNodeRequest(capacity=self.random.choice((None, 10))))
 
     def _remove(self) -> None:
         if len(self.yard.names()) > FEWEST_NODES:
             node = self._one()
             self._tell(f"remove {node}")
-            self.answers.append(self.yard.later(RemoveNodeRequest(address=node)))
+            self.yard.later(RemoveNodeRequest(address=node))
 
     def _transfer(self) -> None:
         self._tell("transfer")
         self.yard.later(TransferRequest(target=self.random.choice((None, self._one()))))
 
+    def _lose_for_good(self) -> None:
+        """A node is never heard again; the others are a majority, so what is asked of the membership ends first."""
+        self.yard.settle(within_s=LEFT_ALONE_S)
+        name, voters = self._one(), self.yard.node(self.yard.leader()).raft.membership.voters
+        if 2 * len([voter for voter in voters if voter != name]) > len(voters):
+            self.lost = [name]
+            self._tell(f"{name} is lost for good")
+            self.yard.cut(*self.yard.around(name))
+
     # -- the account
+
+    def _leave_alone(self) -> None:
+        yard, quiet_since, last = self.yard, self.yard.now, -1
+        end = yard.now + LEFT_ALONE_S
+        while yard.now - quiet_since < QUIET_S:
+            why = self._why_unsettled()
+            now = -1 if why is not None else yard.node(yard.leader()).raft.last_index
+            if why is not None or now != last:
+                quiet_since, last = yard.now, now
+            assert yard.now < end, f"left alone for {LEFT_ALONE_S} s: {why or 'something is proposed again and again'}"
+            yard.run(0.5)
+
+    def _why_unsettled(self) -> str | None:
+        yard = self.yard
+        if not self.lost:
+            why = yard.why_unsettled()
+            if why is not None:
+                return why
+        leading = [name for name in yard.leading() if name not in self.lost]
+        front = yard.front()
+        if front is None or len(leading) != 1 or front.leader != leading[0]:
+            return f"{leading} lead, the front door follows {front and front.leader}"
+        if front._sender.waiting:
+            return f"{len(front._sender.waiting)} commands wait"
+        leader = yard.node(leading[0])
+        if leader.applied != leader.raft.last_index:
+            return "entries are not applied yet"
+        return why_not_converged(leader.state, yard.running())
 
     def _account(self) -> None:
         yard = self.yard
-        history = History(yard.promises.raft())
+        history = Lives(yard.promises.raft())
         assert history.state.digest() == yard.state().digest(), "the log, applied anew, gives another state"
         for call, wanted in self.promised.items():
             times = history.executed.get(call, 0)
@@ -317,9 +416,37 @@ class Story:
         assert not wrong, f"calls were told so often: {wrong}"
 
 
-def play(seed: int, **virtual: Any) -> Yard:
+class Lives(History):
+    """The log applied anew: after every entry no task has gone back to an earlier state, or to an earlier wish, no id
+    was given twice, and of no slot more than five ends are remembered."""
+
+    def __init__(self, raft: Invariants) -> None:
+        self._seen: dict[int, tuple[int, int]] = {}
+        self._newest = 0
+        super().__init__(raft)
+
+    def apply(self, index: int, command: bytes) -> dict[str, Any]:
+        result = super().apply(index, command)
+        tasks, seen = self.state._tables.tasks, {}
+        live = tasks.service >= 0
+        columns = zip(tasks.id[live].tolist(), tasks.state[live].tolist(), tasks.desired[live].tolist(), strict=True)
+        for task, state, desired in columns:
+            before = self._seen.get(task, (0, 0))
+            is_forward = state >= before[0] and desired >= before[1]
+            assert is_forward, f"entry {index}: task {task} went from {before} to {(state, desired)}"
+            assert task in self._seen or task > self._newest, f"entry {index}: task {task} is back"
+            seen[task] = (state, desired)
+        self._newest = max(self._newest, *seen, 0)
+        self._seen = seen
+        for service in self.state.services():
+            slots = [past.slot for past in self.state.history(service.name, limit=10_000)]
+            assert all(slots.count(slot) <= 5 for slot in set(slots)), f"entry {index}: {service.name} {slots}"
+        return result
+
+
+def play(seed: int, **options: Any) -> Yard:
     """Play the story of a seed; a broken promise tells how to hear it again."""
-    story = Story(seed, **virtual)
+    story = Story(seed, **options)
     try:
         return story.play()
     except BaseException as error:

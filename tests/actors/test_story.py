@@ -5,31 +5,34 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
 
 import pytest
 from story import play
 
 SEED = int(os.environ.get("RAFTYARD_SEED", "0"))
-CAMPAIGN = 1000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 100
+CAMPAIGN = 1500 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 90
 SLICES = 20
 
 
 @pytest.mark.parametrize("seed", range(SEED, SEED + 4))
-def test_a_random_story_ends_with_every_call_executed_once_and_every_replica_running(seed):
+def test_a_random_story_ends_with_every_call_executed_once_and_every_replica_running_or_waiting_with_reason(seed):
     play(seed)
 
 
-@pytest.mark.parametrize("seed", [501014, 910001300])
+@pytest.mark.parametrize("seed", [5024, 5050, 5361, 5799, 914433])
 def test_a_story_that_once_went_wrong_ends_well(seed):
-    """An event that nobody told; two leaders in a term, by the vote of a node that had the name of a removed one."""
+    """A job that waits for another service was said to wait although there is room; of two voters one was lost; a
+    node that left crashed before it was stopped, and was taken for the next one of its name; an update that needs more
+    room waited, although it may displace others."""
     play(seed)
 
 
 @pytest.mark.campaign
 @pytest.mark.parametrize("part", range(SLICES))
 def test_many_random_stories_keep_every_promise(part):
-    first = SEED + 1000
+    first = SEED + 5000
     print(f"RAFTYARD_SEED={SEED}: seeds {first} to {first + CAMPAIGN - 1}, every {SLICES}th from {first + part}")
     for seed in range(first + part, first + CAMPAIGN, SLICES):
         play(seed)
@@ -42,19 +45,20 @@ def test_a_story_ends_well_whatever_the_order_of_what_happens_at_once(shuffle_se
 
 
 def test_a_story_leaves_nothing_running():
-    assert play(SEED).system.names() == ()
+    assert play(SEED, steps=20).system.names() == ()
 
 
 # -- the same seed is the same story
 
 
+@cache
 def told(seed: int, **virtual) -> tuple[str, bytes]:
-    system = play(seed, **virtual).system
+    system = play(seed, steps=20, **virtual).system
     return system.digest(), system.events.lines()
 
 
 def test_equal_seeds_tell_equal_stories_byte_for_byte():
-    assert told(SEED) == told(SEED)
+    assert told(SEED) == told.__wrapped__(SEED)
 
 
 def test_another_seed_tells_another_story():

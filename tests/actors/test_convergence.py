@@ -1,47 +1,17 @@
-"""After any sequence of changes and faults, a cluster converges or correctly says why not."""
+"""The check at the end of random stories notices clusters that have not converged."""
 
 from __future__ import annotations
 
-import os
 from typing import Any
 
 import pytest
-from upheaval import node_for_one_more, play, why_not_converged
+from convergence import node_for_one_more, why_not_converged
 from yard import Yard
 
 from raftyard.actors.leader import loop as control_loop
 from raftyard.actors.requests import AddNodeRequest, ChangeService, ChangeSettings
 from raftyard.actors.state import commands
 from raftyard.actors.state.number_runs import PLAN, pack
-
-SEED = int(os.environ.get("RAFTYARD_SEED", "0"))
-CAMPAIGN = 1000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 40
-SLICES = 20
-
-
-@pytest.mark.parametrize("seed", range(SEED, SEED + 2))
-def test_left_alone_after_an_upheaval_a_cluster_is_as_desired_or_waits_for_a_true_reason(seed):
-    play(seed)
-
-
-@pytest.mark.parametrize("seed", [5024, 5050, 5361, 5799, 914433])
-def test_an_upheaval_that_once_went_wrong_ends_well(seed):
-    """A job that waits for another service was said to wait although there is room; of two voters one was lost; a
-    node that left crashed before it was stopped, and was taken for the next one of its name; an update that needs more
-    room waited, although it may displace others."""
-    play(seed)
-
-
-@pytest.mark.campaign
-@pytest.mark.parametrize("part", range(SLICES))
-def test_many_upheavals_end_well(part):
-    first = SEED + 5000
-    print(f"RAFTYARD_SEED={SEED}: seeds {first} to {first + CAMPAIGN - 1}, every {SLICES}th from {first + part}")
-    for seed in range(first + part, first + CAMPAIGN, SLICES):
-        play(seed)
-
-
-# -- the check itself
 
 
 @pytest.fixture
