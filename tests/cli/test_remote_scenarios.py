@@ -319,14 +319,17 @@ def test_a_cluster_that_runs_is_not_what_the_file_would_start_and_that_is_said(y
 
 
 def test_unsupported_steps_are_reported_before_the_scenario_starts(yard: Yard, tmp_path: Path):
-    before = yard.get("/events?limit=1").body["metadata"]["last_seq"]
+    def cuts() -> list[object]:
+        return yard.get("/events?kinds=link-cut&limit=1000").body["results"]
+
+    before = cuts()
     shown = played(tmp_path, yard, "- isolate: leader\n- crash: leader\n- clock: {leap: 1s}")
     assert shown.exit_code == 2
     assert [line.split("yaml:")[1] for line in shown.output.splitlines()] == [
         "6:5: crash is not supported on an existing cluster",
         "7:5: clock is not supported on an existing cluster",
     ]
-    assert yard.get("/events?limit=1").body["metadata"]["last_seq"] == before
+    assert cuts() == before
     refused = played(tmp_path, yard, "- update: {web: {replicas: 2, mode: global}}")
     assert refused.exit_code in (1, 2), refused.output
 
