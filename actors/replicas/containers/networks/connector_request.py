@@ -6,6 +6,7 @@ It runs the Python and the network tools of its machine. It may configure nothin
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Iterable
 from hashlib import sha256
@@ -25,6 +26,7 @@ FIRST_ID = 5_000_000
 FOLDER = "/raftyard"
 """Contains the program and what it is told."""
 _TUN = "/dev/net/tun"
+_FILTERS = "net.bridge.bridge-nf-call-iptables"
 
 
 def program_of(folder: Path) -> str:
@@ -47,6 +49,9 @@ def connector(home: str, folder: Path | None, addresses: SharedAddresses) -> dic
     config["RestartPolicy"] = {"Name": "always"}
     # It is in the networks of all stacks, and must not forward packets from one to another.
     config["Sysctls"] = {"net.ipv4.ip_forward": "0"}
+    if addresses.mode == "unencrypted" and folder is not None and _filters_each_namespace():
+        # The engine's bridge has filtered the packets already. Tracking them again costs 5 % of the throughput.
+        config["Sysctls"][_FILTERS] = "0"
     if addresses.mode == "encrypted":
         port = f"{addresses.port}/udp"
         body["ExposedPorts"] = {port: {}}
@@ -55,6 +60,12 @@ def connector(home: str, folder: Path | None, addresses: SharedAddresses) -> dic
         if folder is None or Path(_TUN).exists():
             config["Devices"] = [{"PathOnHost": _TUN, "PathInContainer": _TUN, "CgroupPermissions": "rwm"}]
     return body
+
+
+def _filters_each_namespace() -> bool:
+    """Whether bridges pass packets to iptables, with a setting that containers have, too: from Linux 5.3 on."""
+    version = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
+    return version >= (5, 3) and Path("/proc/sys", *_FILTERS.split(".")).exists()
 
 
 def tunnel_opener(home: str, name: str, networks: Iterable[int]) -> dict[str, Any]:
