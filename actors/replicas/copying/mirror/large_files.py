@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import mmap
 import os
 from collections.abc import Callable
 from errno import ENXIO
@@ -25,10 +26,12 @@ _UNKNOWN = _DIGEST.pack(-1)
 
 
 class LargeFiles:
-    """Remembers the digest of each block."""
+    """Remembers the digest of each block. `write` must not keep what it receives."""
 
     def __init__(self, write: Callable[[bytes | memoryview], object]) -> None:
         self._write = write
+        self._buffer = memoryview(mmap.mmap(-1, _AT_ONCE))
+        """For the hash of a view, Python also hashes what it is a part of. That costs nothing for a memory map."""
         self._before: dict[int, bytearray] = {}
         self._now: dict[int, bytearray] = {}
 
@@ -64,7 +67,8 @@ class LargeFiles:
         """Returns where the next part begins."""
         while start < end:
             os.posix_fadvise(file, start + _AHEAD, _AT_ONCE, os.POSIX_FADV_WILLNEED)
-            data = memoryview(os.pread(file, min(_AT_ONCE, end - start), start))
+            count = os.preadv(file, [self._buffer[: end - start]], start)
+            data = self._buffer[:count].toreadonly()
             if len(data) < min(_AT_ONCE, end - start):
                 # The file is shorter now, and follows in the next round. The receiver may still have data there.
                 now.extend(_UNKNOWN * -(-(end - start) // BLOCK))
