@@ -10,6 +10,7 @@ from __future__ import annotations
 import logging
 from abc import abstractmethod
 from collections.abc import Callable
+from contextlib import nullcontext
 from functools import lru_cache
 from threading import Lock
 from types import TracebackType
@@ -561,7 +562,10 @@ class System(Supervision):
         if isinstance(message, Statistics):
             return self._statistics_of(cell)
         if isinstance(message, FromPykka):
-            return self._begin_stop(cell) if message.is_stop else message.handle(cell.actor)
+            if message.is_stop:
+                return self._begin_stop(cell)
+            with cell.lock or nullcontext():
+                return message.handle(cell.actor)
         return cell.receive(message)
 
     @staticmethod

@@ -322,6 +322,22 @@ def test_intake_and_handlers_of_one_actor_never_overlap() -> None:
         assert (taken, overlaps) == (4_000 + 2_000, 0)
 
 
+class Interrupted(Counting):
+    """Another thread sends to it while it handles a message. Answers how many the intake has taken meanwhile."""
+
+    def on_receive(self, message: Any) -> int:
+        sender = threading.Thread(target=self.context.system.send, args=("link", 1))
+        sender.start()
+        sender.join(0.02)
+        return self.taken
+
+
+def test_intake_waits_while_a_message_from_pykka_is_handled() -> None:
+    with Live(threads=2) as system:
+        system.spawn(Interrupted, "link")
+        assert system.ref("link").ask(0) == 0
+
+
 @pytest.mark.usefixtures("hectic")
 def test_nothing_is_lost_or_reordered_among_many_senders() -> None:
     with Live(threads=3) as system:
