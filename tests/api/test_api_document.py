@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from fake_clusters import FakeClusters
 
+from raftyard.actors.parsing.specs import read_spec
 from raftyard.api.app import node_routes, orchestrator_routes
 
 NODE = "localhost:8001"
@@ -30,6 +31,17 @@ def test_every_route_and_method_is_in_the_document(ask, node, routes):
 
     assert documented.pop(OWN_PATH) == {"GET"}
     assert documented == {path: set(resource.gives) for path, resource in routes(FakeClusters()).items()}
+
+
+def test_the_document_describes_specs_as_they_are_parsed(ask):
+    schemas = ask("GET", OWN_PATH).json["components"]["schemas"]
+    port = schemas["HostPort"]["properties"]
+    short = schemas["ServiceSpec"]["properties"]["domains"]["items"]["anyOf"][1]["examples"]
+
+    spec = read_spec({"image": "shop:1", "ports": [{"published": 8080}], "domains": short})
+
+    assert spec.ports[0].mode == port["mode"]["default"]
+    assert [domain.name for domain in spec.domains] == short
 
 
 def test_an_operation_says_what_it_takes_and_gives(ask):
