@@ -91,7 +91,7 @@ def why_held_back(
     seconds = max(0.1, round((delay.next_ms - now_ms) / 1_000, 1))
     times, last = f"exited {delay.attempts} times" if delay.attempts > 1 else "exited once", _last_exit(service)
     if not is_recorded and _was_rejected(service):
-        times, last = times.replace("exited", "failed to start"), last.replace("last exit", "last error", 1)
+        times, last = times.replace("exited", "failed to start"), _last_error(service)
     who = _who(service, is_recorded=is_recorded)
     return f"restarting: {who}; next attempt in {seconds:g} s; {times}{last}"
 
@@ -150,6 +150,12 @@ def _last_exit(service: Service) -> str:
     how = "last exit" if last.code is None else f"last exit code {last.code}"
     line = last.reason.strip().rpartition("\n")[2]
     return f"; {how}: {line}" if line else f"; {how}" if last.code is not None else ""
+
+
+def _last_error(service: Service) -> str:
+    """Why the last replica did not start. Further lines of the error are advice."""
+    line = service.exits[-1].reason.strip().partition("\n")[0] if service.exits else ""
+    return f"; last error: {line}" if line else ""
 
 
 def _was_rejected(service: Service) -> bool:
@@ -248,7 +254,7 @@ def obstacle(state: Queries, record: ServiceRecord, now_ms: int) -> Obstacle | N
     if state.why_held_back(record.name, now_ms):
         return None
     pending = state.pending_of(record.name, now_ms)
-    if pending is None or pending.reason == _NEXT_PLAN:
+    if pending is None or pending.reason.endswith(_NEXT_PLAN):
         return None
     counts = _all_nodes(_filters(state, record))
     return Obstacle(counts=counts, is_room=_NO_ROOM in pending.reason, label=_missing_label(state, record))

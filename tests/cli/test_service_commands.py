@@ -219,6 +219,7 @@ def test_the_name_of_an_image_as_command_is_explained(run: Run, client: Client):
     (found,) = until(problems)
     assert found["sentence"] == "mistaken cannot start: no such command: no-such-nginx."
     assert found["reason"] == "For a container, specify its image: --image no-such-nginx"
+    until(lambda: "last error: no such command: no-such-nginx" in str(client.ask("GET", "services/mistaken")))
     run("remove", "mistaken")
 
 

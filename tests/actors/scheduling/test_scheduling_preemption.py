@@ -13,6 +13,7 @@ from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.needs import needs_of
 from raftyard.actors.state.number_runs import REPORT, expand, unpack
 from raftyard.actors.state.task_states import TaskState
+from raftyard.actors.state.waiting_reasons import obstacle
 
 SEED = int(os.environ.get("RAFTYARD_SEED", "1"))
 
@@ -76,6 +77,17 @@ def test_only_services_with_a_priority_lower_by_ten_or_more_are_preempted(priori
     loop.put("high", replicas=1, priority=priority)
     loop.settle()
     assert bool(preempt(loop)) == goes
+
+
+def test_preempted_replicas_that_are_about_to_be_placed_have_no_obstacle():
+    loop = full(low=20)
+    loop.put("high", replicas=2, priority=60)
+    loop.settle()
+    preempt(loop)
+    assert obstacle(loop.state, loop.state.service("low"), 0).is_room
+    loop.do(c.UpdateNode(name="n0", capacity=6))
+    assert reason(loop, "low") == "preempted by high; about to be placed"
+    assert obstacle(loop.state, loop.state.service("low"), 0) is None
 
 
 def test_preempted_replicas_wait_with_the_reason_and_are_placed_when_there_is_room():
