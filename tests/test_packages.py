@@ -33,10 +33,10 @@ def test_every_package_says_what_it_is_for() -> None:
         assert init.is_file(), f"{init.relative_to(ROOT)} is missing: without it the folder is no package"
 
 
-def test_the_docstring_of_each_folder_of_the_actors_names_its_files() -> None:
+def test_the_docstring_of_each_folder_of_the_actors_and_of_the_cli_names_its_files() -> None:
     """It is the map of the folder, so it names every module and folder in it, and no other."""
     wrong = []
-    for init in sorted(ROOT.glob("actors/*/**/__init__.py")):
+    for init in [*sorted(ROOT.glob("actors/*/**/__init__.py")), ROOT / "cli/__init__.py"]:
         folder, docstring = init.parent, ast.get_docstring(ast.parse(init.read_text())) or ""
         named = set(re.findall(r"(?<![\w/])\w+(?:\.py|/)(?!\w)", docstring))
         there = {file.name for file in folder.glob("[!_]*.py")}

@@ -1,4 +1,4 @@
-"""The control loop of a leader, and its parts.
+"""The control loop of a leader, and its answers to questions about the state.
 
 # General layout
 #

@@ -1,5 +1,6 @@
 """The command line itself: help, version, and wrong usage, without a server."""
 
+import re
 from pathlib import Path
 
 import click.testing
@@ -24,9 +25,11 @@ def test_help_says_what_it_is_and_names_the_commands() -> None:
 
 
 def test_the_help_of_serve_names_every_setting() -> None:
-    shown = run("serve", "--help").output
-    for setting in ("PORT", "DEFAULT_HOST", "NODES", "CAPACITY", "TOKEN", "THREADS", "LOG_LEVEL"):
-        assert setting in shown
+    shown = re.findall(r"\w+", run("serve", "--help").output)
+    guide = (Path(__file__).parents[2] / "docs/security.md").read_text().partition("## The token")[0]
+    settings = re.findall(r"`([A-Z_]+)`", " ".join(re.findall(r"^\|[^|]+", guide, re.MULTILINE)))
+    assert len(settings) > 30
+    assert [setting for setting in settings if setting not in shown] == []
 
 
 def test_the_version_is_the_package_s() -> None:

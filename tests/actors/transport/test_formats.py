@@ -25,8 +25,9 @@ Hosts with an older version could not read this, or would read something else. R
 default value at the end instead. If that is impossible, increase FORMAT in actors/transport/hello.py, and write the new
 format only once all hosts read it."""
 NEEDS_RULES = """
-Older hosts would apply this differently. Increase RULES in actors/state/commands.py, and list it in NEWER with that
-number (a part of a spec in NEWER_IN_SPECS in specs.py), so that it waits until all hosts know it."""
+Older hosts would apply this differently. Increase RULES in actors/state/commands.py if its number has been released.
+List this in NEWER with that number (a part of a spec in NEWER_IN_SPECS in specs.py), so that it waits until all hosts
+know it."""
 ADDED = """
 Older versions ignore this. Record it with: python tests/actors/transport/test_formats.py"""
 
