@@ -1,0 +1,89 @@
+"""`raftyard volume` against two nodes with simulated engines, on both of which Docker Compose has left a volume."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from random import Random
+from typing import Any
+
+import click.testing
+import pytest
+
+from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
+from raftyard.actors.replicas.runtime import ReplicaKey
+from raftyard.actors.replicas.simulated import EngineFaults, SimulatedEngine, SimulatedVolume
+from raftyard.api import Client, create_server
+from raftyard.cli import main
+from raftyard.cli.rest_to_actors import ActorClusters
+
+DATABASE = {"image": "db:1", "volumes": [{"type": "volume", "source": "data", "target": "/data"}]}
+
+
+@pytest.fixture
+def engines() -> list[SimulatedEngine]:
+    engines = [SimulatedEngine(Random(number), EngineFaults()) for number in range(2)]
+    for number, engine in enumerate(engines):
+        engine.named["data"] = SimulatedVolume(written_ns={ReplicaKey("compose", str(number), 0): 0})
+    return engines
+
+
+@pytest.fixture
+def client(engines: list[SimulatedEngine], monkeypatch: pytest.MonkeyPatch) -> Iterator[Client]:
+    settings = OrchestratorSettings(
+        nodes=2, engines={"container": engines[0]}, node_engines={"0/node_1": engines[1]}, home="home"
+    )
+    with Live() as system:
+        server = create_server(ActorClusters(system))
+        start_orchestrator(system, settings)
+        server.start()
+        port = server.open(0)
+        monkeypatch.setenv("RAFTYARD_API", f"localhost:{port}")
+        until(lambda: len(rows()) == 2)
+        yield Client(f"http://localhost:{port}")
+        server.stop()
+
+
+def until(holds: Callable[[], Any]) -> None:
+    end = time.monotonic() + 30
+    while not holds():
+        assert time.monotonic() < end
+        time.sleep(0.02)
+
+
+def volume(words: str) -> click.testing.Result:
+    return click.testing.CliRunner().invoke(main, ["volume", *words.split()])
+
+
+def rows() -> list[str]:
+    return [" ".join(line.split()) for line in volume("list").stdout.splitlines()[1:]]
+
+
+def refusal(words: str) -> str:
+    result = volume(words)
+    assert result.exit_code == 1
+    return result.stderr
+
+
+def test_a_copy_is_chosen_and_data_is_only_lost_on_request(client: Client, engines: list[SimulatedEngine]):
+    assert rows() == ["data node_0 not chosen yet", "data node_1 not chosen yet"]
+    client.ask("PUT", "services/db", DATABASE)
+
+    assert volume("use data node_1").stdout == "replicas use the data of data on node_1\n"
+    until(lambda: rows() == ["data node_1 current db", "data node_0 other copy"])
+    assert volume("inspect data").stdout.startswith("The data of data is on node_1. It belongs to db.\n")
+    assert "nothing was changed; to continue with that, add --accept-loss" in refusal("use data node_0")
+    assert "choose one with --node" in refusal("remove data")
+    assert "db uses data on node_1" in refusal("remove data --node node_1 --accept-loss")
+
+    assert volume("remove data --node node_0").stdout == "data deleted on node_0\n"
+    assert ["data" in engine.named for engine in engines] == [False, True]
+    until(lambda: rows() == ["data node_1 current db"])
+
+    client.ask("DELETE", "services/db")
+    until(lambda: not engines[1].seen())
+    until(lambda: "node_1 has the only copy of data; add --accept-loss" in refusal("remove data"))
+    until(lambda: volume("remove data --accept-loss").exit_code == 0)
+    assert "data" not in engines[1].named
+    until(lambda: rows() == [])
+    assert volume("inspect data").exit_code == 4
