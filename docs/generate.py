@@ -29,8 +29,6 @@ FOLDER = Path(__file__).parent
 TABLE = re.compile(r"^(?P<comment><!-- (?P<kind>[\w-]+): (?P<subjects>.*) -->\n)(?:\|.*\n)*", re.MULTILINE)
 FIELD_COLUMNS = ("field", "type", "default", "meaning")
 REQUEST_COLUMNS = ("request", "query and body", "description")
-DEFAULTS = {"ports[].mode": "ingress"}
-"""Defaults of requests that differ from the declared ones, which have to stay those of older log entries."""
 LARGE = 100_000
 """Higher bounds only guard against mistakes, and are not shown."""
 
@@ -137,7 +135,7 @@ def field_rows(document: Json, meanings: dict[str, str]) -> list[Row]:
     rows = []
     for path, schema, is_required in _fields(spec, "", document, set()):
         name = f"`{path}` †" if path in TEMPLATE else f"`{path}`"
-        default = "required" if is_required else _default(DEFAULTS.get(path, schema.get("default")))
+        default = "required" if is_required else _default(schema.get("default"))
         cells = (name, _type(schema, document), default, meanings.get(path, ""))
         rows.append(Row(re.split(r"\W", path)[0], cells))
     return rows
@@ -156,7 +154,8 @@ def _fields(struct: Json, prefix: str, document: Json, seen: set[str]) -> Iterat
 def _content(schema: Json, document: Json) -> tuple[str, Json]:
     """What a list or map contains, and how a path continues there. Anything else is its own content."""
     if "items" in schema:
-        return "[]", _resolved(schema["items"], document)
+        complete, *_short_forms = schema["items"].get("anyOf", [schema["items"]])
+        return "[]", _resolved(complete, document)
     if schema.get("additionalProperties"):
         return ".NAME", _resolved(schema["additionalProperties"], document)
     return "", schema
