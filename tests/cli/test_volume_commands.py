@@ -66,7 +66,7 @@ def refusal(words: str) -> str:
 
 
 def test_a_copy_is_chosen_and_data_is_only_lost_on_request(client: Client, engines: list[SimulatedEngine]):
-    assert rows() == ["data node_0 not chosen yet", "data node_1 not chosen yet"]
+    assert sorted(rows()) == ["data node_0 not chosen yet", "data node_1 not chosen yet"]
     client.ask("PUT", "services/db", DATABASE)
 
     assert volume("use data node_1").stdout == "replicas use the data of data on node_1\n"
