@@ -14,6 +14,7 @@ from typing import Any
 from ..runtime import EngineAway, EngineRefused
 from .engine_address import EngineAddress
 from .engine_client import TIMEOUT_S, machine_address, open_client, sdk
+from .podman_removals import finish_removal
 
 OLDEST_API = "1.41"
 """Docker 20.10, Podman 4.3."""
@@ -95,7 +96,10 @@ class EngineApi:
             yield self._client or self._connect()
         except errors.APIError as error:
             status = error.response.status_code if error.response is not None else 500
-            raise EngineFailure(status, str(error.explanation or error)) from error
+            reason = str(error.explanation or error)
+            if self.is_podman and self._client is not None:
+                reason += finish_removal(self._client, reason)
+            raise EngineFailure(status, reason) from error
         except (errors.DockerException, broken.HTTPError, OSError) as error:
             # The next connection may be to another version of the engine.
             self._client = None

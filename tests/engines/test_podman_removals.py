@@ -1,0 +1,63 @@
+"""Podman was killed while it removed a container: its record exists, but its files do not."""
+
+import json
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from conftest import clear, engine_socket
+from engine_case import HOME, wanted
+from yard_process import ROOT
+
+from raftyard.actors.replicas.containers.container_runtime import DockerRuntime
+from raftyard.actors.replicas.runtime import EngineRefused
+
+pytestmark = [
+    pytest.mark.engines,
+    pytest.mark.skipif("RAFTYARD_ENGINES" not in os.environ, reason="restarts Podman: `.ci/engines run COMMAND`"),
+]
+
+
+@pytest.fixture
+def podman(tmp_path: Path) -> Iterator[DockerRuntime]:
+    runtime = DockerRuntime(engine_socket("podman"), HOME, tmp_path)
+    yield runtime
+    clear(runtime)
+
+
+def docker(*words: str) -> str:
+    command = ["docker", "--host", engine_socket("podman"), *words]
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+
+
+def forget_files(id: str) -> None:
+    [file] = Path(os.environ["RAFTYARD_ENGINES"], "podman/storage").glob("*-containers/containers.json")
+    file.write_text(json.dumps([one for one in json.loads(file.read_text()) if one["id"] != id]))
+    subprocess.run([ROOT / ".ci/engines", "restart", "podman"], check=True)
+
+
+def test_the_removal_of_a_replica_is_finished(podman: DockerRuntime, tmp_path: Path):
+    stays, ended = (podman.create(wanted(task, kind="container", image="busybox:1")) for task in (1, 2))
+    docker("stop", "--time", "0", ended)
+    forget_files(ended)
+    restarted = DockerRuntime(engine_socket("podman"), HOME, tmp_path)
+
+    with pytest.raises(EngineRefused, match="container not known$"):
+        restarted.look()
+
+    assert [(one.id, one.state) for one in restarted.look()] == [(stays, "running")]
+
+
+def test_a_container_of_somebody_else_is_left_to_them(podman: DockerRuntime, tmp_path: Path):
+    podman.create(wanted(1, kind="container", image="busybox:1"))  # Only lists with a network fail.
+    other = docker("create", "busybox:1", "true")
+    forget_files(other)
+    try:
+        restarted = DockerRuntime(engine_socket("podman"), HOME, tmp_path)
+        for task in (2, 3):
+            with pytest.raises(EngineRefused, match=f"podman rm --force {other[:12]}$"):
+                restarted.create(wanted(task, kind="container", image="busybox:1"))
+    finally:
+        docker("rm", "--force", other)
