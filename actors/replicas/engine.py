@@ -158,6 +158,8 @@ class Engine(Actor):
         self.running: dict[str, ObservedReplica] = {}
         """The replicas that are running according to the last list, by the engine's ID."""
         self.has_run: dict[ReplicaKey, None] = {}
+        self._was_healthy: dict[ReplicaKey, None] = {}
+        """According to the log. After a restart of this program, they keep serving until a check says otherwise."""
         self._refused: dict[ReplicaKey, str] = {}
         self._predecessors = Predecessors()
         self._ended: dict[ReplicaKey, Ended | None] = {}
@@ -281,7 +283,9 @@ class Engine(Actor):
             self._want()
         if before is not message:
             has_run = frozenset(message.has_run)
-            self.has_run |= {one.key: None for one in message.wanted if one.key.task in has_run}
+            keys = {one.key: None for one in message.wanted if one.key.task in has_run}
+            self.has_run |= keys
+            self._was_healthy |= keys
         self._tell(place, is_asked=True)
 
     def _want(self) -> None:
@@ -290,7 +294,7 @@ class Engine(Actor):
         known = [*self.wanted.values(), *self.next_replicas()]
         versions = {(one.key.cluster, one.service, one.version): None for one in known}
         self._with_volumes = {one: None for one in self._with_volumes if one in versions}
-        for table in (self.has_run, self._refused, self._ended, self._interrupted, self.current):
+        for table in (self.has_run, self._was_healthy, self._refused, self._ended, self._interrupted, self.current):
             for key in [key for key in table if key not in self.wanted]:
                 del table[key]
         self._images.want([*self.wanted.values(), *self.next_replicas()])
@@ -714,7 +718,8 @@ class Engine(Actor):
         if self._is_lost:
             return False
         state = self._states.get((key.cluster, one.node), {}).get(key.task)
-        return state == TaskState.RUNNING and key in self.current and self.current[key].state == "running"
+        is_ready = state == TaskState.RUNNING or (state == TaskState.STARTING and key in self._was_healthy)
+        return is_ready and key in self.current and self.current[key].state == "running"
 
     def _served(self, message: PortsServed) -> None:
         """The proxy has applied the message. Replicas that it no longer uses can be stopped."""

@@ -183,9 +183,11 @@ class NotingProxy(SimulatedProxy):
     def __init__(self) -> None:
         super().__init__()
         self.told = []
+        self.serving = []
 
     def serve(self, ports, is_complete):
         self.told.append((len(ports), is_complete))
+        self.serving += [len(port.backends) for port in ports]
         return super().serve(ports, is_complete)
 
 
@@ -201,6 +203,22 @@ def test_ports_stay_open_while_the_program_starts_again() -> None:
         yard.run(5)
     assert (1, True) in proxy.told
     assert (0, True) not in proxy.told
+
+
+def test_healthy_replicas_serve_before_a_restarted_program_has_checked_them() -> None:
+    """Otherwise, the port would have no replicas for as long as the engine does not answer from then on."""
+    proxy = NotingProxy()
+    with EngineYard(proxy=proxy) as yard:
+        yard.serve(replicas=3, ports=[{"published": 8080}], healthcheck={"tcp": 80})
+        yard.until_running(3)
+        assert not any(proxy.serving)
+        yard.until(lambda: proxy.serving[-1] == 3)
+        yard.run(1)
+        yard.kill_program()
+        proxy.serving.clear()
+        yard.start_program()
+        yard.run(5)
+    assert set(proxy.serving) == {3}
 
 
 def test_a_replica_that_is_removed_is_not_checked_any_more() -> None:
