@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import time
 from typing import Any
 
 from raftyard.api.client import Client
@@ -11,6 +12,8 @@ from .client import Invalid
 from .compose_loader import reference_loader
 from .compose_sources import Sources, project_name, readable
 from .user_engine import user_engine
+
+_REPORTED_S, _ASK_S = 10.0, 0.1
 
 
 def name_images(document: dict[str, Any], stack: str) -> tuple[str, ...]:
@@ -79,10 +82,14 @@ def _environment(sources: Sources) -> dict[str, str]:
 
 
 def _runs_containers(client: Client) -> bool:
-    nodes = client.ask("GET", "nodes", limit=1)["results"]
-    return any(
-        "container" in client.ask("GET", f"nodes/{node['address']}").get("runtimes", ()) for node in nodes
-    )
+    """Judged by the first node. A server that has just started is given time to find out its runtimes."""
+    until_s = time.monotonic() + _REPORTED_S
+    while True:
+        nodes = client.ask("GET", "nodes", limit=1)["results"]
+        found = [client.ask("GET", f"nodes/{node['address']}").get("runtimes") for node in nodes]
+        if any(found) or client.ask("GET", "stats").get("is_simulated", True) or time.monotonic() > until_s:
+            return any("container" in runtimes for runtimes in found if runtimes)
+        time.sleep(_ASK_S)
 
 
 def _mark_of(image: str) -> int | None:

@@ -1,0 +1,36 @@
+"""Images are only built for clusters that run containers."""
+
+import pytest
+
+from raftyard.cli import compose_build
+
+
+class StartingServer:
+    """Its node reports these runtimes, one after the other."""
+
+    def __init__(self, *reports: list[str], is_simulated: bool) -> None:
+        self.reports, self.is_simulated = list(reports), is_simulated
+
+    def ask(self, method, path, **query):
+        if path == "nodes/first":
+            return {"runtimes": runtimes} if (runtimes := self.reports.pop(0)) else {}
+        return {"nodes": {"results": [{"address": "first"}]}, "stats": {"is_simulated": self.is_simulated}}[path]
+
+
+@pytest.mark.parametrize(
+    ("server", "built"),
+    [
+        (StartingServer([], ["container"], is_simulated=False), [("web",)]),
+        (StartingServer([], ["process"], is_simulated=False), []),
+        (StartingServer([], is_simulated=True), []),
+    ],
+)
+def test_a_server_that_has_just_started_is_asked_until_it_knows_its_runtimes(server, built, monkeypatch):
+    builds = []
+    monkeypatch.setattr(compose_build, "_build", lambda sources, stack, services: builds.append(services))
+    monkeypatch.setattr(compose_build, "_mark_of", lambda image: None)
+    monkeypatch.setattr(compose_build, "_ASK_S", 0)
+
+    compose_build.prepare_images(server, None, {"services": {"web": {"build": "."}}}, "shop", build=True)
+
+    assert (builds, server.reports) == (built, [])
