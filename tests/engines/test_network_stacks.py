@@ -152,18 +152,24 @@ def test_services_reach_each_other_while_raftyard_is_down(cluster: HostCluster) 
         cluster.serve(host, "serve")
     until(lambda: all(cluster.is_complete(host) for host in cluster.hosts), PATIENCE_S)
     until(lambda: not problems(cluster), PATIENCE_S)
-    assert [host.docker("ps", "--quiet") for host in cluster.hosts] == before
+    # Servers run short programs in containers of their own.
+    until(lambda: [host.docker("ps", "--quiet") for host in cluster.hosts] == before, PATIENCE_S)
     assert all(reaches(host, name) for host in cluster.hosts for name in ("bank", "blog"))
 
 
 def test_status_says_which_rule_of_the_firewall_is_missing(cluster: HostCluster) -> None:
     blocked = cluster.hosts[0]
     blocked.run(*"iptables -I FORWARD 2 -i lan -p udp --dport 7999 -j DROP".split())
-    rule = re.compile(f"{blocked.address}.*`(iptables .*)`")
-    found = until(lambda: next(filter(None, map(rule.search, problems(cluster))), None), PATIENCE_S)
-    blocked.run(*found[1].split())
-    until(lambda: not problems(cluster), PATIENCE_S)
-    assert all(reaches(host, "bank") for host in cluster.hosts)
+    # The rule names the hosts that have been silent for long enough, which is not the case for both at once.
+    first, second = (re.escape(host.address) for host in cluster.hosts[1:])
+    rule = re.compile(f"`(iptables [^`]* -s (?:{first},{second}|{second},{first}) [^`]*)`")
+    try:
+        found = until(lambda: next(filter(None, map(rule.search, problems(cluster))), None), PATIENCE_S)
+        blocked.run(*found[1].split())
+        until(lambda: not problems(cluster), PATIENCE_S)
+        assert all(reaches(host, "bank") for host in cluster.hosts)
+    finally:  # Later tests use the same hosts.
+        blocked.run(*"iptables -D FORWARD -i lan -p udp --dport 7999 -j DROP".split())
 
 
 def test_a_name_leads_to_the_successor_of_a_replica_that_was_cut_off(hosts: list[Host]) -> None:
