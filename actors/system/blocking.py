@@ -8,12 +8,10 @@ enough for the heartbeats of a leader, and the log names the class that should h
 from __future__ import annotations
 
 import logging
-import sys
 from collections.abc import Callable
 from queue import Empty, SimpleQueue
 from threading import Thread
 from time import monotonic
-from types import FrameType
 from typing import Any
 
 _logger = logging.getLogger("raftyard")
@@ -40,11 +38,14 @@ class _Probe:
 
 
 class BlockedThreads:
-    """Watches the threads that take cells from `queue`. `take_turn` is the function that they call for each."""
+    """Watches the threads that take cells from `queue`. `work` is their loop."""
 
     def __init__(
         self, queue: SimpleQueue[Any], threads: list[Thread], work: Callable[[SimpleQueue[Any]], None]
     ) -> None:
+        self.cells: dict[int, Any] = {}
+        """The cell that each thread is processing, by thread ID. Each thread records its own: reading the stack of a
+        running thread can crash CPython 3.11."""
         self._queue = queue
         self._threads = threads
         self._work = work
@@ -87,9 +88,8 @@ class BlockedThreads:
                 return
 
     def _present_turns(self) -> list[tuple[Any, int]]:
-        frames = sys._current_frames()
-        cells = [_cell_of(frames.get(thread.ident or 0)) for thread in self._threads]
-        return [(cell, 0 if cell is None else cell.handled) for cell in cells]
+        cells = [self.cells.get(thread.ident or 0) for thread in self._threads]
+        return [(None, 0) if cell is None or type(cell) is _Probe else (cell, cell.handled) for cell in cells]
 
     def _name_blocking(self, cells: list[Any]) -> None:
         for cell in cells:
@@ -101,12 +101,3 @@ class BlockedThreads:
                     cell.cls.__name__,
                     cell.name,
                 )
-
-
-def _cell_of(frame: FrameType | None) -> Any:
-    """The cell that a thread is processing."""
-    while frame is not None:
-        if frame.f_code.co_name == "_take_turn":
-            return frame.f_locals.get("cell")
-        frame = frame.f_back
-    return None

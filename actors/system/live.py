@@ -341,10 +341,14 @@ class Live(System):
             self._end_turn(cell)
 
     def _try_turn(self, cell: Cell) -> None:
+        cells, thread = self._blocked.cells, get_ident()
+        cells[thread] = cell
         try:
             self._take_turn(cell)
         except BaseException:  # from an observer; errors of actors are handled elsewhere
             _logger.exception("a turn failed name=%s", cell.name)
+        finally:
+            cells.pop(thread, None)
 
     def _end_turn(self, cell: Cell) -> None:
         cell.gate.release()
