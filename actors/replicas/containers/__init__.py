@@ -18,6 +18,6 @@
 #   health_commands.py, logs.py, usage.py   health checks inside of containers, their output, what they use
 #   engine_address.py, engine_client.py, engine_api.py, ssh_connection.py   the connection to the engine
 #   podman.py, podman_logs.py   what differs with Podman; folder_watch.py   notices its new log files
-#   podman_removals.py  finishes removals that Podman was interrupted in
+#   podman_removals.py  finishes interrupted removals
 #   disk_usage.py   what uses the engine's disk
 """

@@ -1,4 +1,4 @@
-"""Finishes the removal of a container that Podman was interrupted in.
+"""Finishes container removals during which Podman was killed.
 
 Podman deletes the files of a container before its record. If it is killed in between, all lists of containers and
 networks that include this one fail until it is removed again (https://github.com/containers/podman/issues/16453).
