@@ -88,6 +88,8 @@ class VolumeSender(Actor):
         self._rounds_read = 0
         """How many of them the program has read completely."""
         self._is_under_way = False
+        self._has_failed = False
+        """Queued messages are still delivered after a failure. Answering them would report a success."""
         self._reading: Timer | None = None
         self._done = 0
         self._total_mib: int | None = None
@@ -98,6 +100,8 @@ class VolumeSender(Actor):
 
     def on_receive(self, message: Any) -> None:
         """Handle a message according to its class."""
+        if self._has_failed:
+            return
         try:
             match message:
                 case SendRound() if message.round != self._round:
@@ -112,11 +116,14 @@ class VolumeSender(Actor):
                     self._look()
             self._send_more()
         except (EngineAway, EngineConflict, EngineRefused) as error:
-            self._report(has_ended=True, problem=str(error))
-            self.context.stop()
+            self._fail(problem=str(error))
         except _Interrupted:
-            self._report(has_ended=True, is_interrupted=True)
-            self.context.stop()
+            self._fail(is_interrupted=True)
+
+    def _fail(self, *, problem: str = "", is_interrupted: bool = False) -> None:
+        self._has_failed = True
+        self._report(has_ended=True, problem=problem, is_interrupted=is_interrupted)
+        self.context.stop()
 
     def on_stop(self) -> None:
         self.context.send(self._target.receiver, CopyEnded(session=self._session))

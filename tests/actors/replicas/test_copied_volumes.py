@@ -12,12 +12,13 @@ from volume_pair import VolumePair
 
 from raftyard.actors.messages import VolumeJob, VolumeSettings
 from raftyard.actors.replicas.containers.container_runtime import DockerRuntime
+from raftyard.actors.replicas.copying.volume_sender import CopyTarget, SendRound, VolumeSender
 from raftyard.actors.replicas.processes.process_runtime import ProcessRuntime
 from raftyard.actors.replicas.runtime import EngineRefused, ReplicaKey
 from raftyard.actors.replicas.simulated import SimulatedEngine
 from raftyard.actors.replicas.simulated_copies import SimulatedWriter
 from raftyard.actors.replicas.simulated_volumes import SimulatedVolume
-from raftyard.actors.system import Live, Virtual
+from raftyard.actors.system import Live, Probe, Virtual
 
 
 def folders_in(folder: Path) -> tuple[Path, Path]:
@@ -91,6 +92,19 @@ def test_a_copy_whose_receiver_has_restarted_begins_again(pair: VolumePair, fold
 
 def test_a_volume_that_does_not_exist_cannot_be_copied(pair: VolumePair) -> None:
     assert pair.copy("shop_logs").problem == "there is no volume shop_logs"
+
+
+@pytest.mark.parametrize("round", [1, 2], ids=["failed", "interrupted"])
+def test_a_round_that_did_not_begin_is_not_complete_for_requests_that_waited_meanwhile(round: int) -> None:
+    target = CopyTarget(cluster="0", node="node_1", engine="other", receiver="receiver", job=5, volume="shop_data")
+    with Virtual(seed=1, raise_crashes=True) as system:
+        engine = Probe(system, "engine")
+        system.spawn(VolumeSender, "sender", "engine", SimulatedEngine(Random(1)), "shop_data", target)
+        for _ in range(2):
+            system.send("sender", SendRound(round=round))
+        system.run(5.0)
+    [status] = engine.received
+    assert status.problem or status.is_interrupted
 
 
 def test_a_copy_that_replicas_use_is_never_overwritten(pair: VolumePair, folders: tuple[Path, Path]) -> None:
