@@ -11,6 +11,7 @@ from threading import Event, Thread
 
 from .serve import CannotStart
 from .settings import Settings
+from .stop_signals import StopRequest
 
 MOST = 9
 REST, PEERS = 10, 20
@@ -34,15 +35,13 @@ class _Processes:
         self._inherited = environment
         self._running: list[subprocess.Popen[str]] = []
         self._command: list[str] = []
-        self._stop = Event()
+        self._stop = StopRequest()
 
     def run(self) -> None:
         """Until SIGTERM or Ctrl-C."""
-        for ending in (signal.SIGTERM, signal.SIGINT):
-            signal.signal(ending, lambda *_: self._stop.set())
         try:
             for number in range(self._settings.nodes):
-                if self._stop.is_set():
+                if self._stop.has_arrived:
                     break
                 self._start(number)
             self._stop.wait()
@@ -92,5 +91,5 @@ class _Processes:
                 print(line, end="", flush=True)
         code = process.wait()
         ready.set()
-        if not self._stop.is_set():
+        if not self._stop.has_arrived:
             print(f"node_{number}: process {process.pid} has ended with {code}", flush=True)

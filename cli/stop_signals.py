@@ -1,11 +1,14 @@
-"""Makes Ctrl-C and SIGTERM end a command with an exception, so that its resources are released."""
+"""Ctrl-C and SIGTERM: a command ends with an exception, so that its resources are released; a server waits for them."""
 
 from __future__ import annotations
 
 import signal
+import socket
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from types import FrameType
+
+_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
 
 class Stopped(KeyboardInterrupt):
@@ -36,10 +39,43 @@ def signals_raise() -> Iterator[None]:
     # Only the main thread can set signal handlers. In other threads, this block belongs to a program that uses the
     # library.
     with suppress(ValueError):
-        for number in (signal.SIGINT, signal.SIGTERM):
+        for number in _SIGNALS:
             before[number] = signal.signal(number, handle)
     try:
         yield
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
+
+
+class StopRequest:
+    """Takes over both signals for the rest of the process. Only the main thread can create it.
+
+    It waits on a wakeup socket, because a thread that waits for an Event can miss a signal: any thread may receive it,
+    but Python runs handlers only in the main thread, which it does not wake up.
+    """
+
+    def __init__(self) -> None:
+        self.has_arrived = False
+        self._woken, wakes = socket.socketpair()
+        wakes.setblocking(False)
+        signal.set_wakeup_fd(wakes.detach(), warn_on_full_buffer=False)
+        for number in _SIGNALS:
+            signal.signal(number, self._handle)
+
+    def wait(self, timeout_s: float | None = None) -> bool:
+        """Wait for a signal. Returns False if none arrives in time."""
+        self._woken.settimeout(timeout_s)
+        with suppress(TimeoutError):
+            while not self.has_arrived:
+                if self._woken.recv(1)[0] in _SIGNALS:
+                    self.has_arrived = True
+        if self.has_arrived:
+            # Python resets its own handlers while it exits, and a second signal would then change the exit code.
+            # If the handler did this, a child process that is just starting would ignore them, too.
+            for number in _SIGNALS:
+                signal.signal(number, signal.SIG_IGN)
+        return self.has_arrived
+
+    def _handle(self, number: int, frame: FrameType | None) -> None:
+        self.has_arrived = True

@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import json
-import signal
 import subprocess
 import sys
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -114,12 +113,12 @@ class GroupProcess:
 
     def stop(self) -> int:
         """Have it close the group; its exit code."""
-        self.process.send_signal(signal.SIGTERM)
+        assert self.process.stdin is not None
+        self.process.stdin.close()
         return self.process.wait(20)
 
 
 def serve(me: str, peers: str, secret: str, version: str, data: str | None = None) -> None:
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     lock = Lock()
 
     def answer(order: dict[str, Any]) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import signal
 import socket
@@ -492,6 +493,21 @@ def test_nodes_answer_on_every_address_of_the_machine_and_are_known_by_each(
     finally:
         code, errors = yard.stop()
     assert code == 0, errors
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux lets `kill` select a thread")
+@pytest.mark.parametrize("options", [(), ("--processes",)])
+def test_a_signal_ends_it_whichever_thread_receives_it(tmp_path: Path, options: tuple[str, ...]) -> None:
+    yard = Yard(tmp_path, *options, NODES="1")
+    try:
+        yard.wait_for_line("node_0: process" if options else "leads cluster 0")
+        threads = Path(f"/proc/{yard.process.pid}/task")
+        main = threads / str(yard.process.pid)
+        until(lambda: "(sleeping)" in (main / "status").read_text() or None)
+        os.kill(min(int(thread.name) for thread in threads.iterdir() if thread != main), signal.SIGTERM)
+        assert yard.process.wait(PATIENCE_S) == 0
+    finally:
+        yard.stop()
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
