@@ -6,6 +6,7 @@ import subprocess
 import time
 from typing import Any
 
+from raftyard.actors.errors import NotPermitted
 from raftyard.api.client import Client
 
 from .client import Invalid
@@ -82,10 +83,14 @@ def _environment(sources: Sources) -> dict[str, str]:
 
 
 def _runs_containers(client: Client) -> bool:
-    """Judged by the first node. A server that has just started is given time to find out its runtimes."""
+    """Judged by the first node. A server that has just started is given time to find out its runtimes. A token
+    that may only deploy stacks cannot see nodes, and is hardly used with a simulation."""
     until_s = time.monotonic() + _REPORTED_S
     while True:
-        nodes = client.ask("GET", "nodes", limit=1)["results"]
+        try:
+            nodes = client.ask("GET", "nodes", limit=1)["results"]
+        except NotPermitted:
+            return True
         found = [client.ask("GET", f"nodes/{node['address']}").get("runtimes") for node in nodes]
         if any(found) or client.ask("GET", "stats").get("is_simulated", True) or time.monotonic() > until_s:
             return any("container" in runtimes for runtimes in found if runtimes)

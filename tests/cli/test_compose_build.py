@@ -2,6 +2,7 @@
 
 import pytest
 
+from raftyard.actors.errors import NotPermitted
 from raftyard.cli import compose_build
 
 
@@ -17,15 +18,23 @@ class StartingServer:
         return {"nodes": {"results": [{"address": "first"}]}, "stats": {"is_simulated": self.is_simulated}}[path]
 
 
+class ForDeployers(StartingServer):
+    """To a token that may only deploy."""
+
+    def ask(self, method, path, **query):
+        raise NotPermitted("token ci needs the right read")
+
+
 @pytest.mark.parametrize(
     ("server", "built"),
     [
         (StartingServer([], ["container"], is_simulated=False), [("web",)]),
         (StartingServer([], ["process"], is_simulated=False), []),
         (StartingServer([], is_simulated=True), []),
+        (ForDeployers(is_simulated=False), [("web",)]),
     ],
 )
-def test_a_server_that_has_just_started_is_asked_until_it_knows_its_runtimes(server, built, monkeypatch):
+def test_images_are_built_unless_the_server_turns_out_to_run_no_containers(server, built, monkeypatch):
     builds = []
     monkeypatch.setattr(compose_build, "_build", lambda sources, stack, services: builds.append(services))
     monkeypatch.setattr(compose_build, "_mark_of", lambda image: None)
