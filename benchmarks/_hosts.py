@@ -10,7 +10,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +18,8 @@ from ._server import until
 
 HOSTS = 3
 IMAGE = "busybox:1"
+SHUTDOWN_S = 90.0
+"""The default stop timeout of systemd. Docker takes about 16 s."""
 
 
 class Namespaces:
@@ -67,9 +69,14 @@ class Host(Namespaces):
         self.run("ip", "link", "set", "lan", "up")
 
     def shut_down(self) -> None:
-        """Ask all programs to end, and wait until they have."""
+        """Ask all programs to end, and wait until they have. Raises TimeoutExpired if one does not. The engine
+        is exempt: `end` kills it, as systemd would."""
         subprocess.run(self.inside("kill", "-TERM", "-1"), check=False)
-        until(lambda: all(process.poll() is not None for process in self._started))
+        engine, *others = self._started
+        for process in others:
+            process.wait(SHUTDOWN_S)
+        with suppress(subprocess.TimeoutExpired):
+            engine.wait(SHUTDOWN_S)
 
     def restart(self) -> None:
         """Turn the machine off and on. Only the engine starts again."""
@@ -94,6 +101,8 @@ class Host(Namespaces):
             "--cgroup-parent",
             f"/{at.parent.parent.name}/{at.name}",
         ]
+        if "RAFTYARD_ENGINES_ROOT" in os.environ:  # .ci/newest-engines
+            words = ["unshare", "--mount", str(Path(__file__).parents[1] / ".ci" / "engines"), "enter", *words]
         self.start(words, "docker.log")
         until(lambda: (at / "docker.sock").exists())
         if image is not None:

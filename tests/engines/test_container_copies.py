@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
 import msgspec
 import pytest
 from conftest import clear, engine_socket
-from engine_case import HOME, output, wanted
+from engine_case import HOME, needs_python, output, wanted
 
 from raftyard.actors.replicas.containers.container_runtime import DockerRuntime
 from raftyard.actors.replicas.runtime import ReplicaKey
@@ -17,10 +16,7 @@ from raftyard.actors.state.containers import Mount
 from raftyard.actors.system import Live
 from tests.actors.replicas.volume_pair import VolumePair
 
-pytestmark = [
-    pytest.mark.engines,
-    pytest.mark.skipif("RAFTYARD_ENGINES_ROOT" in os.environ, reason="the engine does not see this machine's Python"),
-]
+pytestmark = [pytest.mark.engines, needs_python]
 WRITE = """
 mkdir /data/folder && chown 999:998 /data /data/folder && chmod 2750 /data/folder
 echo text >/data/folder/file && ln /data/folder/file /data/same && ln -s folder /data/link && mkfifo /data/pipe

@@ -30,7 +30,8 @@ pytestmark = [
 
 RELEASED = "aec7f83"
 PATIENCE_S = 120.0
-PORT = 8080
+NAME, PORT = "released", 8180
+"""Of the stack. No other test may use them, because `host_cluster` keeps its stacks on the same hosts."""
 SERVES = "echo $(hostname) >/tmp/index.html; exec httpd -f -p 80 -h /tmp"
 USUAL = {"image": "busybox:1", "command": ["sh", "-c", SERVES], "init": True}
 UPDATE = {"order": "start-first", "monitor": "1s"}
@@ -101,7 +102,7 @@ def clients(hosts: list[Host]) -> Iterator[Clients]:
 
 
 def replicas(host: Host, service: str = "") -> list[str]:
-    label = f"raftyard.service={service}" if service else "raftyard.service"
+    label = f"raftyard.service={NAME}_{service}" if service else f"raftyard.stack={NAME}"
     return sorted(host.docker("ps", "--quiet", "--filter", f"label={label}").split())
 
 
@@ -111,7 +112,7 @@ def reaches_db(host: Host) -> bool:
     get = ["wget", "-q", "-T", "5", "-O", "-", "http://db"]
     return all(
         subprocess.run([*command, id, *get], capture_output=True, check=False).returncode == 0
-        for id in replicas(host, "shop_web")
+        for id in replicas(host, "web")
     )
 
 
@@ -127,7 +128,7 @@ def test_an_upgrade_restarts_no_replica_and_loses_no_request(
 ) -> None:
     hosts = host_cluster.hosts
     cluster = HostCluster(hosts, 9000, program=released, STACK_ADDRESSES="10.128.0.0/10")
-    cluster.ask(hosts[0], "PUT", "stacks/shop", STACK)
+    cluster.ask(hosts[0], "PUT", f"stacks/{NAME}", STACK)
     until(lambda: sum(len(replicas(host)) for host in hosts) == 4, PATIENCE_S)
     before = [replicas(host) for host in hosts]
     with clients(hosts) as told:
@@ -146,8 +147,8 @@ def test_an_upgrade_restarts_no_replica_and_loses_no_request(
         set_availability(cluster, "active")
 
         assert not all(reaches_db(host) for host in hosts)
-        for service in ("shop_db", "shop_web"):
-            cluster.ask(hosts[0], "POST", f"services/{service}/restart", {})
+        for service in ("db", "web"):
+            cluster.ask(hosts[0], "POST", f"services/{NAME}_{service}/restart", {})
         until(lambda: all(reaches_db(host) for host in hosts), PATIENCE_S)
         old = {id for ids in before for id in ids}
         until(lambda: not old & {id for host in hosts for id in replicas(host)}, PATIENCE_S)
