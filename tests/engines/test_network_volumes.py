@@ -213,3 +213,8 @@ def test_no_failure_of_a_host_loses_an_acknowledged_write(
         assert client.missing() == set()
     others = (first, last)
     until(lambda: not any("accounts_" in host.docker("volume", "ls") for host in others), PATIENCE_S)
+
+    def problems() -> list[str]:
+        return [one["kind"] for one in host_cluster.ask(first, "GET", "health")["problems"]]
+
+    until(lambda: "network-divided" not in problems(), PATIENCE_S)

@@ -19,6 +19,8 @@ from benchmarks._hosts import Host
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 
 PATIENCE_S = 120.0
+NAME = "mixed"
+"""Of the stack. No other test may use it, because `host_cluster` keeps its stacks in the same engines."""
 PODMAN_FOLDERS = ("/run/containers", "/run/libpod", "/run/netns", "/etc/containers/networks", "/dev/shm")
 """Where every Podman writes, whatever it is told."""
 
@@ -61,7 +63,7 @@ def stack(nodes: dict[str, str]) -> dict[str, object]:
 
 
 def replica(host: Host, service: str) -> str:
-    found = host.docker("ps", "--quiet", "--filter", f"label=raftyard.service=shop_{service}")
+    found = host.docker("ps", "--quiet", "--filter", f"label=raftyard.service={NAME}_{service}")
     return found.partition("\n")[0][:12]
 
 
@@ -84,23 +86,32 @@ def test_networks_span_hosts_with_docker_and_podman(host_cluster: HostCluster, p
         for name, host in places.items()
         if node["address"].startswith(f"{host.address}:")
     }
-    cluster.ask(docker, "PUT", "stacks/shop", stack(nodes))
+    cluster.ask(docker, "PUT", f"stacks/{NAME}", stack(nodes))
 
-    def reach_each_other() -> bool:
-        return all(
-            fetched(host, name) == replica(at, name) != ""
-            for host in places.values()
-            for name, at in places.items()
-        )
+    def problems() -> list[object]:
+        return list(cluster.ask(docker, "GET", "health")["problems"])
+
+    def unreached() -> Iterator[str]:
+        for origin, host in places.items():
+            for name, at in places.items():
+                answer, expected = fetched(host, name), replica(at, name)
+                if not answer or answer != expected:
+                    yield f"web {origin} gets {answer!r} from {name}, whose replica is {expected!r}"
+
+    def reach_each_other() -> None:
+        try:
+            until(lambda: not any(unreached()), PATIENCE_S)
+        except AssertionError:
+            pytest.fail(f"{[*unreached()]}, with these problems: {problems()}")
 
     until(lambda: all(replica(host, "web") for host in places.values()), PATIENCE_S)
-    until(reach_each_other, PATIENCE_S)
-    until(lambda: cluster.ask(docker, "GET", "health")["problems"] == [], PATIENCE_S)
+    reach_each_other()
+    until(lambda: not problems(), PATIENCE_S)
 
     podman.docker("kill", podman.docker("ps", "--quiet", "--filter", "label=raftyard.connector"))
-    until(reach_each_other, PATIENCE_S)
+    reach_each_other()
 
-    cluster.ask(docker, "DELETE", "stacks/shop")
+    cluster.ask(docker, "DELETE", f"stacks/{NAME}")
     until(lambda: podman.docker("ps", "--all", "--quiet") == "", PATIENCE_S)
     for host in cluster.hosts:
         cluster.stop(host)

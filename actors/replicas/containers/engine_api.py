@@ -5,6 +5,7 @@ The docker SDK is imported for the first connection, because this takes 0.2 s an
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -20,8 +21,9 @@ OLDEST_API = "1.41"
 """Docker 20.10, Podman 4.3."""
 
 
-def _numbers(version: str) -> tuple[int, ...]:
-    return tuple(int(part) for part in version.split("."))
+def version_numbers(version: str) -> tuple[int, ...]:
+    """For comparisons: `Docker 26.1.3` is (26, 1, 3)."""
+    return tuple(map(int, re.findall(r"\d+", version)[:3]))
 
 
 def _cause(error: BaseException) -> str:
@@ -115,7 +117,7 @@ class EngineApi:
                 pong = client.get(f"{client.base_url}/_ping", timeout=TIMEOUT_S)
                 pong.raise_for_status()
                 version = pong.headers.get("Api-Version", "0")
-                if _numbers(version) < _numbers(OLDEST_API):
+                if version_numbers(version) < version_numbers(OLDEST_API):
                     raise EngineRefused(
                         f"the container engine at {self.url} is {pong.headers.get('Server', 'unknown')}; "
                         "Docker 20.10 or Podman 4.3 is needed"

@@ -6,7 +6,6 @@ It runs the Python and the network tools of its machine. It may configure nothin
 from __future__ import annotations
 
 import os
-import re
 import sys
 from collections.abc import Iterable
 from hashlib import sha256
@@ -14,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from ..attached_program import PYTHON
+from ..engine_api import version_numbers
 from ..machine_programs import machine_program
 from .connector.links import tunnel_name
 from .connector.wireguard import KEY_VARIABLE, VXLAN_PORT
@@ -64,8 +64,7 @@ def connector(home: str, folder: Path | None, addresses: SharedAddresses) -> dic
 
 def _filters_each_namespace() -> bool:
     """Whether bridges pass packets to iptables, with a setting that containers have, too: from Linux 5.3 on."""
-    version = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
-    return version >= (5, 3) and Path("/proc/sys", *_FILTERS.split(".")).exists()
+    return version_numbers(os.uname().release) >= (5, 3) and Path("/proc/sys", *_FILTERS.split(".")).exists()
 
 
 def tunnel_opener(home: str, name: str, networks: Iterable[int]) -> dict[str, Any]:
@@ -85,4 +84,6 @@ def tunnel_opener(home: str, name: str, networks: Iterable[int]) -> dict[str, An
 
 
 def _program(home: str, *command: str) -> dict[str, Any]:
-    return machine_program(command, labels={LABEL: home}, capabilities=("NET_ADMIN", "NET_BIND_SERVICE"))
+    """Both programs have the same capabilities. Otherwise, newer versions of `ip` cannot open the connector's network
+    namespace."""
+    return machine_program(command, labels={LABEL: home}, capabilities=("NET_ADMIN", "NET_BIND_SERVICE", "NET_RAW"))

@@ -7,6 +7,8 @@ sender, so they would go round forever.
 from __future__ import annotations
 
 import json
+import socket
+import struct
 from ipaddress import IPv4Interface
 from typing import Any, NamedTuple
 
@@ -15,6 +17,8 @@ from .wireguard import VXLAN_PORT, tunnel_address
 
 CONTROL = -1
 """In place of the number of a network: the VXLAN of the connectors."""
+_ARP_REPLY = struct.pack(">3H2BH", 0x0806, 1, 0x0800, 6, 4, 2)
+"""The type of the frame, and the header of a reply for IPv4 on Ethernet (RFC 826)."""
 
 
 def tunnel_name(network: int) -> str:
@@ -55,7 +59,7 @@ class Links:
             if name.startswith("net") and int(name[3:]) not in _numbers(wanted):
                 if (tunnel := tunnel_name(int(name[3:]))) in links:
                     self._know(tunnel, set())
-                ip(f"link delete {name}")
+                _remove_bridge(name, links)
         for network in wanted["networks"].values():
             _join_port(network, links)
 
@@ -91,13 +95,18 @@ class Links:
         """Correct what the VXLANs know about the replicas on other hosts."""
         hosts = _hosts(wanted)
         for number in _numbers(wanted):
-            replicas = {
+            reported = {
                 _Peer(replica["at"][str(number)][0], replica["at"][str(number)][1], hosts[host])
                 for host, there in heard.items()
                 for replica in there
                 if host in hosts and str(number) in replica["at"]
             }
+            known = self._peers.get(tunnel_name(number), set())
+            # A replica that was cut off can have the same fixed address as its successor. The known one keeps it.
+            replicas = {*{one.address: one for one in (*sorted(reported), *(reported & known))}.values()}
             self._know(tunnel_name(number), replicas)
+            if new := replicas - known:
+                _announce(f"net{number}", new)
 
     def _know(self, link: str, peers: set[_Peer]) -> None:
         """Send packets to exactly these peers. The VXLAN itself answers who has their addresses."""
@@ -114,6 +123,15 @@ class Links:
             ip(*neighbours)
             run("bridge", "-batch", "-", text="\n".join(where))
         self._peers[link] = peers
+
+
+def _announce(bridge: str, peers: set[_Peer]) -> None:
+    """Tell the replicas here who has these addresses now, with gratuitous ARP. From Docker 28 on, the next replica with
+    the same address has another hardware address, and they would use the previous one for half a minute."""
+    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as link:
+        for peer in peers:
+            mac, address = bytes.fromhex(peer.mac.replace(":", "")), socket.inet_aton(peer.address)
+            link.sendto(b"\xff" * 6 + mac + _ARP_REPLY + (mac + address) * 2, (bridge, 0))
 
 
 def _hosts(wanted: dict[str, Any]) -> dict[str, str]:
@@ -149,6 +167,14 @@ def _join_port(network: dict[str, Any], links: dict[str, Any]) -> None:
         f"address replace {address} dev {bridge}",
         f"link set {bridge} up",
     )
+
+
+def _remove_bridge(bridge: str, links: dict[str, Any]) -> None:
+    """Delete a bridge, and return its address to the engine's port if that still exists. `_join_port` finds the port
+    by this address when the network has replicas again."""
+    ports = [name for name, link in links.items() if link.get("master") == bridge and not name.startswith("vx")]
+    addresses = [f"{one['local']}/{one['prefixlen']}" for one in links[bridge]["addr_info"] if one["family"] == "inet"]
+    ip(*(f"address replace {one} dev {port}" for port in ports for one in addresses), f"link delete {bridge}")
 
 
 def _has(link: dict[str, Any], address: str) -> bool:

@@ -1,0 +1,46 @@
+"""What the connector tells the kernel about replicas on other hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from network_hosts import skip_without_namespaces
+
+from raftyard.actors.replicas.containers.networks.connector.commands import ip, run
+from raftyard.actors.replicas.containers.networks.connector.links import Links
+
+pytestmark = pytest.mark.engines
+
+WANTED = {
+    "mode": "encrypted",
+    "networks": {"shop_back": {"number": 900}},
+    "hosts": {"2": {"key": "second"}, "3": {"key": "third"}},
+}
+ADDRESS = "172.28.5.5"
+
+
+@pytest.fixture
+def links() -> Iterator[Links]:
+    skip_without_namespaces()
+    ip("link add net900 up type bridge", "link add vx901 up master net900 type vxlan id 900 dstport 4790 proxy")
+    yield Links()
+    ip("link delete vx901", "link delete net900")
+
+
+@pytest.mark.parametrize(("cut_off", "successor"), ["23", "32"])
+@pytest.mark.parametrize("has_same_mac", [True, False], ids=["docker-20", "docker-28"])
+def test_a_successor_keeps_its_fixed_address_when_the_host_that_was_cut_off_returns(
+    links: Links, cut_off: str, successor: str, has_same_mac: bool
+) -> None:
+    macs = {host: f"02:42:ac:1c:05:0{5 if has_same_mac else host}" for host in (cut_off, successor)}
+
+    def hear(*hosts: str) -> None:
+        links.reach(WANTED, {host: [{"at": {"900": [ADDRESS, macs[host], "db"]}}] for host in hosts})
+
+    hear(cut_off)
+    hear(successor)
+    for hosts in ((cut_off, successor), (successor,)):
+        hear(*hosts)
+        assert f"{ADDRESS} lladdr {macs[successor]} " in run("ip", "neighbour", "show", "dev", "vx901")
+        assert f"{macs[successor]} dst 192.0.2.{successor} " in run("bridge", "fdb", "show", "dev", "vx901")
