@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from conftest import ENGINES, clear, engine_socket
-from engine_case import HOME, output, seen, until, wanted
+from engine_case import HOME, needs_python, output, seen, until, wanted
 from msgspec.structs import replace
 
 from raftyard.actors.replicas.containers.container_runtime import DockerRuntime
 from raftyard.actors.replicas.containers.networks import connector_request
 from raftyard.actors.replicas.containers.networks.shared_addresses import Mode, NetworkPlace
+from raftyard.actors.state.containers import Network
 
 pytestmark = pytest.mark.engines
 
@@ -36,7 +36,7 @@ class TwoHosts:
         return 1500
 
     def place_of(self, network: str) -> NetworkPlace | None:
-        return NetworkPlace(range="10.64.0.0/10", network=0, me=1)
+        return NetworkPlace(range="10.64.0.0/10", network=int(network == "shop_front"), me=1)
 
     def known(self) -> tuple[str, ...]:
         return ()
@@ -74,9 +74,7 @@ def finds_itself(runtime: DockerRuntime, problem: str = "") -> None:
     until(lambda: problem in told() if problem else not told())
 
 
-@pytest.mark.skipif(
-    "RAFTYARD_ENGINES_ROOT" in os.environ, reason="the engine does not see this machine's Python"
-)
+@needs_python
 def test_replicas_find_each_other_through_the_connector_which_leaves_with_the_last_network(
     runtime: DockerRuntime,
 ) -> None:
@@ -87,9 +85,23 @@ def test_replicas_find_each_other_through_the_connector_which_leaves_with_the_la
         assert not client.networks(filters={"label": [connector_request.LABEL]})
 
 
-@pytest.mark.skipif(
-    "RAFTYARD_ENGINES_ROOT" in os.environ, reason="the engine does not see this machine's Python"
-)
+@needs_python
+def test_a_name_in_an_internal_network_leads_to_healthy_replicas_only(runtime: DockerRuntime) -> None:
+    serves = ("sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp")
+    inside = {"image": "busybox:1", "kind": "container", "networks": {"back": Network(internal=True)}}
+    ill, well = [runtime.create(wanted(task, *serves, **inside)) for task in (1, 2)]
+    runtime.networks.health = {ill: False}
+
+    def answers() -> set[str]:
+        runtime.look()
+        with runtime._api.client() as client:
+            command = client.exec_create(ill, ["sh", "-c", "for n in $(seq 20); do wget -q -O - http://web; done"])
+            return set(client.exec_start(command["Id"]).decode().split())
+
+    until(lambda: answers() == {well[:12]})
+
+
+@needs_python
 @pytest.mark.parametrize("others", [True, False])
 def test_replicas_from_before_other_hosts_keep_running_and_find_new_ones_and_are_found(
     runtime: DockerRuntime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, others: bool
@@ -138,9 +150,46 @@ def test_replicas_from_before_other_hosts_keep_running_and_find_new_ones_and_are
     until(lambda: networks_left() == ["shop_default--10.64.0.0"])
 
 
+@needs_python
+@pytest.mark.parametrize("engine", ENGINES)
+def test_a_network_without_replicas_at_a_restart_of_the_server_is_connected_again(
+    runtime: DockerRuntime, tmp_path: Path
+) -> None:
+    def start(runtime: DockerRuntime, task: int, network: str) -> str:
+        return runtime.create(wanted(task, image="busybox:1", kind="container", networks={network: Network()}))
+
+    def bridges(runtime: DockerRuntime) -> int:
+        runtime.look()
+        with runtime._api.client() as client:
+            command = client.exec_create(f"raftyard-connector-{HOME}", "ip -json link show type bridge")
+            return int(client.exec_start(command["Id"]).count(b"ifname"))
+
+    start(runtime, 1, "back")
+    ended = start(runtime, 2, "front")
+    until(lambda: bridges(runtime) == 2)
+    runtime.remove(ended)
+
+    restarted = DockerRuntime(runtime.address, HOME, tmp_path)
+    restarted.networks.addresses = TwoHosts()
+    until(lambda: bridges(restarted) == 1)
+    start(restarted, 3, "front")
+    until(lambda: bridges(restarted) == 2)
+
+
 @pytest.mark.parametrize("engine", ENGINES)
 def test_networks_work_on_their_own_host_if_the_connector_cannot_start(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connector_request.sys, "executable", "/usr/bin/no-python")
     finds_itself(runtime, "its connector does not start")
+
+
+@needs_python
+@pytest.mark.parametrize("engine", ENGINES)
+def test_one_failed_start_of_the_connector_does_not_leave_a_network_on_its_own_host(
+    runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    usual, faults = connector_request.connector, [{"Cmd": ["/usr/bin/no-python"]}]
+    monkeypatch.setattr(connector_request, "connector", lambda *given: usual(*given) | (faults.pop() if faults else {}))
+    finds_itself(runtime)
+    assert not faults

@@ -12,7 +12,7 @@ import os
 import re
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from ipaddress import ip_network
 from pathlib import Path
 from queue import Empty, SimpleQueue
@@ -71,8 +71,6 @@ from .request_body import (
     container_name_of,
     endpoints,
     image_of,
-    links_of,
-    names_of,
     networks_of,
 )
 from .slot_volumes import SlotVolumes, anonymous_mounts
@@ -119,6 +117,8 @@ class DockerRuntime:
         self._life = f"{os.getpid()}-{time.time_ns()}"
         self._start_errors: dict[str, str] = {}
         """Why containers could not be started, which Podman does not store."""
+        self._removing: set[str] = set()
+        """The containers that `remove` is working on."""
         self.networks = SpanningNetworks(self._api, home, self._folder)
         self._shared = StackResources(self._api, home, self.networks)
         self._slots = SlotVolumes(self._api, home)
@@ -181,9 +181,18 @@ class DockerRuntime:
                 self._backups.clear()
             rows = client.containers(all=True, filters={"label": [f"{LABEL}home={self._home}"]})
         self.networks.tell(rows)
+        if self._api.is_podman:
+            self._resume_removals(rows)
         by_id = {row["Id"]: row for row in rows}
         found = [self._see(row, by_id) for row in rows if row["State"] != "removing"]
         return tuple(sorted((one for one in found if one is not None), key=lambda one: (one.key, one.id)))
+
+    def _resume_removals(self, rows: list[Mapping[str, Any]]) -> None:
+        """Podman does not resume a removal after a crash, so the container would keep its name and volumes."""
+        for row in rows:
+            if row["State"] == "removing" and row["Id"] not in self._removing:
+                with suppress(EngineRefused):
+                    self.remove(row["Id"])
 
     @contextmanager
     def _asking(self) -> Iterator[Any]:
@@ -348,7 +357,7 @@ class DockerRuntime:
                 body["Labels"][f"{LABEL}folder"] = str(self._folder)
                 if wanted.spec.engine_options.post_start:
                     body["Labels"][f"{LABEL}post-start"] = as_label(wanted.spec.engine_options.post_start)
-                body["Labels"] |= self.networks.labels(names_of(wanted), links_of(wanted), wanted.spec.dns)
+                body["Labels"] |= self.networks.labels(wanted)
                 if outdated:
                     body["Labels"][f"{LABEL}outdated-volumes"] = " ".join(outdated)
                 if self._api.is_podman:
@@ -500,6 +509,7 @@ class DockerRuntime:
 
     def remove(self, id: str) -> None:
         for is_last in (False, True):
+            self._removing.add(id)
             try:
                 with self._api.client() as client:
                     client.remove_container(id, v=True, force=True)
@@ -510,6 +520,8 @@ class DockerRuntime:
                     break
                 if is_last or "not running" not in str(failure):
                     raise EngineRefused(str(failure)) from failure
+            finally:
+                self._removing.discard(id)
         self._start_errors.pop(id, None)
         self._usage.forget(id)
         self._start_commands.forget(id)

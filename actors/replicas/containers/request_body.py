@@ -96,19 +96,14 @@ def names_of(wanted: DesiredReplica) -> dict[str, list[str]]:
 def endpoints(
     wanted: DesiredReplica, resolvers: Mapping[str, str] = NO_RESOLVERS
 ) -> dict[str, dict[str, Any]]:
-    """The settings of each network that the replica joins. `resolvers`: see `container_body`. In internal networks, the
-    engine still knows the names here, because newer versions of Docker ask no other resolver from there."""
+    """The settings of each network that the replica joins. `resolvers`: see `container_body`."""
     links = [f"{full}:{short}" for short, full in links_of(wanted).items()]
     named = {"Links": links} if links else {}
 
     def known_names(name: str, network: Network) -> dict[str, Any]:
         own = _aliases(wanted, network)
         older = names_for_older(name, own)
-        return (
-            {"Aliases": older}
-            if name in resolvers and not network.internal
-            else {"Aliases": own + older} | named
-        )
+        return {"Aliases": older} if name in resolvers else {"Aliases": own + older} | named
 
     return {
         name: known_names(name, network) | _fixed_address(network)

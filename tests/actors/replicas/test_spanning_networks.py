@@ -13,6 +13,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from test_request_body import wanted
 from yard_process import until
 
 from raftyard.actors.replicas.containers.networks.connector import dns, names as connector_names
@@ -35,6 +36,7 @@ from raftyard.actors.replicas.containers.networks.spanning_networks import (
     ReplicaNames,
     SpanningNetworks,
 )
+from raftyard.actors.replicas.containers.request_body import endpoints, networks_of
 from raftyard.actors.replicas.runtime import EngineConflict
 from raftyard.actors.state.containers import Network, Subnet
 
@@ -71,7 +73,7 @@ class ThreeHosts:
 def replica(links: dict[str, str] | None = None, dns: tuple[str, ...] = (), **at: Any) -> dict[str, Any]:
     """n0=(address, names…) for each network."""
     places = {number[1:]: [address, "02:42:0a:40:03:00", *names] for number, (address, *names) in at.items()}
-    return {"at": places, "links": links or {}, "dns": dns, "healthy": True}
+    return {"at": places, "links": links or {}, "dns": dns, "internal": False, "healthy": True}
 
 
 HERE = [
@@ -199,6 +201,7 @@ class Engine:
     """Has one network, whose subnet is from a Compose file."""
 
     is_remote = is_podman = False
+    version = "Docker 20.10.24+dfsg1"
 
     @contextmanager
     def client(self) -> Iterator[Engine]:
@@ -263,7 +266,7 @@ def test_podman_only_has_networks_without_a_resolver_where_a_connector_answers(
         name, place = networks.place_of("shop_default", Network(), known)
         if place is not None:
             networks.join(name, place)
-            assert networks.resolvers([name]) == {name: "10.64.130.2"}
+            assert networks.resolvers({name: Network()}) == {name: "10.64.130.2"}
         return place
 
     spans = {"IPAM": {"Config": [{"Subnet": "10.64.128.0/17"}]}, "Labels": {RANGE: "10.64.131.0/24"}}
@@ -278,6 +281,29 @@ def test_podman_only_has_networks_without_a_resolver_where_a_connector_answers(
     assert place_in({}, others=True) is None
     with pytest.raises(EngineConflict, match="no Python"):
         place_in({"shop_default": spans}, others=True)
+
+
+@pytest.mark.parametrize(
+    ("version", "asks"),
+    [("20.10.24+dfsg1", True), ("23.0.11", False), ("24.0.9", True), ("26.1.2", False), ("26.1.3", True)],
+)
+def test_internal_networks_span_hosts_unless_docker_asks_no_resolver_there(
+    told: list[Any], monkeypatch: pytest.MonkeyPatch, version: str, asks: bool
+) -> None:
+    monkeypatch.setattr(Engine, "version", f"Docker {version}")
+    monkeypatch.setattr(ConnectorContainer, "report", lambda _: ConnectorReport())
+    networks = SpanningNetworks(Engine(), "home")  # type: ignore[arg-type]
+    networks.addresses = ThreeHosts()
+    networks.tell([WEB])
+    inside = wanted(networks={"back": Network(internal=True)})
+    row = WEB | {"Labels": networks.labels(inside)}
+    networks.tell([row])
+
+    assert told[-1]["replicas"][0]["internal"]
+    aliases = endpoints(inside, networks.resolvers(networks_of(inside)))["shop_back"]["Aliases"]
+    assert ("web" in aliases) is not asks
+    too_old = f"Docker {version} cannot resolve names across hosts in internal networks. Upgrade to 26.1.3"
+    assert networks.problems_of(row, "shop") == (("shop_back", "" if asks else too_old),)
 
 
 @pytest.mark.parametrize(
@@ -339,6 +365,16 @@ def test_other_names_are_left_to_the_dns_servers_of_the_service() -> None:
     assert ask("10.64.3.0", "example.org") == ("127.0.0.11",)
     here = [replica(dns=("10.0.0.53",), n0=("10.64.3.0", "web"))]
     assert ask("10.64.3.0", "example.org", names=names_with(here, [])) == ("10.0.0.53",)
+
+
+def test_requests_of_replicas_in_internal_networks_do_not_leave_them() -> None:
+    def asked(*dns: str) -> Any:
+        here = [replica(dns=dns, n0=("10.64.3.0", "web")) | {"internal": True}]
+        assert ask("10.64.3.0", "db", names=names_with(here, THERE)) == ["10.64.5.0"]
+        return ask("10.64.3.0", "example.org", names=names_with(here, THERE))
+
+    assert asked() == asked("10.0.0.53", "fd00::53") == asked("10.65.3.53") == []
+    assert asked("10.0.0.53", "10.64.3.53") == ("10.64.3.53",)
 
 
 def test_a_known_name_has_no_address_of_another_kind() -> None:

@@ -17,8 +17,9 @@ import msgspec
 from msgspec.structs import replace
 
 from ....state.containers import Network
-from ...runtime import EngineAway, EngineConflict, EngineRefused
-from ..engine_api import EngineApi, EngineFailure
+from ...runtime import DesiredReplica, EngineAway, EngineConflict, EngineRefused
+from ..engine_api import EngineApi, EngineFailure, version_numbers
+from ..request_body import links_of, names_of, networks_of
 from .connector.wireguard import VXLAN_BYTES, VXLAN_PORT
 from .connector_container import ConnectorContainer
 from .connector_request import FIRST_ID
@@ -50,6 +51,8 @@ class ReplicaNames(msgspec.Struct, frozen=True, kw_only=True):
     """Whether it asks the connector. Otherwise, it only finds replicas on this host."""
     local: dict[str, str] = {}
     """Its networks that end at this host, and why."""
+    is_internal: bool = False
+    """Whether all its networks are internal."""
 
 
 class SpanningNetworks:
@@ -114,23 +117,29 @@ class SpanningNetworks:
         if (original := original_name(name)) != name:
             self._older.connect(original, name, with_names=name not in self._connector.ports)
 
-    def resolvers(self, names: Iterable[str]) -> dict[str, str]:
-        """Where replicas ask for names, for those of these networks that the connector has joined."""
-        return {name: self._joined[name].connector for name in names if name in self._connector.ports}
+    def resolvers(self, networks: Mapping[str, Network]) -> dict[str, str]:
+        """Where replicas ask for names, for those of these networks in which the connector can answer."""
+        return {
+            name: self._joined[name].connector
+            for name, network in networks.items()
+            if name in self._connector.ports and (not network.internal or _asks_in_internal(self.api.version))
+        }
 
-    def labels(
-        self, names: Mapping[str, list[str]], links: Mapping[str, str], dns: Iterable[str]
-    ) -> dict[str, str]:
-        """Of a replica with these names in its networks."""
+    def labels(self, wanted: DesiredReplica) -> dict[str, str]:
+        """The container labels from which the connector learns the names of a replica."""
         if self.addresses is None:
             return {}
-        spanning = {name: known for name, known in names.items() if name in self._joined}
+        networks = networks_of(wanted)
+        asks = bool(self.resolvers(networks))
+        too_old = f"{self.api.version} cannot resolve names across hosts in internal networks. Upgrade to 26.1.3"
+        local = {} if asks else {name: too_old for name in networks if name in self._connector.ports}
         told = ReplicaNames(
-            networks=spanning,
-            links=dict(links),
-            dns=list(dns),
-            asks=bool(self.resolvers(spanning)),
-            local={name: why for name, why in self._places.local.items() if name in names},
+            networks={name: known for name, known in names_of(wanted).items() if name in self._joined},
+            links=links_of(wanted),
+            dns=list(wanted.spec.dns),
+            asks=asks,
+            local=local | {name: why for name, why in self._places.local.items() if name in networks},
+            is_internal=all(network.internal for network in networks.values()),
         )
         return {NAMES: msgspec.json.encode(told).decode()}
 
@@ -187,7 +196,8 @@ class SpanningNetworks:
             }
             if there:
                 is_healthy = self.health.get(row["Id"], True)
-                replicas.append({"at": there, "links": told.links, "dns": told.dns, "healthy": is_healthy})
+                asking = {"links": told.links, "dns": told.dns, "internal": told.is_internal}
+                replicas.append({"at": there, "healthy": is_healthy} | asking)
         self._replicas = sorted(replicas, key=str)
         if self._joined:
             self._try_to_reach()
@@ -229,17 +239,28 @@ class SpanningNetworks:
         if not is_needed or (self._failure and now_s < self._again_s):
             return
         try:
-            self._connector.reach(self.addresses, self._joined)
-            self._failure = ""
-            if now_s >= self._again_s:
-                self._problem = self._reported()
-                self._again_s = now_s + (_SOON_S if self._problem else _AGAIN_S)
+            try:
+                self._reach(now_s)
+            except EngineFailure:
+                if self._failure:
+                    raise
+                # Retry once: busy engines fail occasionally, and replicas created meanwhile never use the connector.
+                self._reach(now_s)
         except EngineConflict:
             self._write()  # It has to leave a network first.
             raise
         except (EngineFailure, EngineRefused, OSError) as error:
             self._failure = f"its connector does not start: {error}"
             self._again_s = now_s + _AGAIN_S
+
+    def _reach(self, now_s: float) -> None:
+        """Make sure that the connector runs in all networks, and read its report when that is due."""
+        assert self.addresses is not None
+        self._connector.reach(self.addresses, self._joined)
+        self._failure = ""
+        if now_s >= self._again_s:
+            self._problem = self._reported()
+            self._again_s = now_s + (_SOON_S if self._problem else _AGAIN_S)
 
     def _reported(self) -> str:
         """The problem that the connector has."""
@@ -284,6 +305,13 @@ class SpanningNetworks:
                 "replicas": self._replicas,
             }
         )
+
+
+def _asks_in_internal(engine: str) -> bool:
+    """Whether this engine asks another resolver for containers whose networks are all internal. Docker's fix of
+    CVE-2024-29018 prevented that until 26.1.3 (moby/moby#47822)."""
+    version = version_numbers(engine)
+    return not engine.startswith("Docker") or not ((23, 0, 11) <= version < (24,) or (25, 0, 5) <= version < (26, 1, 3))
 
 
 def _blocked(hosts: Sequence[str], addresses: SharedAddresses, *, is_podman: bool) -> str:

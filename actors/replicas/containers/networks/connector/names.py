@@ -4,6 +4,7 @@ A replica is a mapping:
     at         by the number of each of its networks: its address, its hardware address, and its names there
     links      names that mean another one for this replica
     dns        its own DNS servers
+    internal   whether all its networks are internal, so that its requests must not leave them
     healthy    whether names should lead to it. None: only if there is no other, because no check has passed yet
 """
 
@@ -53,6 +54,7 @@ class _Client(NamedTuple):
     networks: tuple[str, ...]
     links: dict[str, str]
     dns: tuple[str, ...]
+    """The servers for all other names."""
 
 
 class Names:
@@ -163,7 +165,7 @@ class Names:
         if not any(places):
             now_s = time.monotonic()
             if all(now_s - self._left_s.get((one, name), -_REPLACED_S) >= _REPLACED_S for one in asking.networks):
-                return None, asking.dns or self._engine
+                return None, asking.dns
             places = self._successors(name, asking)
         choices = [
             [address for address, is_healthy in found if is_healthy is wish]
@@ -193,7 +195,7 @@ class Names:
         return any(IPv4Address(address) in network for network in networks)
 
     def _networks_with(self, address: str) -> tuple[str, ...]:
-        """For containers that users have connected to a network themselves."""
+        """The number of the network that contains it, if any does."""
         for one in self._wanted["networks"].values():
             if IPv4Address(address) in IPv4Network(one["address"], strict=False):
                 return (str(one["number"]),)
@@ -211,13 +213,20 @@ class Names:
                     yield address, one["healthy"]
 
     def _client(self, address: str) -> _Client:
-        """A replica may ask before Raftyard has seen that it runs."""
+        """A replica may ask before Raftyard has seen that it runs. Users can connect other containers, too."""
 
         def found() -> _Client | None:
             for one in self._wanted["replicas"]:
                 if any(address == at[0] for at in one["at"].values()):
-                    return _Client(tuple(one["at"]), one["links"], tuple(one["dns"]))
+                    return _Client(tuple(one["at"]), one["links"], self._servers_of(one))
             return None
 
         with self._changed:
-            return self._changed.wait_for(found, _NEW_S) or _Client(self._networks_with(address), {}, ())
+            return self._changed.wait_for(found, _NEW_S) or _Client(self._networks_with(address), {}, self._engine)
+
+    def _servers_of(self, replica: Replica) -> tuple[str, ...]:
+        """Requests to servers outside would be a way out of internal networks."""
+        if not replica["internal"]:
+            return tuple(replica["dns"]) or self._engine
+        ipv4 = [server for server in replica["dns"] if ":" not in server]
+        return tuple([server for server in ipv4 if replica["at"].keys() & self._networks_with(server)])
