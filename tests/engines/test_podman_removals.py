@@ -32,26 +32,34 @@ def docker(*words: str) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
 
 
-def forget_files(id: str) -> None:
-    [file] = Path(os.environ["RAFTYARD_ENGINES"], "podman/storage").glob("*-containers/containers.json")
+def forget_files(id: str, kind: str = "container") -> None:
+    """Delete the entry of the container in the storage, or that of its layer."""
+    storage = Path(os.environ["RAFTYARD_ENGINES"], "podman/storage")
+    [file] = storage.glob("*-containers/containers.json")
+    if kind == "layer":
+        [id] = [one["layer"] for one in json.loads(file.read_text()) if one["id"] == id]
+        [file] = storage.glob("*-layers/layers.json")
     file.write_text(json.dumps([one for one in json.loads(file.read_text()) if one["id"] != id]))
     subprocess.run([ROOT / ".ci/engines", "restart", "podman"], check=True)
 
 
-def test_the_removal_of_a_replica_is_finished(podman: DockerRuntime, tmp_path: Path):
-    stays, ended = (podman.create(wanted(task, kind="container", image="busybox:1")) for task in (1, 2))
-    docker("stop", "--time", "0", ended)
-    forget_files(ended)
+@pytest.mark.parametrize("kind", ["container", "layer"])
+def test_the_removal_of_a_replica_is_finished(podman: DockerRuntime, tmp_path: Path, kind: str):
+    stays, *ended = (podman.create(wanted(task, kind="container", image="busybox:1")) for task in (1, 2, 3, 4))
+    docker("stop", "--time", "0", *ended)
+    forget_files(ended[1], kind)
     restarted = DockerRuntime(engine_socket("podman"), HOME, tmp_path)
 
-    with pytest.raises(EngineRefused, match="container not known$"):
+    with pytest.raises(EngineRefused, match=f"{kind} not known$"):
         restarted.look()
 
-    assert [(one.id, one.state) for one in restarted.look()] == [(stays, "running")]
+    assert {one.id: one.state for one in restarted.look()} == {stays: "running", ended[0]: "ended", ended[2]: "ended"}
 
 
 def test_a_container_of_somebody_else_is_left_to_them(podman: DockerRuntime, tmp_path: Path):
     podman.create(wanted(1, kind="container", image="busybox:1"))  # Only lists with a network fail.
+    if not podman._api.version.startswith("Podman 4"):
+        pytest.skip("Podman 5 creates other containers nevertheless")
     other = docker("create", "busybox:1", "true")
     forget_files(other)
     try:

@@ -5,12 +5,12 @@ Each of them is passed in the way that Podman reads, or refused with the reason.
 
 from __future__ import annotations
 
-import re
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
 from ..runtime import EngineRefused
+from .engine_api import version_numbers
 
 _GPUS_SINCE = (5, 4)
 """The first version that reads device requests, and only those of the Container Device Interface."""
@@ -53,8 +53,7 @@ def for_podman(
 
 
 def _gpus(request: dict[str, Any], version: str) -> dict[str, Any]:
-    numbers = tuple(int(number) for number in re.findall(r"\d+", version)[:2])
-    if numbers < _GPUS_SINCE:
+    if version_numbers(version) < _GPUS_SINCE:
         raise EngineRefused(
             f"{version} would start the replica without its GPU: Podman 5.4 or Docker is needed"
         )

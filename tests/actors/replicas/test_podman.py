@@ -111,3 +111,45 @@ def test_credentials_are_only_sent_if_there_are_some(
         (pull,) = engine.asked("POST /images/create")
     assert pull.query == {"fromImage": "private.example/app", "tag": "1"}
     assert ("x-registry-auth" in pull.headers) == ("private.example" in auths)
+
+
+@pytest.mark.parametrize(("podman", "removals"), [("4.3.1", 1), ("", 0)])
+def test_a_removal_that_podman_does_not_resume_after_a_crash_is_repeated(
+    tmp_path: Path, podman: str, removals: int
+) -> None:
+    with FakeEngine(tmp_path, podman=podman) as engine:
+        runtime = engine.runtime()
+        id = runtime.create(wanted())
+        engine.set_state(id, "removing")
+        assert runtime.look() == ()
+        assert len(engine.asked(f"DELETE /containers/{id}")) == removals
+
+
+def test_a_list_does_not_wait_for_a_removal_in_progress(tmp_path: Path) -> None:
+    with FakeEngine(tmp_path, podman="4.3.1") as engine:
+        runtime = engine.runtime()
+        id = runtime.create(wanted())
+        engine.set_state(id, "removing")
+        meanwhile = [runtime.look]
+
+        def remove(_):
+            while meanwhile:
+                meanwhile.pop()()
+            return 204, None
+
+        engine.answers[f"DELETE /containers/{id}"] = remove
+        runtime.remove(id)
+        assert (meanwhile, len(engine.asked(f"DELETE /containers/{id}"))) == ([], 1)
+
+
+def test_the_user_is_told_how_to_finish_a_removal_that_fails_again(tmp_path: Path) -> None:
+    id, broken = "c" * 64, (500, {"message": f'reading information about layer "{"d" * 64}": layer not known'})
+    with FakeEngine(tmp_path, podman="4.3.1") as engine:
+        runtime = engine.runtime()
+        runtime.look()
+        row = {"Id": id, "State": "exited", "Labels": {"raftyard.home": "home1"}}
+        engine.answers["GET /libpod/containers/json"] = 200, [row]
+        engine.answers["(GET|DELETE) /containers/.+"] = broken
+        with pytest.raises(EngineRefused, match=f"podman rm --force {id[:12]}$"):
+            runtime.look()
+        assert engine.asked(f"DELETE /containers/{id}")
