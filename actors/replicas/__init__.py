@@ -13,6 +13,7 @@
 #   predecessors.py     has a replica with data wait until the previous one has ended
 #   engine_worker.py    the blocking calls, on threads of their own; worker_jobs.py   their order
 #   image_keeper.py     pulls, pins and removes images; newest_images.py   which image a name means now
+#   image_sources.py    where they come from: a registry, or another host
 #   pull_pauses.py      when a refused pull is repeated
 #   health.py           when health checks are due, and who is healthy; probes.py   checks by HTTP and TCP
 #   slow_starts.py      gives replicas more time if earlier ones were too slow

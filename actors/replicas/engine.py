@@ -16,10 +16,7 @@ Until then, the replica is the only record of it.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from functools import partial
 from typing import Any
-
-import msgspec
 
 from ..messages import (
     HOST,
@@ -37,13 +34,11 @@ from ..messages import (
 )
 from ..state.commands import Ended, Notice
 from ..state.notices import BROKEN_CHECK
-from ..state.specs import ServiceSpec
 from ..state.task_states import TaskState
 from ..system import Actor, Terminated, Timer
 from ..transport.host_table import HostTable
 from ..units import NS_PER_MS, ns_from_s
 from .channels.engine_channels import EngineChannels
-from .copying.image_copies import ImageCopies
 from .copying.image_fetcher import FetchStatus
 from .copying.volume_copies import VolumeCopies
 from .copying.volume_sender import CopyStatus
@@ -66,6 +61,7 @@ from .engine_storage import EngineStorage
 from .engine_worker import EngineWatcher, EngineWorker, MayHaveChanged
 from .health import HealthChecks
 from .image_keeper import ImageKeeper
+from .image_sources import ImageSources
 from .last_output import LastOutput
 from .newest_images import NewestImages
 from .ports.port_publisher import PORT_PUBLISHER, PortsServed, PortStatus, ServePorts
@@ -77,10 +73,8 @@ from .runtime import (
     EngineCall,
     Kind,
     ObservedReplica,
-    PullProgress,
     ReplicaKey,
     Runtime,
-    WantedImage,
 )
 from .simulated import SimulatedEngine
 from .slow_starts import SlowStarts
@@ -92,7 +86,9 @@ __all__ = ["Engine", "NodesHere", "ReplicaStates", "RunReplicas"]
 WORKERS = 8
 LOOK_S = 1.0
 KNOWN_S = 5.0
-"""After a start, how long published ports wait for nodes that have not reported what they should run."""
+"""After a start, how long published ports wait for the other nodes once the first has reported what it should run."""
+FIRST_KNOWN_S = 60.0
+"""How long ports wait for the first report, which needs a leader. Until then, other engines cannot close theirs."""
 PRUNE_S = 600.0
 PRUNE_AGAIN_S = 30.0
 """The delay if there was no leader to say which slots exist."""
@@ -174,19 +170,15 @@ class Engine(Actor):
         self._publishing = ServingReplicas(0)
         self._waits_until_ns = 0
         self.ports: tuple[PortStatus, ...] = ()
-        self._images = ImageKeeper(self._pull, self._refuse, lambda: self.context.now_ns())
-        self._newest = NewestImages(self._look_up)
-        self._image_copies = ImageCopies(kind, runtime, lambda: self.context, self._find_image)
+        self.sources = ImageSources(kind, runtime, lambda: self.context, self.do, self.look)
+        self._images = ImageKeeper(self.sources.pull, self._refuse, lambda: self.context.now_ns())
+        self._newest = NewestImages(self.sources.look_up)
         self._prune_ns = ns_from_s(PRUNE_S)
         self.storage = EngineStorage(self.do, lambda: self.context.now_ns(), self._tell_all)
         self._copies = VolumeCopies(kind, runtime, lambda: self.context)
         self._volume_jobs = VolumeJobs(
             self.storage, self._copies, lambda: self.context.now_ns(), lambda: self.wanted.values(), self._tell_all
         )
-        self._with_volumes: dict[tuple[str, str, int], None] = {}
-        """(cluster, service, version) of replicas whose image declares volumes."""
-        self.pulls: dict[str, PullProgress] = {}
-        """The progress of current pulls, by the name or pinned name with which they were requested."""
         self._questions = EngineQuestions(self)
         self._channels = EngineChannels(runtime, lambda: self.wanted, lambda: self.current, lambda: self.context)
         self._states: dict[Place, dict[int, TaskState]] = {}
@@ -196,7 +188,7 @@ class Engine(Actor):
         """Start the workers, and read the list."""
         name = self.context.name
         self._publishing = ServingReplicas(self.context.now_ns())
-        self._waits_until_ns = self.context.now_ns() + ns_from_s(KNOWN_S)
+        self._waits_until_ns = self.context.now_ns() + ns_from_s(FIRST_KNOWN_S)
         self.context.send(HOST, EngineStarted())
         workers = tuple([f"{name}/worker/{number}" for number in range(WORKERS)])
         for worker in workers:
@@ -215,14 +207,15 @@ class Engine(Actor):
                 job = self._jobs.finish(message.ref, message.worker)
                 if job is not None:
                     if job.method in ("pin", "newest"):
-                        self.pulls.pop(job.arguments[0].image, None)
+                        self.sources.progress.pop(job.arguments[0].image, None)
                     job.done(message)
             case RunReplicas():
                 self._run(message)
             case PortsServed():
                 self._served(message)
             case PullReport():
-                self._note_pull(message)
+                if (job := self._jobs.under_way(message.ref)) is not None:
+                    self.sources.note_progress(job.arguments[0].image, job.place, message.progress)
             case NodesHere():
                 self.here[message.cluster] = message.nodes
                 if gone := [place for place in self._told if not self._is_here(place)]:
@@ -245,7 +238,7 @@ class Engine(Actor):
             case CopyStatus():
                 self._copies.noted(message)
             case HostTable() | FindImage() | SendImage() | FetchStatus() | Terminated():
-                self._image_copies.receive(message)
+                self.sources.copies.receive(message)
             case NodeAnswer():
                 if message.error is not None:
                     self._prune_ns = min(self._prune_ns, self.context.now_ns() + ns_from_s(PRUNE_AGAIN_S))
@@ -276,6 +269,7 @@ class Engine(Actor):
         place = (message.cluster, message.node)
         before = self._told.get(place)
         self._told[place] = message
+        self._waits_until_ns = min(self._waits_until_ns, self.context.now_ns() + ns_from_s(KNOWN_S))
         if before is None or before.jobs != message.jobs:
             self._volume_jobs.want(self._told.values())
             self.look()
@@ -293,7 +287,7 @@ class Engine(Actor):
         self.wanted = newest({one.key: one for told in self._told.values() for one in told.wanted})
         known = [*self.wanted.values(), *self.next_replicas()]
         versions = {(one.key.cluster, one.service, one.version): None for one in known}
-        self._with_volumes = {one: None for one in self._with_volumes if one in versions}
+        self.sources.with_volumes = {one: None for one in self.sources.with_volumes if one in versions}
         for table in (self.has_run, self._was_healthy, self._refused, self._ended, self._interrupted, self.current):
             for key in [key for key in table if key not in self.wanted]:
                 del table[key]
@@ -561,86 +555,6 @@ class Engine(Actor):
 
     # -- images ----------------------------------------------------------------------------------------------
 
-    def _pull(self, spec: ServiceSpec, one: DesiredReplica, done: Callable[[CallResult], None]) -> None:
-        """Pull the image for a replica, or get it from another host if no registry has it."""
-        place = one.key.cluster, one.node
-
-        def pulled(told: CallResult) -> None:
-            # A pinned image is never replaced by another one with its name, and `always` means that of the registry.
-            is_meant = spec.image == one.image or not (one.image or spec.pull_policy == "always")
-            if told.problem not in ("refused", "gone") or not is_meant:
-                ended(told)
-                return
-            wanted = WantedImage(
-                image=spec.image, name=one.spec.image, pinned=one.image, platform=spec.engine_options.platform
-            )
-            progress = partial(self._note_progress, spec.image, place)
-            self._image_copies.get(wanted, progress, lambda status: copied(told, status))
-
-        def copied(refusal: CallResult, status: FetchStatus) -> None:
-            self.pulls.pop(spec.image, None)
-            if status.image:
-                ended(CallResult(ref=0, worker="", value=status.image))
-            else:
-                ended(msgspec.structs.replace(refusal, copying=status.problem))
-
-        def ended(told: CallResult) -> None:
-            if told.problem:
-                done(told)
-                self.look()
-            else:
-                self.do("image", "has_volumes", (one, told.value), lambda more: known(told, more))
-
-        def known(told: CallResult, more: CallResult) -> None:
-            if more.value:
-                self._with_volumes[one.key.cluster, one.service, one.version] = None
-            done(more if more.problem else told)
-            self.look()
-
-        arguments = (spec, one.spec.image, one.image) if one.image else (spec,)
-        self.do("image", "pin", arguments, pulled, place)
-
-    def _find_image(self, image: str, platform: str, done: Callable[[CallResult], None]) -> None:
-        self.do("read", "find_image", (image, platform), done)
-
-    def _look_up(self, spec: ServiceSpec, pinned: str, cluster: str, done: Callable[[CallResult], None]) -> None:
-        """Find out which image the name means. One that no registry has may have been built again on another host."""
-        place = cluster, ""
-
-        def found(told: CallResult) -> None:
-            is_local = pinned.startswith("sha256:") and spec.pull_policy != "always"
-            if is_local and (told.problem in ("refused", "gone") or told.value == pinned):
-                wanted = WantedImage(
-                    image=spec.image, name=spec.image, platform=spec.engine_options.platform, newer_than=pinned
-                )
-                progress = partial(self._note_progress, spec.image, place)
-                self._image_copies.get(wanted, progress, lambda status: copied(told, status))
-            else:
-                ended(told)
-
-        def copied(told: CallResult, status: FetchStatus) -> None:
-            self.pulls.pop(spec.image, None)
-            ended(CallResult(ref=0, worker="", value=status.image) if status.image else told)
-
-        def ended(told: CallResult) -> None:
-            done(told)
-            self.look()
-
-        self.do("image", "newest", (spec, pinned), found, place)
-
-    def _note_pull(self, message: PullReport) -> None:
-        job = self._jobs.under_way(message.ref)
-        if job is not None:
-            self._note_progress(job.arguments[0].image, job.place, message.progress)
-
-    def _note_progress(self, image: str, place: Place, progress: PullProgress) -> None:
-        self.pulls[image] = progress
-        cluster, node = place
-        percent = round(100 * progress.done / progress.total) if progress.total else 0
-        self.context.emit(
-            "image-pull", cluster=cluster.partition(":")[0], node=node, image=progress.image, percent=percent
-        )
-
     def _prune(self) -> None:
         """Remove images that no replica needs, at intervals and after replicas were removed."""
         now_ns = self.context.now_ns()
@@ -649,7 +563,7 @@ class Engine(Actor):
         is_complete = bool(self.here) and not any(
             (cluster, node) not in self._told for cluster, nodes in self.here.items() for node in nodes
         )
-        are_coming = self._jobs.many("image") or self._image_copies.is_busy
+        are_coming = self._jobs.many("image") or self.sources.copies.is_busy
         if now_ns < self._prune_ns or self._busy or are_coming or not is_complete:
             return
         self._prune_ns = now_ns + ns_from_s(PRUNE_S)
@@ -772,9 +686,7 @@ class Engine(Actor):
             lost=self.away if self._is_lost else "",
             volumes=self.storage.volumes_of(told.cluster),
             jobs=self._volume_jobs.statuses(told),
-            with_volumes=tuple(
-                [(service, version) for cluster, service, version in self._with_volumes if cluster == told.cluster]
-            ),
+            with_volumes=tuple([one[1:] for one in self.sources.with_volumes if one[0] == told.cluster]),
         )
         if is_asked or message != self._said.get(place):
             self._said[place] = message

@@ -22,6 +22,7 @@ from .engine_answers import (
 from .engine_messages import CallResult, CheckAccess, CheckLogin, MeasureReplicas, ReplicasUse, engine_actor
 from .engine_storage import EngineStorage
 from .health import HealthChecks
+from .image_sources import ImageSources
 from .last_output import LastOutput, matching
 from .ports.proxy_interface import PortStatus
 from .resource_names import names_in_cluster
@@ -30,7 +31,6 @@ from .runtime import (
     EndedOutput,
     Kind,
     ObservedReplica,
-    PullProgress,
     ReplicaKey,
     ReplicaUsage,
 )
@@ -57,7 +57,7 @@ class AskedEngine(Protocol):
     has_run: dict[ReplicaKey, None]
     here: dict[str, tuple[str, ...]]
     ports: tuple[PortStatus, ...]
-    pulls: dict[str, PullProgress]
+    sources: ImageSources
     away: str
     storage: EngineStorage
     checks: HealthChecks
@@ -139,7 +139,8 @@ class EngineQuestions:
         coming = [one for key, one in asked.items() if key not in self._engine.has_run]
         coming += [one for one in self._engine.next_replicas() if _is_asked_for(one, question)]
         images = [image for one in coming for image in (one.image, one.spec.image)]
-        pulls = [self._engine.pulls[image] for image in images if image in self._engine.pulls]
+        progress = self._engine.sources.progress
+        pulls = [progress[image] for image in images if image in progress]
         ports = [
             port_view(port)
             for port in self._engine.ports

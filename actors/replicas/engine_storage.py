@@ -26,7 +26,13 @@ class CallEngine(Protocol):
     """Has a worker call a method of the runtime, and passes on the result."""
 
     def __call__(
-        self, lane: Lane, method: str, arguments: tuple[Any, ...], done: Callable[[CallResult], None], /
+        self,
+        lane: Lane,
+        method: str,
+        arguments: tuple[Any, ...],
+        done: Callable[[CallResult], None],
+        place: tuple[str, str] = ...,
+        /,
     ) -> None: ...
 
 

@@ -1,5 +1,6 @@
 """Services of a whole cluster whose replicas are containers, on a simulated engine."""
 
+from itertools import combinations
 from typing import Any
 
 import pytest
@@ -203,6 +204,36 @@ def test_ports_stay_open_while_the_program_starts_again() -> None:
         yard.run(5)
     assert (1, True) in proxy.told
     assert (0, True) not in proxy.told
+
+
+def test_ports_stay_open_while_a_restarted_program_has_no_leader() -> None:
+    proxy = NotingProxy()
+    with EngineYard(proxy=proxy) as yard:
+        yard.serve(replicas=3, ports=[{"published": 8080}])
+        yard.until_running(3)
+        yard.cut(*combinations([f"node_{number}" for number in range(5)], 2))
+        yard.kill_program()
+        proxy.told.clear()
+        yard.start_program()
+        yard.run(50)
+        assert set(proxy.told) == {(0, False)}
+        yard.heal()
+        yard.until(lambda: proxy.told[-1] == (1, True))
+    assert (0, True) not in proxy.told
+
+
+def test_the_ports_of_a_restarted_program_do_not_wait_long_for_a_node_that_is_cut_off() -> None:
+    proxy = NotingProxy()
+    with EngineYard(proxy=proxy) as yard:
+        yard.serve(replicas=3, ports=[{"published": 8080}])
+        yard.until_running(3)
+        yard.cut(*yard.around("node_4"))
+        yard.kill_program()
+        proxy.told.clear()
+        yard.start_program()
+        yard.run(engine.KNOWN_S + 5)
+    assert proxy.told[0] == (0, False)
+    assert proxy.told[-1] == (1, True)
 
 
 def test_healthy_replicas_serve_before_a_restarted_program_has_checked_them() -> None:
