@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from typing import get_type_hints
+
 import click
 
+from raftyard.actors.messages import LINK_FAULTS, LinkPolicy
 from raftyard.api.client import Client
 
 from .client_commands import Commands, name_of, shown_as, with_client
@@ -85,16 +88,16 @@ def _directions(source: str, target: str | None, one_way: bool) -> list[str]:
     return [there] if one_way else [there, back]
 
 
-@link.command("update")
+def _option(fault: str) -> click.Option:
+    """The option that sets this field of a LinkPolicy."""
+    meaning = get_type_hints(LinkPolicy, include_extras=True)[fault].__metadata__[0].description
+    kind, shown = (str, "DURATION") if fault.endswith("_s") else (float, "FRACTION")
+    return click.Option([f"--{fault.removesuffix('_s').replace('_', '-')}"], type=kind, metavar=shown, help=meaning)
+
+
+@link.command("update", params=[_option(fault) for fault in LINK_FAULTS])
 @name_of("nodes", "source")
 @name_of("nodes", "target")
-@click.option("--delay", metavar="DURATION", help="Delay messages, for example by 20ms.")
-@click.option("--jitter", metavar="DURATION", help="Vary the delay by up to this much.")
-@click.option(
-    "--loss", type=float, metavar="FRACTION", help="Lose this fraction of the messages, from 0 to 1."
-)
-@click.option("--duplicate", type=float, metavar="FRACTION", help="Deliver this fraction twice.")
-@click.option("--reorder", type=float, metavar="FRACTION", help="Deliver this fraction out of order.")
 @_one_way
 @with_client
 def _update(client: Client, source: str, target: str, one_way: bool, **faults: str | float | None) -> None:

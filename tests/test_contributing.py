@@ -56,7 +56,7 @@ def changed_copy(folder: Path) -> None:
         (package / path).write_text(source.replace(line, line + re.sub(r"(?m)^\+", "", added)))
 
 
-def test_a_new_fault_of_links_takes_three_files(tmp_path: Path) -> None:
+def test_a_new_fault_of_links_takes_two_files(tmp_path: Path) -> None:
     changed_copy(tmp_path)
 
     environment = os.environ | {"PYTHONPATH": str(tmp_path)}
@@ -64,7 +64,7 @@ def test_a_new_fault_of_links_takes_three_files(tmp_path: Path) -> None:
 
     assert ran.returncode == 0, ran.stderr
     found = json.loads(ran.stdout.splitlines()[-1])
-    assert len(EDITS) == DIFF.count("--- ") == 3
+    assert len(EDITS) == DIFF.count("--- ") == 2
     assert found["link"]["late"] == found["event"]["late"] == 0.1
     assert found["schemas"]["LinkFaults"]["properties"]["late"] == {"type": "number", "minimum": 0, "maximum": 1}
     assert found["delay_ns"] == 1_000_000_000

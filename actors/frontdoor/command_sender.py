@@ -99,7 +99,7 @@ class CommandSender:
         promise = self._door.context.promise()
         # Before there is a leader, nothing is known about the rules. Commands that need newer ones will wait.
         rules = max(self._rules, commands.rules_for(command))
-        if isinstance(command, commands.DATED) and rules >= commands.NEWER["PutService.at_ms"]:
+        if hasattr(command, "at_ms") and rules >= commands.NEWER["PutService.at_ms"]:
             command = replace(command, at_ms=self._door.context.wall_ns() // NS_PER_MS)
 
         def done(result: Any, index: int) -> None:

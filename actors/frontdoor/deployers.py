@@ -16,7 +16,6 @@ from ..messages import Author
 from ..replicas.containers.access_policy import TIME
 from ..state import commands
 from ..state.containers import EngineOptions, Mount, Network, security_option
-from ..state.ownership import OF_SERVICES
 from ..state.specs import ServiceSpec, wanted_runtime
 from .refusals import HOW_TO_PERMIT
 
@@ -36,7 +35,7 @@ Found = str
 
 def check_change(command: commands.Command, by: Author) -> None:
     """Raises NotPermitted if they may only deploy certain stacks, and this is something else."""
-    if by.stacks is None or isinstance(command, OF_SERVICES):
+    if by.stacks is None or isinstance(command, commands.OF_SERVICES):
         return
     match command:
         case commands.RemoveStack(name=name) if name in by.stacks:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
+
+from msgspec import Meta
 
 from .specs import Message
 
@@ -11,17 +13,17 @@ class LinkPolicy(Message, frozen=True, kw_only=True, gc=False):
     """The behaviour of a link: delay and jitter in seconds, faults as fractions from 0 to 1, and the window in
     messages."""
 
-    delay_s: float = 0.0
-    jitter_s: float = 0.0
-    loss: float = 0.0
-    duplicate: float = 0.0
-    reorder: float = 0.0
+    delay_s: Annotated[float, Meta(description="Delay messages, for example by 20ms.")] = 0.0
+    jitter_s: Annotated[float, Meta(description="Vary the delay by up to this much.")] = 0.0
+    loss: Annotated[float, Meta(description="Lose this fraction of the messages, from 0 to 1.")] = 0.0
+    duplicate: Annotated[float, Meta(description="Deliver this fraction twice.")] = 0.0
+    reorder: Annotated[float, Meta(description="Deliver this fraction out of order.")] = 0.0
     window: int = 4096
 
 
 LINK_FAULTS = tuple([name for name in LinkPolicy.__struct_fields__ if name != "window"])
-"""The fields of a policy that REST sets and shows, and that the event `link-changed` contains. Those that end with `_s`
-are durations, and all others fractions."""
+"""The fields of a policy that REST and `raftyard link update` set, and that the event `link-changed` contains. Those
+that end with `_s` are durations, and all others fractions."""
 
 
 class CutLink(Message, frozen=True, kw_only=True, gc=False):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from . import commands as c
-from .changes import Change
+from .changes import Change, Handlers
 from .records import Outcome, Refused
 from .tables import ClusterTables
 
@@ -33,3 +33,6 @@ def remove(tables: ClusterTables, change: Change, command: c.RemoveCertificates)
     for one in gone:
         change.emit("certificate-removed", domain=one.name, source=one.source)
     return Outcome()
+
+
+HANDLERS: Handlers = {c.StoreCertificate: store, c.RemoveCertificates: remove}

@@ -8,7 +8,7 @@ from __future__ import annotations
 import msgspec
 
 from . import commands as c, restarts
-from .changes import Change
+from .changes import Change, Handlers
 from .records import CronStatus, Outcome, Refused
 from .services import Service
 from .tables import ClusterTables
@@ -89,3 +89,6 @@ def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int) -
     tables.suspect((service.number,))
     tables.services.settle(service)
     change.emit("cron-run", service=service.name, due_ms=run_ms, replicas=spec.replicas)
+
+
+HANDLERS: Handlers = {c.RunDue: run_due, c.RunNow: run_now}

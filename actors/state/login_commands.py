@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from . import commands as c
-from .changes import Change
+from .changes import Change, Handlers
 from .records import Outcome, Refused
 from .tables import ClusterTables
 
@@ -31,3 +31,6 @@ def remove(tables: ClusterTables, change: Change, command: c.RemoveLogin) -> Out
     tables.logins = rest
     change.emit("registry-logout", registry=command.registry)
     return Outcome()
+
+
+HANDLERS: Handlers = {c.StoreLogin: store, c.RemoveLogin: remove}

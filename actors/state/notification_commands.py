@@ -8,7 +8,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from . import commands as c
-from .changes import Change
+from .changes import Change, Handlers
 from .notifications import (
     CALM_S,
     Notification,
@@ -139,3 +139,11 @@ def _is_removed(tables: ClusterTables, subject: str) -> bool:
     if cluster != "0" or not name:
         return False
     return tables.services.find(name) is None if what == "service" else tables.nodes.find(name) is None
+
+
+HANDLERS: Handlers = {
+    c.AddReceiver: add_receiver,
+    c.RemoveReceiver: remove_receiver,
+    c.TellProblems: tell,
+    c.ReportDelivery: take_delivery,
+}

@@ -18,10 +18,6 @@ if TYPE_CHECKING:
     from .services import Service
     from .tables import ClusterTables
 
-OF_SERVICES = (c.RestartService, c.PauseUpdate, c.ResumeUpdate, c.RunNow, c.RemoveService, c.CreateTemporaryService)
-"""What may be done to a service without knowing its spec. A rollback could bring back privileges that an administrator
-gave to another image with the same name."""
-
 
 def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ...]) -> None:
     """Raises Refused unless the command only concerns these stacks."""
@@ -38,7 +34,7 @@ def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ..
         case c.PutStack(name=name) | c.RemoveStack(name=name):
             if name not in stacks:
                 raise _refused(f"stack {name}")
-        case _ if isinstance(command, OF_SERVICES):
+        case _ if isinstance(command, c.OF_SERVICES):
             name = command.source if isinstance(command, c.CreateTemporaryService) else command.name
             known = tables.services.find(name)
             if known is not None and known.stack not in stacks:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 import msgspec
 
 from . import commands as c, image_lookups, nested, ownership, restarts, simulation, updates
-from .changes import Change
+from .changes import Change, Handlers
 from .dependencies import find_circle, in_words
 from .publishing import check_ports
 from .records import Outcome, Refused
@@ -322,3 +322,14 @@ def _check_version(name: str, service: Service | None, wanted: int | None) -> No
         raise Refused("stale-version", f"there is no service {name}, so it has no version {wanted}")
     hint = "it exists already" if wanted == 0 else "read it again before you change it"
     raise Refused("stale-version", f"{name} is at version {present}, not {wanted}; {hint}")
+
+
+HANDLERS: Handlers = {
+    c.PutService: put_service,
+    c.RemoveService: remove_service,
+    c.RollBackService: roll_back_service,
+    c.RestartService: restart_service,
+    c.PauseUpdate: pause_update,
+    c.FailUpdate: fail_update,
+    c.ResumeUpdate: resume_update,
+}

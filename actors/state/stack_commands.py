@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from . import commands as c, service_commands
-from .changes import Change
+from .changes import Change, Handlers
 from .publishing import check_ports
 from .records import Outcome, Refused
 from .services import Service, version_of_stack
@@ -81,3 +81,6 @@ def _check_version(name: str, services: tuple[Service, ...], wanted: int | None)
         raise Refused("stale-version", f"there is no stack {name}, so it has no version {wanted}")
     hint = "it exists already" if wanted == 0 else "read it again before you change it"
     raise Refused("stale-version", f"stack {name} is at version {present}, not {wanted}; {hint}")
+
+
+HANDLERS: Handlers = {c.PutStack: put_stack, c.RemoveStack: remove_stack}

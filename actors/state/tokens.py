@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 import msgspec
 from msgspec.structs import replace
 
-from .changes import Change
+from . import commands as c
+from .changes import Change, Handlers
 from .records import Outcome, Refused
 
 if TYPE_CHECKING:
-    from . import commands as c
     from .tables import ClusterTables
 
 MOST_TOKENS = 1_000
@@ -95,3 +95,6 @@ def _known(tables: ClusterTables, name: str) -> TokenRecord:
     if known is None:
         raise Refused("unknown-token", f"there is no token {name}")
     return known
+
+
+HANDLERS: Handlers = {c.CreateToken: create, c.ReplaceToken: renew, c.RemoveToken: remove}

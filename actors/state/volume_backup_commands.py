@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from .changes import Change
+from .changes import Change, Handlers
 from .commands import EndBackupJob, StartBackupJob
 from .records import Outcome, Refused
 from .volume_backups import BackupJob, BackupRecord, backed_up
@@ -74,3 +74,6 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
         change.emit("volume-backup", volume=command.volume)
     tell_engines(tables, change, job.engine)
     return Outcome(services=True)
+
+
+HANDLERS: Handlers = {StartBackupJob: start_job, EndBackupJob: end_job}

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from .changes import Change
+from .changes import Change, Handlers
 from .commands import ContinueVolumeMove, EndVolumeMove, MoveVolume, VolumeRemoved
 from .move_targets import connected, why_not_there
 from .records import NodeRecord, Outcome, Refused
@@ -242,3 +242,11 @@ def _replaced(tables: ClusterTables, volumes: tuple[str, ...], engine: str) -> I
     for one in tuple(moving.leftovers.values()):
         if one.is_kept and one.volume in volumes and one.engine != engine and not moving.is_arriving(one):
             yield one
+
+
+HANDLERS: Handlers = {
+    MoveVolume: move_volume,
+    ContinueVolumeMove: continue_move,
+    EndVolumeMove: end_move,
+    VolumeRemoved: volume_removed,
+}
