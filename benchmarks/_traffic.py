@@ -1,7 +1,7 @@
 """Traffic in the network of a container, which need not have a program for it.
 
-receive              receives one connection, and prints its speed in Gbit/s
-send ADDRESS SECONDS sends as much as possible
+receive ADDRESS      prints the speed of each connection in Gbit/s
+send ADDRESS SECONDS sends as much as possible, in a new connection for each line of its input
 watch NAME PORT      asks a service by name forever, and prints the time and the page whenever that changes
 """
 
@@ -9,26 +9,40 @@ import socket
 import struct
 import sys
 import time
+from contextlib import suppress
 
 SPEED_PORT = 5300
 PATIENCE_S = 0.5
+ATTEMPTS = 120
 
 
-def receive() -> None:
-    with socket.create_server(("", SPEED_PORT)) as server:
-        print("ready", flush=True)
-        connection, _ = server.accept()
-        buffer, count, begin = bytearray(1 << 20), 0, time.monotonic()
-        while part := connection.recv_into(buffer):
-            count += part
-        print(count * 8e-9 / (time.monotonic() - begin))
+def receive(address: str) -> None:
+    with socket.create_server((address, SPEED_PORT)) as server:
+        buffer = bytearray(1 << 20)
+        while True:
+            with server.accept()[0] as connection:
+                count, begin = 0, time.monotonic()
+                while part := connection.recv_into(buffer):
+                    count += part
+                print(count * 8e-9 / (time.monotonic() - begin), flush=True)
 
 
 def send(address: str, seconds: float) -> None:
-    end, data = time.monotonic() + seconds, bytes(1 << 20)
-    with socket.create_connection((address, SPEED_PORT)) as connection:
-        while time.monotonic() < end:
-            connection.sendall(data)
+    data = bytes(1 << 20)
+    for _ in sys.stdin:
+        with _connection(address) as connection:
+            end = time.monotonic() + seconds
+            while time.monotonic() < end:
+                connection.sendall(data)
+
+
+def _connection(address: str) -> socket.socket:
+    """The receiver may not listen yet, or not be known on this host."""
+    for _ in range(ATTEMPTS):
+        with suppress(OSError):
+            return socket.create_connection((address, SPEED_PORT))
+        time.sleep(PATIENCE_S)
+    raise SystemExit(f"{address} does not accept connections")
 
 
 def watch(name: str, port: int) -> None:
@@ -66,8 +80,8 @@ def _address(name: str) -> str:
 
 if __name__ == "__main__":
     match sys.argv[1:]:
-        case ["receive"]:
-            receive()
+        case ["receive", address]:
+            receive(address)
         case ["send", address, seconds]:
             send(address, float(seconds))
         case ["watch", name, port]:

@@ -7,13 +7,17 @@ when the replicas of another service there and on the third host get its answer 
 
 from __future__ import annotations
 
+import math
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from datetime import datetime
+from functools import partial
 from pathlib import Path
+from random import Random
+from statistics import fmean, pstdev
 from typing import Any
 
 from . import Options, UsageError, number, sample, talk
@@ -24,6 +28,7 @@ from .hosts import Swarm
 
 TRAFFIC = str(Path(__file__).with_name("_traffic.py"))
 WIREGUARD_PORT = 7900
+FILTERS = "net.bridge.bridge-nf-call-iptables"
 SERVES_ITS_NAME = ["sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 5432 -h /tmp"]
 
 Place = tuple[Host, str]
@@ -37,7 +42,8 @@ def stack() -> dict[str, Any]:
     return {"services": {"web": web, "db": usual | {"command": SERVES_ITS_NAME}}}
 
 
-def traffic(place: Place, *words: str) -> subprocess.Popen[str]:
+@contextmanager
+def traffic(place: Place, *words: str) -> Iterator[subprocess.Popen[str]]:
     """See _traffic.py."""
     host, container = place
     command = [sys.executable, TRAFFIC, *words]
@@ -46,17 +52,36 @@ def traffic(place: Place, *words: str) -> subprocess.Popen[str]:
         command = ["nsenter", "--target", pid, "--net", *command]
     # It ends with the process that entered the host.
     command = host.inside("setpriv", "--pdeathsig", "KILL", *command)
-    return subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as program:
+        try:
+            yield program
+        finally:
+            program.kill()
 
 
-def speed(receiver: Place, address: str, sender: Place, seconds: int) -> float:
-    """Gbit/s."""
-    with traffic(receiver, "receive") as receives:
-        assert receives.stdout is not None
-        receives.stdout.readline()
-        # A new replica may not be known on the other host yet.
-        until(lambda: traffic(sender, "send", address, str(seconds)).wait() == 0)
-        return float(receives.stdout.readline())
+def meter(stack: ExitStack, receiver: Place, address: str, sender: Place, time_s: float) -> Callable[[], float]:
+    """A function that measures one connection, in Gbit/s."""
+    speeds = stack.enter_context(traffic(receiver, "receive", address)).stdout
+    requests = stack.enter_context(traffic(sender, "send", address, str(time_s))).stdin
+
+    def measure() -> float:
+        assert speeds is not None
+        print(file=requests, flush=True)
+        return float(speeds.readline())
+
+    return measure
+
+
+def unfiltered(hosts: list[Host], measure: Callable[[], float]) -> float:
+    """The result while the bridges of the hosts pass no packets to iptables, which is the default from Docker 27.3 on,
+    unless the kernel has br_netfilter built in."""
+    for host in hosts:
+        host.run("sysctl", "--quiet", "--ignore", f"{FILTERS}=0")
+    try:
+        return measure()
+    finally:
+        for host in hosts:
+            host.run("sysctl", "--quiet", "--ignore", f"{FILTERS}=1")
 
 
 def replica(host: Host, label: str) -> str:
@@ -117,18 +142,6 @@ def overlay_of_swarm(hosts: list[Host]) -> None:
     hosts[0].docker("service", "create", *words, "--name", "many", IMAGE, *SLEEP)
 
 
-@contextmanager
-def watching(places: list[Place]) -> Iterator[list[subprocess.Popen[str]]]:
-    """Programs that ask for `db` there."""
-    watchers = [traffic(place, "watch", "db", "5432") for place in places]
-    try:
-        yield watchers
-    finally:
-        for watcher in watchers:
-            watcher.kill()
-            watcher.communicate()
-
-
 def _first_answer_s(watcher: subprocess.Popen[str], page: str) -> float:
     """When it got this page."""
     assert watcher.stdout is not None
@@ -148,7 +161,8 @@ def move(cluster: HostCluster) -> float:
         for node in cluster.ask(before, "GET", "nodes")["results"]
         if node["address"].partition(":")[0] == before.address
     )
-    with watching([(host, replica(host, web)) for host in others]) as watchers:
+    with ExitStack() as stack:
+        watchers = [stack.enter_context(traffic((host, replica(host, web)), "watch", "db", "5432")) for host in others]
         cluster.ask(before, "PATCH", f"nodes/{node}", {"availability": "drain"})
         until(lambda: any(replica(host, label) for host in others))
         after = next(host for host in others if replica(host, label))
@@ -160,22 +174,48 @@ def move(cluster: HostCluster) -> float:
     return max(found_s) - started_s
 
 
+def speeds(
+    hosts: list[Host], ways: dict[str, tuple[tuple[Place, str], Place]], rounds: int, time_s: float
+) -> dict[str, list[float]]:
+    """Those of each way, from its sender to its receiver and address. The speed of the machine varies by more than the
+    ways differ, so there are many short rounds, each in another order."""
+    with ExitStack() as stack:
+        meters = {name: meter(stack, *to, sender, time_s) for name, (to, sender) in ways.items()}
+        meters["raftyard_unfiltered"] = partial(unfiltered, hosts, meters["raftyard_unencrypted"])
+        taken: dict[str, list[float]] = {name: [] for name in meters}
+        for turn in range(rounds):
+            for name in Random(turn).sample([*meters], len(meters)):
+                taken[name].append(meters[name]())
+            told = ", ".join(f"{name} {values[-1]:.2f}" for name, values in taken.items())
+            talk(f"networks: round {turn + 1} of {rounds}, in Gbit/s: {told}")
+    return taken
+
+
+def ratio(values: list[float], others: list[float]) -> dict[str, float]:
+    """The geometric mean of the ratios in each round, and its standard error."""
+    logarithms = [math.log(value / other) for value, other in zip(values, others, strict=True)]
+    mean, error = math.exp(fmean(logarithms)), pstdev(logarithms) / math.sqrt(len(logarithms))
+    return {"mean": round(mean, 3), "error": round(mean * error, 3)}
+
+
 def run(options: Options) -> dict[str, Any]:
-    """`--rounds 5 --seconds 3 --moves 5`: of each connection, and of the service."""
-    rounds, seconds, moves = (
-        number(options, "rounds", 5),
-        number(options, "seconds", 3),
+    """`--rounds 150 --milliseconds 200 --moves 5`: of each connection, and of the service."""
+    rounds, milliseconds, moves = (
+        number(options, "rounds", 150),
+        number(options, "milliseconds", 200),
         number(options, "moves", 5),
     )
     if "RAFTYARD_ENGINES" not in os.environ:
         raise UsageError("hosts need engines: .ci/engines run .venv/bin/python -m benchmarks networks")
     with three_hosts() as hosts:
         first, second, _ = hosts
+        # First, because Docker puts the firewall rules of each new network in front. Hosts of Raftyard have none of
+        # Swarm's, and Swarm's packets pass none of Raftyard's.
+        overlay_of_swarm(hosts)
         encrypted = HostCluster(hosts)
         plain = HostCluster(hosts, 9000, STACK_NETWORK="unencrypted", STACK_ADDRESSES="10.128.0.0/10")
         for name, cluster in {"encrypted": encrypted, "unencrypted": plain}.items():
             cluster.ask(first, "PUT", f"stacks/{name}", stack())
-        overlay_of_swarm(hosts)
         containers = {
             "raftyard_encrypted": ("raftyard.service=encrypted_web", "encrypted_default"),
             "raftyard_unencrypted": ("raftyard.service=unencrypted_web", "unencrypted_default"),
@@ -188,16 +228,13 @@ def run(options: Options) -> dict[str, Any]:
                 place_with_address(first, label, network),
                 place_with_address(second, label, network)[0],
             )
-        taken: dict[str, list[float]] = {name: [] for name in ways}
-        for turn in range(rounds):
-            for name, ((receiver, address), sender) in ways.items():
-                taken[name].append(speed(receiver, address, sender, seconds))
-            told = ", ".join(f"{name} {values[-1]:.2f}" for name, values in taken.items())
-            talk(f"networks: round {turn + 1} of {rounds}, in Gbit/s: {told}")
+        taken = speeds([first, second], ways, rounds, milliseconds / 1000)
         moved_s = []
         for _ in range(moves):
             moved_s.append(move(encrypted))
             talk(f"networks: a moved service answers by name after {moved_s[-1]:.2f} s")
-    return {"rounds": rounds, "moves": moves, "moved_service_s": sample(moved_s)} | {
-        f"{name}_gbit_per_s": sample(values) for name, values in taken.items()
-    }
+    return (
+        {"rounds": rounds, "moves": moves, "moved_service_s": sample(moved_s)}
+        | {f"{name}_gbit_per_s": sample(values) for name, values in taken.items()}
+        | {f"{way}_of_swarm": ratio(taken[f"raftyard_{way}"], taken["swarm"]) for way in ("unencrypted", "unfiltered")}
+    )
