@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 ROOT = Path(__file__).parents[1]
-GUIDES = ("docs/machine.md", "docs/embedding.md")
+GUIDES = ("docs/state-machines.md", "docs/embedding.md")
 
 
 def examples() -> dict[str, str]:

@@ -101,7 +101,7 @@ def test_a_group_begins_with_one_process_and_is_handed_over_to_another(tmp_path:
 
 
 def test_the_program_in_the_documentation_shares_its_jobs(tmp_path: Path) -> None:
-    page = (Path(__file__).parents[1] / "docs/hosts.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[1] / "docs/state-machines-in-processes.md").read_text(encoding="utf-8")
     program = tmp_path / "jobs.py"
     program.write_text(page.partition("```python\n")[2].partition("```")[0], encoding="utf-8")
     base, pipe = free_base(), subprocess.PIPE

@@ -95,7 +95,7 @@ class Replicated:
     A state machine needs these four methods. `apply` must be deterministic: its result may depend only on the
     commands before it, not on a clock, random numbers or files. Commands and results are plain values: numbers, text,
     bytes, lists, dicts. Whenever you change `apply`, increase the class attribute `version` (1 if there is none) and
-    keep the former class as `previous`: see docs/machine.md.
+    keep the former class as `previous`: see docs/state-machines.md.
 
     `machine` is a class, or a function without arguments, that creates a state machine. Each member has its own, and
     gets a new one after a crash. With a `data` folder, each member stores its log in a file there, synced before
@@ -105,11 +105,11 @@ class Replicated:
 
     By default, all `members` run in this process. With `me`, each runs in a process of its own, on one or several
     machines: `me` is the address of this process (HOST:PORT), `peers` are those of the others, and all have the same
-    `secret`. See docs/hosts.md.
+    `secret`. See docs/state-machines-in-processes.md.
 
     `on_change` is called with each Change that takes effect in this process, once and in the order of the log, on a
     thread of its own, so it may be slow. When the program restarts, changes after the last stored snapshot are
-    reported again: see docs/machine.md.
+    reported again: see docs/state-machines.md.
 
     `raft` sets timeouts and limits. For tests, `link` delays or loses messages between members, `disks` simulates
     faulty disks in virtual time, and `observe` is called after each step of a member.
