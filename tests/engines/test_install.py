@@ -20,6 +20,7 @@ from raftyard.cli.install.wheel import pack_wheel
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 PATIENCE_S = 60.0
+LOOPBACK = ("127.0.0.1", "[::1]")
 SERVES = "'exec python3 -m http.server $PORT'"
 ENDS = "'trap exit TERM; sleep 1000 & wait'"
 """At once, which process 1 of a container otherwise does not."""
@@ -58,15 +59,21 @@ def running(machine: Machine) -> int:
     return machine.run("raftyard ps").stdout.count(" running ")
 
 
+def answers(machine: Machine) -> bool:
+    """Whether the site does, at its port and at its domain, over IPv4 and IPv6."""
+    places = ["localhost:81", *(f"--resolve site.localhost:443:{at} https://site.localhost" for at in LOOPBACK)]
+    return all(machine.run(f"curl --fail --silent --insecure {place}").returncode == 0 for place in places)
+
+
 def test_an_installed_server_and_its_services_survive_a_restart(server: Machine) -> None:
     assert server.shell("systemd-analyze verify raftyard.service 2>&1") == ""
-    server.shell(f"raftyard service create site -p 80:80 -- sh -c {SERVES}")
+    server.shell(f"raftyard service create site -p 81:80 --domain site.localhost -- sh -c {SERVES}")
     server.shell(f"raftyard service create db --image busybox:1 -- sh -c {ENDS}")
     until(lambda: running(server) == 2, PATIENCE_S)
-    until(lambda: server.run("curl --fail --silent localhost").returncode == 0, PATIENCE_S)
+    until(lambda: answers(server), PATIENCE_S)
     server.power_off()
     server.start()
-    until(lambda: server.run("curl --fail --silent localhost").returncode == 0, PATIENCE_S)
+    until(lambda: answers(server), PATIENCE_S)
     until(lambda: running(server) == 2 and is_well(server), PATIENCE_S)
 
 

@@ -27,16 +27,22 @@ class WebAddresses(msgspec.Struct, frozen=True, kw_only=True):
 def config_of(addresses: WebAddresses, *, is_root: bool) -> str:
     """The text of the configuration file. The control socket has another name in each version of it, so that a new
     process can take over from an old one."""
-    hosts = [f"[{host}]" if ":" in host else host for host in addresses.hosts]
     https = "" if addresses.https_port == 443 else f":{addresses.https_port}"
     text = _CONFIG.format(
         # After it has opened its ports, HAProxy needs no privileges.
         user="  uid 65534\n  gid 65534\n" if is_root else "",
-        http="\n".join(f"  bind {host}:{addresses.http_port}" for host in hosts),
-        https="\n".join(f"  bind {host}:{addresses.https_port} {_TLS}" for host in hosts),
+        http="\n".join(_bind(host, addresses.http_port) for host in addresses.hosts),
+        https="\n".join(f"{_bind(host, addresses.https_port)} {_TLS}" for host in addresses.hosts),
         redirect=f"https://%[var(txn.host)]{https}%[pathq]",
     )
     return text.replace("CONTROL", f"control-{sha256(text.encode()).hexdigest()[:12]}")
+
+
+def _bind(host: str, port: int) -> str:
+    """On Linux, `::` includes all IPv4 addresses by default, and would collide with 0.0.0.0."""
+    if host == "::":
+        return f"  bind [::]:{port} v6only"
+    return f"  bind [{host}]:{port}" if ":" in host else f"  bind {host}:{port}"
 
 
 def control_of(config: str) -> str:

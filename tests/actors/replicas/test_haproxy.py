@@ -64,7 +64,7 @@ class Server:
         self.folder = folder
         self.program = self.restarted()
 
-    def restarted(self, **addresses: int) -> HAProxy:
+    def restarted(self, **addresses: object) -> HAProxy:
         """As after a restart of the program."""
         ports = {"http_port": self.http_port, "https_port": self.https_port} | addresses
         return HAProxy(self.folder, WebAddresses(**ports))
@@ -91,6 +91,21 @@ def test_a_request_goes_to_the_service_with_the_longest_path_and_says_who_asks(s
     assert "x-forwarded-for: 127.0.0.1\r\n" in seen.lower()
     assert "x-forwarded-proto: https\r\n" in seen.lower()
     assert "1.2.3.4" not in seen, "visitors cannot choose their address"
+
+
+@pytest.mark.parametrize("hosts", [("0.0.0.0", "::"), ("::", "0.0.0.0"), ("127.0.0.1", "::1")])
+def test_a_domain_answers_over_both_address_families(server: Server, hosts: tuple[str, str]) -> None:
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("this machine has no IPv6")
+    server.program = server.restarted(hosts=hosts)
+    server.program.serve((Upstream("web").at("a.test"),), {"a.test": A})
+    assert server.browser("a.test").get("/")[0] == 200
+    for address in ("127.0.0.1", "::1"):
+        with socket.create_connection((address, server.http_port), 20) as connection:
+            connection.sendall(b"GET / HTTP/1.1\r\nHost: a.test\r\n\r\n")
+            assert connection.recv(12) == b"HTTP/1.1 308"
 
 
 def test_http_leads_to_https_and_other_domains_to_nothing(server: Server) -> None:
