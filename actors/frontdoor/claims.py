@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ..errors import NoLeader
 from ..messages import LeaderClaim, LeaderResigned, node_actor
 
@@ -65,6 +67,13 @@ class Claims:
         """A node no longer leads. Its claims in later terms remain."""
         for claim in self._claims:
             if claim.node == resignation.node and claim.term <= resignation.term:
+                claim.is_current = False
+
+    def superseded(self, is_kept: Callable[[str], bool]) -> None:
+        """End the claims of earlier terms, except for the nodes that `is_kept` selects."""
+        term = max(claim.term for claim in self._claims)
+        for claim in self._claims:
+            if claim.term < term and not is_kept(claim.node):
                 claim.is_current = False
 
     def ended(self, actor: str) -> None:
