@@ -127,8 +127,9 @@ def answer(
             nodes = state.nodes()
             return _list(len(nodes), _loads(state, nodes[question.offset : question.offset + question.limit], address))
         case "health":
-            without_engine, wall_ms = ((), None) if loop is None else (loop.without_engine, loop.wall_ms())
-            return health(state, now_ms, without_engine, wall_ms)
+            if loop is None:
+                return health(state, now_ms, ())
+            return health(state, now_ms, loop.without_engine, loop.wall_ms(), loop.silent)
         case "usage":
             return None if loop is None else loop.usage_history(question.limit)
         case "settings":

@@ -8,24 +8,30 @@ from typing import Any
 from ..problems.allowing import with_joint_setting
 from ..problems.headline import Activity
 from ..problems.kinds import by_severity
-from ..problems.nodes import node_problems
+from ..problems.nodes import node_problems, silence_problems
 from ..problems.services import service_problems, still_simulated
 from ..problems.volumes import move_problems
 from ..state.machine import ClusterState
 from .backup_answers import backup_problems
+from .liveness import HOST_DOWN_AFTER_MS
 from .notifying import receiver_problems
 
 MOST = 100
 
 
 def health(
-    state: ClusterState, now_ms: int, without_engine: Collection[str], wall_ms: int | None = None
+    state: ClusterState,
+    now_ms: int,
+    without_engine: Collection[str],
+    wall_ms: int | None = None,
+    silent: tuple[str, ...] = (),
 ) -> dict[str, Any]:
     """`{"problems": the worst ones, "count": the number of all, "activity": what is going on}`. `wall_ms` is the
-    time of day, if this node leads."""
+    time of day, if this node leads. `silent`: the nodes in their grace period."""
     activity = _activity(state)
     found = [
         *node_problems(state, without_engine, activity),
+        *silence_problems(silent, HOST_DOWN_AFTER_MS // 1_000),
         *with_joint_setting(service_problems(state, now_ms)),
         *move_problems(state.node_table().moving.moves.values()),
         *(() if wall_ms is None else backup_problems(state, wall_ms)),

@@ -38,13 +38,14 @@ from ..scheduling.repair_queue import RepairQueue
 from ..state import commands
 from ..state.machine import ClusterState
 from ..state.needs import Needs
+from ..state.number_runs import Mask
 from ..state.records import CallRecord, NodeRecord, Outcome
 from ..state.task_states import TaskState
 from ..units import NS_PER_MS
 from .autoscaler import Autoscaler
 from .cron import Cron
 from .image_preparation import ImagePreparation
-from .liveness import DOWN_AFTER_MS, TICK_MS, Liveness
+from .liveness import DOWN_AFTER_MS, SILENT_AFTER_MS, TICK_MS, Liveness
 from .membership import VOTER_LOST_S, next_change
 from .progress_events import ProgressEvents
 from .reports import is_awaited, news_in, updates_of
@@ -116,6 +117,8 @@ class ControlLoop:
         """Set by each tick: all nodes receive their assignments, even if more replicas are being placed."""
         self._has_engine: dict[str, bool] = {}
         """The nodes that have reported in this term, and whether their container engine responds."""
+        self.silent: tuple[str, ...] = ()
+        """The nodes that do not answer, but whose grace period has not ended."""
         self.usage = UsageRounds(leader, term, self.clock_ms)
         self.autoscaler = Autoscaler(leader, term, self.usage)
         self.cron = Cron(leader, term)
@@ -368,8 +371,8 @@ class ControlLoop:
         head = state.head()
         if head is not None:
             return self._work(head)
-        plan, goes_on = self._repairs.next_plan(state, now_ms, self._scores)
-        if plan is None and not goes_on:
+        plan, goes_on = self._repairs.next_plan(state, now_ms, self._scores, self.silent)
+        if plan is None and not goes_on and not self.silent:
             plan = plan_preemption(state, now_ms)
         if plan is not None:
             plan, nodes = self._images.ready_part(state, plan, self._leader.context.now_ns())
@@ -421,7 +424,7 @@ class ControlLoop:
         if fault:
             return commands.FailCall(call_id=call.id, term=self.term, reason=fault)
         try:
-            plan = plan_call(state, part, self._scores)
+            plan = plan_call(state, part, self._scores, self.silent)
         except Exception as error:
             self._leader.context.log.exception("no plan call=%s cluster=%s", call.id, self._leader.cluster)
             return commands.FailCall(call_id=call.id, term=self.term, reason=f"it could not be planned: {error!r}")
@@ -452,7 +455,9 @@ class ControlLoop:
             # Only answers count. A node that requests votes because it hears no leader cannot receive assignments.
             if progress is not None and number is not None and progress.last_heard_ns > self._since_ns:
                 self._liveness.heard(number, progress.last_heard_ns)
-        down, ready = self._liveness.changes(now_ns, table.is_present, table.ready)
+        has_grace = table.is_real if table.has_real and table.spans_hosts else None
+        self._find_silent(has_grace)
+        down, ready = self._liveness.changes(now_ns, table.is_present, table.ready, has_grace)
         if down and not leader.raft.membership.is_quorum((leader.raft.member, *self._answering())):
             down = []  # The others may work, and have another leader soon. If not, they would lose their replicas.
         statuses: dict[int, Literal["ready", "down"]] = {}
@@ -471,6 +476,15 @@ class ControlLoop:
             commands.SetNodeStatus(name=table.records[number].name, status=status, term=self.term)
             for number, status in sorted(statuses.items())
         ]
+
+    def _find_silent(self, has_grace: Mask | None) -> None:
+        silent: tuple[str, ...] = ()
+        if has_grace is not None:
+            table, now_ns = self._leader.state.node_table(), self._leader.context.now_ns()
+            nodes = has_grace & table.ready & self._liveness.silent(now_ns, SILENT_AFTER_MS)
+            silent = tuple([node.name for node in table.among(nodes)])
+        if silent != self.silent:
+            self.silent, self._repairs = silent, RepairQueue()
 
     def _propose(self, missing: list[commands.Command]) -> None:
         leader = self._leader

@@ -83,6 +83,12 @@ KINDS: Mapping[str, Kind] = {
     "nodes-unreachable": Kind(
         severity="warning", sentence="{what}; {running}.", reason="{reason}", command="raftyard node list"
     ),
+    "nodes-silent": Kind(
+        severity="warning",
+        sentence="{what}.",
+        reason="Replicas there are replaced after {grace_s} s without a response. New replicas start on other nodes.",
+        command="raftyard host list",
+    ),
     "links-cut": Kind(
         severity="warning", sentence="{links} cut; {running}.", reason="", command="raftyard link restore"
     ),

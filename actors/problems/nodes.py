@@ -1,4 +1,4 @@
-"""Finds the problems of nodes in what the cluster has agreed on."""
+"""Finds the problems of nodes."""
 
 from __future__ import annotations
 
@@ -33,3 +33,10 @@ def node_problems(
                 engine=f"The container engine of {name}",
                 reason="Its replicas are replaced.",
             )
+
+
+def silence_problems(silent: tuple[str, ...], grace_s: int) -> Iterator[ProblemView]:
+    """silent: nodes that do not answer, and count as down after `grace_s`."""
+    if silent:
+        are = "is" if len(silent) == 1 else "are"
+        yield problem("nodes-silent", nodes=silent, what=f"{some(silent)} {are} not responding", grace_s=grace_s)

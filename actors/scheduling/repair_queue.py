@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ..state.commands import Plan
 from ..state.machine import ClusterState
 from ..state.slices import finished
@@ -45,8 +47,10 @@ class RepairQueue:
         """Time has passed, and some replicas may have waited for that."""
         self._is_outdated |= state.depends_on_time()
 
-    def next_plan(self, state: ClusterState, now_ms: int, scores: Scores) -> tuple[Plan | None, bool]:
-        """(the next plan or None, whether there are more services to examine)."""
+    def next_plan(
+        self, state: ClusterState, now_ms: int, scores: Scores, silent: Sequence[str] = ()
+    ) -> tuple[Plan | None, bool]:
+        """(the next plan or None, whether there are more services to examine). silent: see `plan_targets`."""
         if state.applied_index != self._index:
             self._index, self._is_outdated = state.applied_index, True
         if self._is_outdated and (self._is_at_end or self._next >= self._fewest):
@@ -56,7 +60,7 @@ class RepairQueue:
         if self._is_at_end:
             return None, False
         some, remaining = self._some(state), RemainingSize(SLICE_RUNS, SLICE_TASKS)
-        plan = finished(plan_targets(state, list(some.values()), now_ms, remaining, scores))
+        plan = finished(plan_targets(state, list(some.values()), now_ms, remaining, scores, silent))
         if remaining.left_out:
             self._next = next(place for place, target in some.items() if target.name == remaining.left_out[0])
         return plan or None, bool(plan) or self._is_outdated or not self._is_at_end

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -64,6 +65,7 @@ class ClusterHosts:
         self.under_way: list[tuple[str, str, bytes]] = []
         self.lost = ""
         """Messages to actors of the cluster with this ID do not arrive on other hosts."""
+        self._cut_off: set[str] = set()
         self.now_s = 0.0
         self._chance = random.Random(0)
         founder = HostTable(record("a", rules))
@@ -122,6 +124,15 @@ class ClusterHosts:
         if wipe:
             del self.hosts[name]
 
+    @contextmanager
+    def cut_off(self, name: str) -> Iterator[None]:
+        """All messages from and to this host are lost, and no connection closes."""
+        self._cut_off.add(identity(name))
+        try:
+            yield
+        finally:
+            self._cut_off.remove(identity(name))
+
     def lose_files(self, name: str) -> None:
         """Of its clusters; it still knows who it is."""
         host = self.hosts[name]
@@ -150,7 +161,8 @@ class ClusterHosts:
         there = next((host for name, host in self.hosts.items() if identity(name) == place), None)
         if there is None or there.table.own is None or there.table.own.address != known.address:
             return True  # Nobody listens where it was.
-        self.under_way.append((sender, place, encode(to, message)))
+        if not self._cut_off & {identity(sender), place}:
+            self.under_way.append((sender, place, encode(to, message)))
         return True
 
     # -- time
