@@ -54,5 +54,7 @@ def test_no_transfer_of_the_bank_is_lost_or_made_twice_on_either_clock() -> None
 
 
 def test_the_virtual_half_is_the_same_each_time() -> None:
-    first, second = lines_of("embedding.py"), lines_of("embedding.py")
-    assert first[: first.index("live")] == second[: second.index("live")]
+    code = "from embedding import Virtual, story\nwith Virtual(seed=7) as system: story(system)"
+    first, second = (subprocess.check_output([sys.executable, "-c", code], cwd=EXAMPLES) for _ in range(2))
+    assert b"leads" in first
+    assert first == second

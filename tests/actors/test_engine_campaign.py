@@ -17,9 +17,11 @@ from raftyard.actors.replicas.engine import Engine
 from raftyard.actors.replicas.ports.proxy_interface import SimulatedProxy
 from raftyard.actors.replicas.ports.serving_replicas import ServingReplicas
 from raftyard.actors.replicas.reconcile import reconcile
+from raftyard.actors.replicas.runtime import ObservedReplica, ReplicaKey
 from raftyard.actors.replicas.simulated import EngineFaults, SimulatedEngine, Step
 from raftyard.actors.requests import RemoveService
 from raftyard.actors.state.task_states import TaskState
+from raftyard.actors.units import ns_from_s
 
 NODES = 3
 ENGINE = "engine/container"
@@ -202,7 +204,17 @@ def test_no_task_runs_twice_whatever_happens_to_the_engine() -> None:
 
 
 def test_a_restarted_engine_waits_for_all_nodes_before_it_stops_what_the_proxy_may_still_use() -> None:
-    Story(533).tell(steps=15)
+    serving = ServingReplicas(0)
+    key = ReplicaKey("home", "0", 1)
+    seen = ObservedReplica(id="old", key=key, kind="container", state="running", digest="", ports=((80, 80),))
+    ref = serving.tell((), is_complete=False)
+    assert ref is not None
+    serving.confirmed(ref, ())
+    assert not any(serving.may_stop(seen, ns_from_s(now_s)) for now_s in (0, 11, 59))
+    ref = serving.tell((), is_complete=True)
+    assert ref is not None
+    serving.confirmed(ref, ())
+    assert serving.may_stop(seen, ns_from_s(59))
 
 
 @pytest.mark.campaign
