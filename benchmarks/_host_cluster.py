@@ -12,14 +12,24 @@ from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
 
+from dotenv import dotenv_values
+
+from raftyard.cli import install
+
 from ._hosts import Host
 from ._server import PATIENCE_S, until
 
 _JOIN = re.compile(r"raftyard (join \S+ --token \S+)")
 
 
+def installed_settings(address: str) -> dict[str, str]:
+    """Those that `raftyard install` writes for a host with this address."""
+    written = dotenv_values(Path(install.__file__).with_name("raftyard.env"))
+    return {name: value or "" for name, value in written.items()} | {"DEFAULT_HOST": address}
+
+
 class HostCluster:
-    """Its REST API has this port. Several clusters can share the hosts."""
+    """Its servers have the settings of installed ones, and REST has this port. Several clusters can share the hosts."""
 
     def __init__(
         self, hosts: list[Host], port: int = 8000, *, program: str | None = None, **settings: str
@@ -43,7 +53,7 @@ class HostCluster:
     def serve(self, host: Host, *words: str) -> None:
         """Start a server, also again."""
         program = self.program or str(Path(sys.executable).with_name("raftyard"))
-        settings = {"DEFAULT_HOST": host.address, "DOCKER_HOST": host.engine_url} | self._settings
+        settings = installed_settings(host.address) | {"DOCKER_HOST": host.engine_url} | self._settings
         host.start([program, *words, "--runtime", "container"], f"raftyard-{self._port}.log", **settings)
 
     def kill(self, host: Host) -> None:

@@ -26,7 +26,6 @@ import shutil
 import signal
 import subprocess
 import sysconfig
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -35,7 +34,7 @@ import click
 import click.testing
 import pytest
 import yaml
-from yard_process import PATIENCE_S, ROOT, by_curl, by_urllib, free_base, until
+from yard_process import PATIENCE_S, ROOT, attempts, by_curl, by_urllib, free_base, until
 
 from raftyard.actors.scenarios.plugin import pytest_addoption
 from raftyard.cli import main
@@ -258,11 +257,10 @@ class Reader:
             self._curl(command, told)
             return
         else:
-            self._run(command)
-            until_s = time.monotonic() + PATIENCE_S / 2
-            while self.asks.match(command) and not self._is(told) and time.monotonic() < until_s:
-                time.sleep(0.05)
+            for _ in attempts(PATIENCE_S / 2):
                 self._run(command)
+                if self._is(told) or not self.asks.match(command):
+                    break
         self._check(told)
 
     def _here(self, command: str) -> str:

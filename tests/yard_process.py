@@ -16,7 +16,7 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from threading import Thread
 from typing import Any, TypeVar
@@ -112,13 +112,23 @@ def refuses(folder: Path, **environment: str) -> str:
 
 def until(look: Callable[[], T | None], within_s: float = PATIENCE_S) -> T:
     """What `look` returns, as soon as it is something."""
-    end = time.monotonic() + within_s
-    while time.monotonic() < end:
-        found = look()
-        if found:
+    for _ in attempts(within_s):
+        if found := look():
             return found
-        time.sleep(0.02)
-    raise AssertionError(f"not within {within_s:g} s")
+    raise AssertionError(f"not within {within_s:g} s: {getattr(look, '__code__', look)}")
+
+
+def attempts(within_s: float) -> Iterator[None]:
+    """Yields at once, and then after growing pauses until the time is over. Many attempts start programs, which take
+    the processors from what they wait for, so pauses are also twice as long as the last attempt."""
+    begin_s = now_s = time.monotonic()
+    while True:
+        yield
+        took_s, waited_s = time.monotonic() - now_s, time.monotonic() - begin_s
+        if waited_s >= within_s:
+            return
+        time.sleep(min(1.0, max(0.01 + waited_s / 10, 2 * took_s)))
+        now_s = time.monotonic()
 
 
 def free_base() -> int:

@@ -245,23 +245,16 @@ IS_FULL = os.environ.get("RAFTYARD_CAMPAIGN") == "full"
 @pytest.mark.live
 @pytest.mark.parametrize("name", slice_of(PLAYABLE, 8))
 def test_a_story_passes_on_a_cluster_that_has_run_for_a_while(name: str, tmp_path: Path):
-    """Those of more than half a minute in full campaigns only. They promise times, and a busy machine may miss one."""
+    """Those of more than half a minute in full campaigns only. They promise times, and need an idle machine."""
     if not IS_FULL and play(read_scenario_file(stories()[name]), seed=1).t_ns > 35e9:
         pytest.skip("takes minutes of real time")
-    shown = ""
-    for attempt in range(3):
-        folder = tmp_path / str(attempt)
-        folder.mkdir()
-        fresh = Yard(folder, DATA_DIR="data")
-        try:
-            fresh.wait_for_line("leads cluster 0")
-            result = run("run", name, "--url", f"localhost:{fresh.base}")
-        finally:
-            fresh.stop()
-        if result.exit_code == 0:
-            return
-        shown = result.output
-    raise AssertionError(shown)
+    fresh = Yard(tmp_path, DATA_DIR="data")
+    try:
+        fresh.wait_for_line("leads cluster 0")
+        result = run("run", name, "--url", f"localhost:{fresh.base}")
+    finally:
+        fresh.stop()
+    assert result.exit_code == 0, result.output
 
 
 def test_the_first_leader_of_a_story_may_have_been_elected_before_it(yard: Yard, tmp_path: Path):

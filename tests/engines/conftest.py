@@ -3,36 +3,41 @@
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 from engine_case import HOME
 from network_hosts import skip_without_namespaces
+from shared_cluster import Lab, SharedCluster, print_logs
 from yard_process import ROOT, free_base, until
 
-from benchmarks._host_cluster import HostCluster
-from benchmarks._hosts import three_hosts
+from benchmarks._hosts import Host
 from raftyard.actors.replicas.containers.container_runtime import DockerRuntime
 from raftyard.actors.replicas.containers.request_body import LABEL
 from raftyard.actors.replicas.processes.process_runtime import ProcessRuntime
 from raftyard.actors.replicas.runtime import Runtime
 
 ENGINES = ("docker", "podman")
-WITHOUT_ENGINES = tuple([f"test_network_{name}.py" for name in ("campaign", "domains", "hosts", "stories")])
-"""Servers on hosts with networks of their own, which use no engine."""
-LAST = "test_new_machines.py"
-"""It deletes everything on the hosts of `host_cluster`."""
+HAS_FAILED = pytest.StashKey[bool]()
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """With `-n 2 --dist loadgroup`, one process has the tests that share the engines, and another one all others."""
+    """Mark the tests on hosts with engines. Those with new hosts come last, so that the shared ones start only once."""
     for item in items:
-        if item.path.parent == Path(__file__).parent:
-            item.add_marker(
-                pytest.mark.xdist_group("hosts" if item.path.name in WITHOUT_ENGINES else "engines")
-            )
-    items.sort(key=lambda item: item.path.name == LAST)
+        if "lab" in getattr(item, "fixturenames", ()):
+            item.add_marker(pytest.mark.hosts)
+    items.sort(key=lambda item: "new_hosts" in getattr(item, "fixturenames", ()))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if report.failed:
+        item.stash[HAS_FAILED] = True
+    return report
 
 
 @pytest.fixture
@@ -81,15 +86,36 @@ class Raftyard:
 
 
 @pytest.fixture(scope="session")
-def host_cluster() -> Iterator[HostCluster]:
-    """A cluster on three hosts. Each has a Docker engine of its own, with images of databases."""
+def lab() -> Iterator[Lab]:
     skip_without_namespaces()
-    docker = os.environ["RAFTYARD_TEST_DOCKER"]
-    subprocess.run([ROOT / ".ci" / "engines", "import", docker, "postgres"], check=True)
-    with three_hosts("postgres:15", "redis:7", "traefik/whoami") as hosts:
-        for host in hosts:  # Packets are smaller, as in a tunnel of a provider.
-            host.run("ip", "link", "set", "lan", "mtu", "1400")
-        yield HostCluster(hosts)
+    with closing(Lab()) as made:
+        yield made
+
+
+@pytest.fixture
+def cluster(lab: Lab, request: pytest.FixtureRequest) -> Iterator[SharedCluster]:
+    """An empty cluster on three hosts, which has to be well after the test. After a failure, the next test gets new
+    hosts."""
+    shared = lab.cluster()
+    yield shared
+    is_well = False
+    try:
+        if HAS_FAILED not in request.node.stash:
+            shared.reset()
+            is_well = True
+    finally:
+        if not is_well:
+            print_logs(shared.hosts)
+            lab.close()
+
+
+@pytest.fixture
+def new_hosts(lab: Lab, request: pytest.FixtureRequest) -> Iterator[list[Host]]:
+    """Three hosts without servers, for a test that changes them permanently. Its parameter names further images."""
+    hosts = lab.new_hosts(*getattr(request, "param", ()))
+    yield hosts
+    print_logs(hosts)
+    lab.close()
 
 
 @pytest.fixture(params=ENGINES)
@@ -111,6 +137,7 @@ def raftyard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Raftyar
         finally:
             program.terminate()
             program.wait(30)
+            print((tmp_path / "log").read_text())  # pytest shows it if the test fails.
 
 
 def engine_socket(engine: str) -> str:

@@ -21,6 +21,8 @@ import pytest
 from program import request
 from yard_process import until
 
+from benchmarks._host_cluster import installed_settings
+
 PROGRAMS = ("ip", "nft", "nsenter", "setpriv", "unshare")
 Direction = Literal["input", "output"]
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -87,10 +89,9 @@ class NetworkHost(Namespace):
         self.address = f"10.0.0.{number}"
         self.folder = folder
         self.folder.mkdir()
-        self.environment = {
+        self.environment = installed_settings(self.address) | {
             "PATH": f"{sysconfig.get_path('scripts')}:{os.environ['PATH']}",
             "HOME": str(folder),
-            "DEFAULT_HOST": self.address,
             "TOKEN": "secret",
         }
         self._server: subprocess.Popen[bytes] | None = None
@@ -114,10 +115,6 @@ class NetworkHost(Namespace):
     def serve(self, command: str) -> None:
         """Start a server, and wait until it answers."""
         assert self._server is None
-        self._start(command)
-        until(lambda: self._answers(command), PATIENCE_S)
-
-    def _start(self, command: str) -> None:
         with (self.folder / "log").open("ab") as log:
             self._server = subprocess.Popen(
                 self.inside("sh", "-c", f"exec {command}"),
@@ -126,16 +123,12 @@ class NetworkHost(Namespace):
                 stdout=log,
                 stderr=log,
             )
+        until(lambda: self._answers(command), PATIENCE_S)
 
     def _answers(self, command: str) -> bool:
         assert self._server is not None
-        if self._server.poll() is None:
-            return self.call("GET", "/clusters") is not None
-        # On a busy machine, the other host may take longer than joining waits for it.
-        last = self.log().splitlines()[-2:]
-        assert "is unreachable" in "".join(last), f"{self.address}$ {command}\nended: {last}"
-        self._start(command)
-        return False
+        assert self._server.poll() is None, f"{self.address}$ {command}\nended: {self.log().splitlines()[-2:]}"
+        return self.call("GET", "/clusters") is not None
 
     def log(self) -> str:
         """What its servers have printed."""
@@ -149,13 +142,23 @@ class NetworkHost(Namespace):
             self._server.wait(PATIENCE_S)
             self._server = None
 
-    def pause(self) -> None:
+    @contextmanager
+    def killed(self) -> Iterator[None]:
+        """Afterwards, the server starts again."""
+        self.end()
+        try:
+            yield
+        finally:
+            self.serve("raftyard serve")
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
         assert self._server is not None
         self._server.send_signal(signal.SIGSTOP)
-
-    def resume(self) -> None:
-        assert self._server is not None
-        self._server.send_signal(signal.SIGCONT)
+        try:
+            yield
+        finally:
+            self._server.send_signal(signal.SIGCONT)
 
     def ask(
         self, method: str, path: str, body: Any = None, key: str | None = None, timeout_s: float = 30.0
@@ -170,17 +173,19 @@ class NetworkHost(Namespace):
         status, answer = self.ask(method, path, body)
         return answer if 200 <= status < 300 else None
 
-    def lose(self, *directions: Direction) -> None:
-        """From now on, lose all packets from other hosts (input) or to them (output)."""
+    @contextmanager
+    def losing(self, *directions: Direction) -> Iterator[None]:
+        """Lose all packets from other hosts (input) or to them (output)."""
         names = {"input": "iifname", "output": "oifname"}
         chains = [
             f"chain {each} {{ type filter hook {each} priority 0; {names[each]} != lo drop; }}"
             for each in directions
         ]
         self.run("nft", "-f", "-", text="\n".join(["table inet faults {", *chains, "}", ""]))
-
-    def heal(self) -> None:
-        self.run("nft", "delete", "table", "inet", "faults")
+        try:
+            yield
+        finally:
+            self.run("nft", "delete", "table", "inet", "faults")
 
 
 @contextmanager

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import random
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
@@ -34,27 +35,21 @@ class AnyHost:
         return random.choice(self._hosts).ask(method, path, body, key, timeout_s)
 
 
-def restart(host: NetworkHost) -> None:
-    host.serve("raftyard serve")
-
-
-FAULTS: dict[str, tuple[Callable[[NetworkHost], None], Callable[[NetworkHost], None]]] = {
-    "cut off": (lambda host: host.lose("input", "output"), NetworkHost.heal),
-    "hears nothing": (lambda host: host.lose("input"), NetworkHost.heal),
-    "is not heard": (lambda host: host.lose("output"), NetworkHost.heal),
-    "paused": (NetworkHost.pause, NetworkHost.resume),
-    "killed": (NetworkHost.end, lambda host: host.serve("raftyard serve")),
+FAULTS: dict[str, Callable[[NetworkHost], AbstractContextManager[None]]] = {
+    "cut off": lambda host: host.losing("input", "output"),
+    "hears nothing": lambda host: host.losing("input"),
+    "is not heard": lambda host: host.losing("output"),
+    "paused": NetworkHost.paused,
+    "killed": NetworkHost.killed,
 }
-"""What happens to one host, and how it ends."""
+"""What happens to one host."""
 LOST_DISK = "loses its disk"
 
 
 def hurt(victim: NetworkHost, fault: str, clients: Clients) -> None:
     """The other two hosts are a majority, and have to answer all the time."""
-    begin, end = FAULTS[fault]
-    begin(victim)
-    wait_for_answers(clients)
-    end(victim)
+    with FAULTS[fault](victim):
+        wait_for_answers(clients)
     wait_for_answers(clients)
 
 

@@ -48,17 +48,15 @@ def change_without_leader(hosts: Sequence[NetworkHost], fault: str, *lost: Direc
     """Cut off the leader's host, change services on the others, and heal. Returns what was acknowledged."""
     leader = leader_of(hosts)
     others = [host for host in hosts if host is not leader]
-    leader.lose(*lost)
     acknowledged: dict[str, int] = {}
-    with ThreadPoolExecutor() as pool:
+    with ThreadPoolExecutor() as pool, leader.losing(*lost):
         # The old leader cannot acknowledge this before it reaches the others again.
         late = pool.submit(leader.call, "PUT", f"/clusters/0/services/{fault}-late", {"replicas": 1})
         for number, host in enumerate(others):
             acknowledged |= create(host, f"{fault}-{number}", number + 1)
         until(lambda: all(view_at(host).leader not in ("", leader.address) for host in others), PATIENCE_S)
         assert not late.done() or late.result() is None
-        leader.heal()
-        return acknowledged if late.result() is None else acknowledged | {f"{fault}-late": 1}
+    return acknowledged if late.result() is None else acknowledged | {f"{fault}-late": 1}
 
 
 def test_acknowledged_changes_survive_when_the_leader_is_cut_off(hosts: list[NetworkHost]) -> None:
@@ -77,12 +75,9 @@ def test_five_hosts_tolerate_one_that_hangs_and_one_that_is_cut_off(tmp_path: Pa
         start_cluster(hosts)
         leader = leader_of(hosts)
         lost, *others = [host for host in hosts if host is not leader]
-        leader.pause()
-        lost.lose("input", "output")
-        acknowledged = create(others[0], "web", 4)
-        until(lambda: all(view_at(host).leader not in ("", leader.address) for host in others), PATIENCE_S)
-        leader.resume()
-        lost.heal()
+        with leader.paused(), lost.losing("input", "output"):
+            acknowledged = create(others[0], "web", 4)
+            until(lambda: all(view_at(host).leader not in ("", leader.address) for host in others), PATIENCE_S)
         wait_for_agreement(hosts, acknowledged | create(leader, "api", 2))
 
 

@@ -6,8 +6,7 @@ import subprocess
 
 import pytest
 from engine_case import until
-
-from benchmarks._host_cluster import HostCluster
+from shared_cluster import SharedCluster
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 
@@ -15,8 +14,8 @@ PATIENCE_S = 120.0
 DOCKERFILE = "FROM busybox:1\nRUN head -c 3000000 /dev/urandom >/file\n"
 
 
-def test_an_image_that_was_built_on_one_host_runs_on_all(host_cluster: HostCluster) -> None:
-    hosts = host_cluster.hosts
+def test_an_image_that_was_built_on_one_host_runs_on_all(cluster: SharedCluster) -> None:
+    hosts = cluster.hosts
     builder = hosts[1]
     spec = {"image": "built-here", "command": ["sleep", "100000"], "stop_signal": "SIGKILL", "mode": "global"}
 
@@ -31,10 +30,7 @@ def test_an_image_that_was_built_on_one_host_runs_on_all(host_cluster: HostClust
         command = ("ps", "--no-trunc", "--filter", "label=raftyard.service=built", "--format", "{{.Image}}")
         return [host.docker(*command) for host in hosts]
 
-    try:
-        for _ in range(2):
-            id = build()
-            host_cluster.ask(hosts[0], "PUT", "services/built", spec)
-            until(lambda id=id: images() == [id] * 3, PATIENCE_S)
-    finally:
-        host_cluster.ask(hosts[0], "DELETE", "services/built")
+    for _ in range(2):
+        id = build()
+        cluster.ask(hosts[0], "PUT", "services/built", spec)
+        until(lambda id=id: images() == [id] * 3, PATIENCE_S)

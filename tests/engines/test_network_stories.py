@@ -22,8 +22,6 @@ LONG = """
 """Those that need neither other settings of the cluster nor access to its processes. Together they take minutes.
 The last one leaves hosts without nodes."""
 NAMES = SHORT + LONG if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else SHORT
-ATTEMPTS = 5
-"""Scenarios promise times, and a busy machine may miss one."""
 
 
 @pytest.fixture(scope="module")
@@ -46,11 +44,8 @@ def clear(hosts: list[NetworkHost]) -> None:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_scenario_passes(name: str, hosts: list[NetworkHost]) -> None:
-    asked, shown = hosts[1], ""
-    for _ in range(ATTEMPTS):
-        clear(hosts)
-        shown = asked.shell(f"raftyard scenario run {name} --url {asked.address}:8000", code=None)
-        print(shown)
-        if "passed  " in shown:
-            return
-    raise AssertionError(shown)
+    """Scenarios promise times, so this needs an idle machine."""
+    asked = hosts[1]
+    clear(hosts)
+    shown = asked.shell(f"raftyard scenario run {name} --url {asked.address}:8000", code=None)
+    assert "passed  " in shown, shown

@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
 
 import pytest
 from engine_case import until
+from shared_cluster import SharedCluster
 
-from benchmarks._host_cluster import HostCluster
 from benchmarks._hosts import Host
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(600)]
@@ -102,7 +102,7 @@ def raftyard(host: Host, *words: str) -> str:
     return ran.stdout
 
 
-def places(cluster: HostCluster, database: str) -> list[str]:
+def places(cluster: SharedCluster, database: str) -> list[str]:
     """The addresses of the nodes that run it."""
     tasks = cluster.ask(cluster.hosts[0], "GET", f"services/accounts_{database}/tasks")["results"]
     return [task["node"] for task in tasks if task["state"] == "RUNNING"]
@@ -139,41 +139,40 @@ class Runs:
         return sorted(found)
 
 
-@pytest.fixture(scope="module")
-def runs(host_cluster: HostCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Runs]:
-    runs = Runs(host_cluster.hosts, tmp_path_factory.mktemp("runs"))
+@pytest.fixture
+def runs(cluster: SharedCluster, tmp_path: Path) -> Iterator[Runs]:
+    runs = Runs(cluster.hosts, tmp_path)
     yield runs
     runs.end()
 
 
-@pytest.fixture(scope="module")
-def clients(host_cluster: HostCluster, runs: Runs) -> Iterator[list[Client]]:
-    """One for each database, on the last host. They write during all tests here."""
-    first, _, last = host_cluster.hosts
-    host_cluster.ask(first, "PUT", "stacks/accounts", STACK)
+@pytest.fixture
+def clients(cluster: SharedCluster) -> Iterator[list[Client]]:
+    """One for each database, on the last host."""
+    first, _, last = cluster.hosts
+    cluster.ask(first, "PUT", "stacks/accounts", STACK)
     clients = [Client(last, database) for database in COMMANDS]
     yield clients
     for client in clients:
         client.end()
-    host_cluster.ask(first, "DELETE", "stacks/accounts")
 
 
 def test_databases_move_without_losing_an_acknowledged_write(
-    host_cluster: HostCluster, runs: Runs, clients: list[Client]
+    cluster: SharedCluster, runs: Runs, clients: list[Client]
 ) -> None:
-    hosts = host_cluster.hosts
+    hosts = cluster.hosts
     for client in clients:
         client.goes_on()
-    [before] = places(host_cluster, "postgres")
+    [before] = places(cluster, "postgres")
     target = next(node for host in hosts if (node := f"{host.address}:8001") != before)
     for volume in ("accounts_keys", "accounts_rows"):
         print(raftyard(hosts[0], "volume", "move", volume, target))
     for client in clients:
         client.goes_on()
-    assert places(host_cluster, "redis") == places(host_cluster, "postgres") == [target]
+    assert places(cluster, "redis") == places(cluster, "postgres") == [target]
     print(raftyard(hosts[0], "node", "drain", target, "--move-volumes"))
     until(
-        lambda: all(places(host_cluster, database) not in ([], [target]) for database in COMMANDS), PATIENCE_S
+        lambda: all(places(cluster, database) not in ([], [target]) for database in COMMANDS), PATIENCE_S
     )
     for client in clients:
         client.goes_on()
@@ -182,39 +181,25 @@ def test_databases_move_without_losing_an_acknowledged_write(
         times = runs.of(f"accounts_{database}")
         assert len(times) in (2, 3)
         assert all(end < start for (_, end), (start, _) in pairwise(times)), "two at a time"
-    host_cluster.ask(hosts[0], "PATCH", f"nodes/{target}", {"availability": "active"})  # for the next tests
 
 
 def test_no_failure_of_a_host_loses_an_acknowledged_write(
-    host_cluster: HostCluster, clients: list[Client]
+    cluster: SharedCluster, clients: list[Client]
 ) -> None:
     """Databases wait for the host with their data: after a partition, a reboot and a power failure."""
-    first, home, last = host_cluster.hosts
+    first, home, last = cluster.hosts
+    for client in clients:
+        client.goes_on()
     for volume in ("accounts_keys", "accounts_rows"):
         raftyard(first, "volume", "move", volume, f"{home.address}:8001")
-
-    def fail(end: Callable[[], None], begin: Callable[[], None]) -> None:
+    for fault in (cluster.cut_off, cluster.rebooting, cluster.without_power):
         for client in clients:
             client.goes_on()
-        end()
-        until(lambda: "which is down" in raftyard(first, "volume", "inspect", "accounts_rows"), PATIENCE_S)
-        begin()
-
-    def turn_on() -> None:
-        home.restart()
-        home.run("ip", "link", "set", "lan", "mtu", "1400")
-        host_cluster.serve(home, "serve")
-
-    fail(lambda: home.run("ip", "link", "set", "lan", "down"), lambda: home.run("ip", "link", "set", "lan", "up"))
-    fail(home.shut_down, turn_on)
-    fail(home.end, turn_on)
+        with fault(home):
+            until(lambda: "which is down" in raftyard(first, "volume", "inspect", "accounts_rows"), PATIENCE_S)
     for client in clients:
         client.goes_on()
         assert client.missing() == set()
     others = (first, last)
     until(lambda: not any("accounts_" in host.docker("volume", "ls") for host in others), PATIENCE_S)
-
-    def problems() -> list[str]:
-        return [one["kind"] for one in host_cluster.ask(first, "GET", "health")["problems"]]
-
-    until(lambda: "network-divided" not in problems(), PATIENCE_S)
+    until(lambda: "network-divided" not in [one["kind"] for one in cluster.problems()], PATIENCE_S)

@@ -59,12 +59,10 @@ def replace_disk(host: Host) -> None:
     (host.folder / "raftyard-8000.log").unlink()
 
 
-def test_three_new_machines_continue_with_the_backups(host_cluster: HostCluster, tmp_path: Path) -> None:
-    """By the commands in docs/data.md. This is the last test with these hosts, because it deletes what they have."""
-    hosts = first, second, _ = host_cluster.hosts
-    for host in hosts:
-        host_cluster.kill(host)
-        replace_disk(host)
+@pytest.mark.parametrize("new_hosts", [["postgres:15"]], indirect=True, ids=["postgres"])
+def test_three_new_machines_continue_with_the_backups(new_hosts: list[Host], tmp_path: Path) -> None:
+    """By the commands in docs/data.md."""
+    hosts = first, second, _ = new_hosts
     cluster = HostCluster(hosts, ALLOW_MOUNTS=str(tmp_path))
     cluster.ask(first, "PUT", "stacks/shop", stack(tmp_path / "volumes"))
     until(lambda: query(hosts, "CREATE TABLE orders AS SELECT 42 AS number"), PATIENCE_S)

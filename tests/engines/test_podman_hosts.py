@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 
 PATIENCE_S = 120.0
 NAME = "mixed"
-"""Of the stack. No other test may use it, because `host_cluster` keeps its stacks in the same engines."""
+"""Of the stack."""
 PODMAN_FOLDERS = ("/run/containers", "/run/libpod", "/run/netns", "/etc/containers/networks", "/dev/shm")
 """Where every Podman writes, whatever it is told."""
 
@@ -74,11 +74,10 @@ def fetched(host: Host, name: str) -> str:
     return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
 
 
-def test_networks_span_hosts_with_docker_and_podman(host_cluster: HostCluster, podman_folder: Path) -> None:
-    """A second cluster on the same machines, with addresses of its own."""
-    docker, _, last = host_cluster.hosts
+def test_networks_span_hosts_with_docker_and_podman(podman_folder: Path, new_hosts: list[Host]) -> None:
+    docker, _, last = new_hosts
     podman = with_podman(last, podman_folder)
-    cluster = HostCluster([docker, podman], 9000, STACK_ADDRESSES="10.128.0.0/10")
+    cluster = HostCluster([docker, podman], STACK_ADDRESSES="10.128.0.0/10")
     places = {"here": docker, "there": podman}
     nodes = {
         name: node["id"]
@@ -113,5 +112,3 @@ def test_networks_span_hosts_with_docker_and_podman(host_cluster: HostCluster, p
 
     cluster.ask(docker, "DELETE", f"stacks/{NAME}")
     until(lambda: podman.docker("ps", "--all", "--quiet") == "", PATIENCE_S)
-    for host in cluster.hosts:
-        cluster.stop(host)

@@ -31,7 +31,7 @@ pytestmark = [
 RELEASED = "aec7f83"
 PATIENCE_S = 120.0
 NAME, PORT = "released", 8180
-"""Of the stack. No other test may use them, because `host_cluster` keeps its stacks on the same hosts."""
+"""Of the stack."""
 SERVES = "echo $(hostname) >/tmp/index.html; exec httpd -f -p 80 -h /tmp"
 USUAL = {"image": "busybox:1", "command": ["sh", "-c", SERVES], "init": True}
 UPDATE = {"order": "start-first", "monitor": "1s"}
@@ -123,11 +123,9 @@ def set_availability(cluster: HostCluster, wish: str) -> None:
         cluster.ask(first, "PATCH", f"nodes/{node['id']}", {"availability": wish})
 
 
-def test_an_upgrade_restarts_no_replica_and_loses_no_request(
-    host_cluster: HostCluster, released: str
-) -> None:
-    hosts = host_cluster.hosts
-    cluster = HostCluster(hosts, 9000, program=released, STACK_ADDRESSES="10.128.0.0/10")
+def test_an_upgrade_restarts_no_replica_and_loses_no_request(new_hosts: list[Host], released: str) -> None:
+    hosts = new_hosts
+    cluster = HostCluster(hosts, program=released)
     cluster.ask(hosts[0], "PUT", f"stacks/{NAME}", STACK)
     until(lambda: sum(len(replicas(host)) for host in hosts) == 4, PATIENCE_S)
     before = [replicas(host) for host in hosts]

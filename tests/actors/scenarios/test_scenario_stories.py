@@ -13,7 +13,6 @@ import yaml
 
 from raftyard.actors.parsing.yaml_document import Document
 from raftyard.actors.scenarios import (
-    Outcome,
     WrongScenario,
     as_yaml,
     describe_stories,
@@ -56,22 +55,17 @@ def test_a_story_passes_on_many_seeds(name: str):
 @pytest.mark.campaign
 @pytest.mark.live
 def test_every_story_passes_on_the_live_clock(caplog: pytest.LogCaptureFixture):
-    """Many at a time, for most of it is waiting; those of minutes in `.ci/long` only."""
+    """Several at a time, because they mostly wait. They promise times, and need an idle machine."""
     caplog.set_level(logging.CRITICAL, "raftyard")  # what is killed on purpose says so
 
-    def live(name: str) -> Outcome | None:
-        read = read_scenario_file(stories()[name])
-        is_short = play(read, seed=SEED).t_ns < 35e9
-        return play(read, seed=SEED, clock="live") if is_short or CAMPAIGN == 100 else None
-
+    # First on the virtual clock, which would take the processor from those in real time.
+    every = [read_scenario_file(stories()[name]) for name in NAMES]
+    chosen = [read for read in every if CAMPAIGN == 100 or play(read, seed=SEED).t_ns < 35e9]
     with ThreadPoolExecutor(6) as pool:
-        outcomes = [outcome for outcome in pool.map(live, NAMES) if outcome is not None]
+        outcomes = [*pool.map(lambda read: play(read, seed=SEED, clock="live"), chosen)]
     assert len(outcomes) > 15
-    # Stories promise times, and a machine that plays six of them beside other things may miss one: again, alone.
-    late = [outcome for outcome in outcomes if not outcome.passed]
-    again = [play(read_scenario_file(outcome.file), seed=SEED, clock="live") for outcome in late]
-    failed = [told(outcome) for outcome in again if not outcome.passed]
-    assert not failed and len(late) <= 5, "\n".join((*failed, *map(told, late)))
+    failed = [told(outcome) for outcome in outcomes if not outcome.passed]
+    assert not failed, "\n".join(failed)
 
 
 def test_there_are_twenty_and_each_says_what_happens():
