@@ -6,7 +6,6 @@ import io
 import os
 import posixpath
 import re
-import sys
 import tarfile
 from contextlib import suppress
 from pathlib import Path
@@ -21,18 +20,13 @@ from raftyard.api.client import Client
 from .channels import MOST_SENT, Channel
 from .client import Failed, Invalid
 from .client_commands import with_client
+from .extraction import extract
 from .replica_names import running_replica
 
 _PLACE = re.compile(r"(?P<replica>[^/:]+):(?P<path>.*)", re.DOTALL)
 _MISSING = (126, 127)
 _MOST_SAID = 500
 """The number of bytes of its errors that are shown."""
-_UNSAFE = tuple(
-    getattr(tarfile, name)
-    for name in ("AbsoluteLinkError", "LinkOutsideDestinationError", "SpecialFileError")
-    if hasattr(tarfile, name)
-)
-"""Links to something outside of the copy, which is something else here, and devices."""
 
 
 class _Place(NamedTuple):
@@ -125,8 +119,6 @@ def _run(client: Client, task: int, *command: str) -> bool:
 
 
 def _fetch(client: Client, source: _Place, target: Path) -> None:
-    if not hasattr(tarfile, "data_filter"):
-        raise Failed(f"this needs Python 3.11.4 or later, not {sys.version.split()[0]}")
     assert source.replica is not None
     folder, name = posixpath.split(posixpath.normpath(source.path))
     if _is_content(source.path) or name in ("", ".."):
@@ -145,10 +137,8 @@ def _fetch(client: Client, source: _Place, target: Path) -> None:
                     member.name = _renamed(member.name, name, renamed)
                     if member.islnk():
                         member.linkname = _renamed(member.linkname, name, renamed)
-                    try:
-                        archive.extract(member, into, filter="data")
-                    except _UNSAFE as error:
-                        click.echo(f"raftyard: not copied: {error}", err=True)
+                    if reason := extract(archive, member, into):
+                        click.echo(f"raftyard: not copied: {reason}", err=True)
         except tarfile.ReadError:
             reader.finish()
             raise
