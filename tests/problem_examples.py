@@ -141,7 +141,7 @@ EXAMPLES = {
         running="all 3 replicas are running",
     ),
     "node_1 is not responding.": problem(
-        "nodes-silent", nodes=("node_1",), what="node_1 is not responding", grace_s=10
+        "nodes-silent", nodes=("node_1",), what="node_1 is not responding", grace_s=10, unless=""
     ),
     "2 links are cut; all 3 replicas are running.": problem(
         "links-cut", links="2 links are", running="all 3 replicas are running"

@@ -31,7 +31,7 @@ def health(
     activity = _activity(state)
     found = [
         *node_problems(state, without_engine, activity),
-        *silence_problems(silent, HOST_DOWN_AFTER_MS // 1_000),
+        *silence_problems(state, silent, HOST_DOWN_AFTER_MS // 1_000),
         *with_joint_setting(service_problems(state, now_ms)),
         *move_problems(state.node_table().moving.moves.values()),
         *(() if wall_ms is None else backup_problems(state, wall_ms)),

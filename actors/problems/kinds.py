@@ -86,7 +86,7 @@ KINDS: Mapping[str, Kind] = {
     "nodes-silent": Kind(
         severity="warning",
         sentence="{what}.",
-        reason="Replicas there are replaced after {grace_s} s without a response. New replicas start on other nodes.",
+        reason="After {grace_s} s without a response, replicas there are replaced{unless}.",
         command="raftyard host list",
     ),
     "links-cut": Kind(

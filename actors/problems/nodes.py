@@ -35,8 +35,23 @@ def node_problems(
             )
 
 
-def silence_problems(silent: tuple[str, ...], grace_s: int) -> Iterator[ProblemView]:
+def silence_problems(state: ClusterState, silent: tuple[str, ...], grace_s: int) -> Iterator[ProblemView]:
     """silent: nodes that do not answer, and count as down after `grace_s`."""
-    if silent:
-        are = "is" if len(silent) == 1 else "are"
-        yield problem("nodes-silent", nodes=silent, what=f"{some(silent)} {are} not responding", grace_s=grace_s)
+    if not silent:
+        return
+    table = state.node_table()
+    volumes = tuple(
+        [
+            name
+            for name in table.volumes
+            if (nodes := table.among(table.using(*table.engines_with(name)) & table.ready))
+            and all(node.name in silent for node in nodes)
+        ]
+    )
+    yield problem(
+        "nodes-silent",
+        nodes=silent,
+        what=f"{some(silent)} {'is' if len(silent) == 1 else 'are'} not responding",
+        grace_s=grace_s,
+        unless=f", except those that need the data of {some(volumes, 'volume')}" if volumes else "",
+    )

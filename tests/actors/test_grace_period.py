@@ -14,6 +14,8 @@ from raftyard.actors.requests import ChangeStack, DescribeHealth
 from raftyard.actors.state.task_states import TaskState
 from raftyard.actors.units import NS_PER_MS
 
+pytestmark = pytest.mark.slow
+
 
 def deploy(hosts: ClusterHosts, by: str = "a", **replicas: int) -> None:
     services = {name: {"image": "web", "deploy": {"replicas": count}} for name, count in replicas.items()}
@@ -72,6 +74,20 @@ def test_a_lost_host_is_reported_after_two_seconds_and_replaced_after_ten(hosts:
     assert "node_2" in running(hosts).values()
     hosts.until(lambda: len(running(hosts)) == 3 and "node_2" not in running(hosts).values(), 3)
     assert kinds(hosts) == ["nodes-unreachable"]
+
+
+def test_the_status_names_the_volumes_that_only_a_silent_host_has(hosts: ClusterHosts) -> None:
+    def on(node: str, volume: str) -> dict[str, object]:
+        placement = {"constraints": [f"node.name == {node}"]}
+        return {"image": "db", "volumes": [f"{volume}:/data"], "deploy": {"placement": placement}}
+
+    services = {"db": on("node_2", "rows"), "cache": on("node_1", "keys")}
+    hosts.ask("a", ChangeStack(stack="bank", body={"services": services, "volumes": {"rows": {}, "keys": {}}}))
+    hosts.until(lambda: running(hosts, "bank_db") and running(hosts, "bank_cache"))
+    hosts.kill("c")
+    hosts.run(2.2)
+    health: Any = hosts.ask("a", DescribeHealth())
+    assert health["problems"][0]["reason"].endswith("replaced, except those that need the data of bank_rows.")
 
 
 def test_new_replicas_avoid_a_silent_host(hosts: ClusterHosts) -> None:
