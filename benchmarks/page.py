@@ -51,7 +51,7 @@ def browser() -> Iterator[Any]:
     try:
         from playwright.sync_api import sync_playwright
     except ImportError:
-        raise RuntimeError("page needs Playwright: pip install -e '.[test]'") from None
+        raise RuntimeError("page needs Playwright: pip install -e '.[test-all]'") from None
     with sync_playwright() as playwright:
         launched = playwright.chromium.launch(executable_path=path, args=["--disable-gpu"])
         try:

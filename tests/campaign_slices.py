@@ -5,7 +5,10 @@ from collections.abc import Sequence
 from random import Random
 from typing import TypeVar
 
+import pytest
+
 Case = TypeVar("Case", int, str)
+only_in_full = pytest.mark.skipif(os.environ.get("RAFTYARD_CAMPAIGN") != "full", reason="long; .ci/long runs it")
 
 
 def slice_of(cases: Sequence[Case], size: int) -> list[Case]:

@@ -15,6 +15,8 @@ from benchmarks._members import FRONT, WhoLeads, start_members
 from benchmarks._processes import Processes
 from raftyard.actors import Virtual
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def system() -> Iterator[Virtual]:

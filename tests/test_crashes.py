@@ -19,6 +19,8 @@ from program import Program, program
 from raftyard.actors.scenarios.checkers.linearizability import NotLinearizable
 from raftyard.actors.scenarios.histories import Operation
 
+pytestmark = pytest.mark.slow
+
 ROUND = 5
 """Faults after which the clients turn to another shared service: a history is short enough to be checked."""
 FAULTS = ("kill", "pause", "kill at start", "kill while paused")

@@ -18,7 +18,7 @@ from raftyard.actors.replicas.domains.haproxy import HAProxy
 from raftyard.actors.state.certificates import without_key
 
 HAS_HAPROXY = shutil.which("haproxy", path="/usr/sbin:" + os.environ["PATH"]) is not None
-pytestmark = pytest.mark.skipif(not HAS_HAPROXY, reason="apt-get install haproxy")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not HAS_HAPROXY, reason="apt-get install haproxy")]
 REPLICA = """
 import os
 from http.server import BaseHTTPRequestHandler, HTTPServer

@@ -23,6 +23,8 @@ from raftyard.actors import RaftyardError
 from raftyard.actors.scenarios.checkers.linearizability import check
 from raftyard.actors.scenarios.histories import History, Operation
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("zmq", reason="pip install -e '.[test]'")
 
 

@@ -14,6 +14,8 @@ from pathlib import Path
 import pytest
 from yard_process import Reply, Yard, free_base, send, until
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("zmq", reason="pip install -e '.[test]'")
 
 CAN_MOUNT = subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode == 0

@@ -15,6 +15,8 @@ from threading import Event
 import pytest
 from yard_process import RUN, Reply, Yard, free_base, until
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("zmq", reason="pip install -e '.[test]'")
 
 NEXT = Path(__file__).with_name("next_version.py")

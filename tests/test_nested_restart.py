@@ -3,8 +3,11 @@
 from pathlib import Path
 from typing import Any
 
+import pytest
 from program import Program, program
 from test_restart import raftyard
+
+pytestmark = pytest.mark.slow
 
 INNER = "0.inner"
 NESTED = {"container": {"name": "inner", "replicas": 3, "slots": 20, "cluster": {}}}

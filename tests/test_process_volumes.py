@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
 from test_host_processes import Hosts
 from yard_process import RUN, Reply, Yard, send, until
+
+pytestmark = pytest.mark.slow
 
 WRITES = "echo started >>$RAFTYARD_ROOT/data/log; exec sleep 1000"
 
@@ -47,9 +51,13 @@ class ProcessHosts(Hosts):
 
     def starts(self) -> dict[str, int]:
         """How many replicas have written to a volume, by host."""
-        found = self.folder.glob("*/data/.runtimes/volumes/**/log")
-        files = {file.relative_to(self.folder).parts[0]: file for file in found}
-        return {host: len(file.read_text().splitlines()) for host, file in sorted(files.items())}
+        found = {}
+        for volumes in sorted(self.folder.glob("*/data/.runtimes/volumes")):
+            # Servers delete volumes meanwhile, which os.walk tolerates, unlike Path.glob.
+            for folder, _, _ in os.walk(volumes):
+                with suppress(FileNotFoundError):
+                    found[volumes.parents[2].name] = len(Path(folder, "log").read_text().splitlines())
+        return found
 
 
 @pytest.fixture(scope="module")

@@ -49,11 +49,13 @@ def loaded_by(statement: str) -> set[str]:
     return set(ran.stdout.split())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("module", ["raftyard.actors", "raftyard.cli.settings"])
 def test_a_light_module_loads_nothing_heavy(module: str) -> None:
     assert not loaded_by(f"import {module}")
 
 
+@pytest.mark.slow
 def test_a_lazy_name_loads_what_it_needs_when_it_is_used() -> None:
     assert "pykka" in loaded_by("from raftyard.actors import Virtual")
 

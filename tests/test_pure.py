@@ -28,6 +28,7 @@ def breaches(source: str) -> Iterator[str]:
             yield f"line {node.iter.lineno}: iterates over a set, whose order differs from process to process"
 
 
+@pytest.mark.slow
 def test_the_pure_folders_do_not_depend_on_hash_order() -> None:
     texts = {file: file.read_text(encoding="utf-8") for file in FILES}
     assert not [

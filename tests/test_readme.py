@@ -72,6 +72,7 @@ def test_the_placement_snippet_prints_what_its_comments_say() -> None:
     assert printed.getvalue().splitlines() == re.findall(r"^(?:print.*  )?# (.*)$", snippet, re.MULTILINE)
 
 
+@pytest.mark.slow
 def test_the_example_prints_in_virtual_time_what_the_transcript_shows() -> None:
     found = re.search(
         r"^\$ .venv/bin/python (examples/embedding.py)\n(.*?)^live$", EMBEDDING, re.MULTILINE | re.DOTALL
@@ -83,6 +84,7 @@ def test_the_example_prints_in_virtual_time_what_the_transcript_shows() -> None:
     assert masked(ran.stdout).startswith(masked(found[2]))
 
 
+@pytest.mark.slow
 def test_the_scenario_prints_what_the_transcript_shows_and_the_same_digest_each_time() -> None:
     found = re.search(r"^\$ (raftyard scenario run [^\n]* --seed 7)\n(.*?)^```$", SCENARIOS, re.MULTILINE | re.DOTALL)
     assert found

@@ -12,6 +12,8 @@ import pytest
 from program import Program, program
 from yard_process import free_base
 
+pytestmark = pytest.mark.slow
+
 SERVER = "import os; from http.server import *; "
 SERVER += "HTTPServer(('127.0.0.1', int(os.environ['PORT'])), SimpleHTTPRequestHandler).serve_forever()"
 

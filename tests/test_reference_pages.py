@@ -17,6 +17,7 @@ def pages() -> dict[Path, str]:
     return generate.pages()
 
 
+@pytest.mark.slow
 def test_the_tables_of_fields_and_requests_are_up_to_date(pages: dict[Path, str]) -> None:
     outdated = [file.name for file, text in pages.items() if file.read_text(encoding="utf-8") != text]
     assert not outdated, "regenerate the tables with: .venv/bin/python docs/generate.py"

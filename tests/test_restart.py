@@ -19,6 +19,8 @@ from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import DataFolder, HomeFile
 from raftyard.cli.backups import CannotCopy, backup, restore
 
+pytestmark = pytest.mark.slow
+
 SERVICE = "/clusters/0/service"
 
 

@@ -94,6 +94,7 @@ def port_of(address: str) -> int:
     return int(address.rpartition(":")[2])
 
 
+@pytest.mark.slow
 def test_before_the_install_run_py_says_how_to_install_in_one_line() -> None:
     # -I -S: an interpreter that sees no site-packages, as on a machine with nothing of ours.
     ran = subprocess.run(
@@ -105,6 +106,7 @@ def test_before_the_install_run_py_says_how_to_install_in_one_line() -> None:
     assert "python3 -m venv .venv && .venv/bin/pip install -e . && .venv/bin/python run.py" in ran.stderr
 
 
+@pytest.mark.slow
 def test_the_program_prints_where_it_listens_and_which_node_leads(yard: Yard) -> None:
     took_s = time.monotonic() - yard.began
     base = yard.base
@@ -218,6 +220,7 @@ def check_cluster(body: Any, addresses: list[str]) -> None:
     assert isinstance(body["services"], list)
 
 
+@pytest.mark.slow
 def test_a_leader_cut_off_on_its_own_port_is_replaced_and_no_replica_is_lost_or_doubled(yard: Yard) -> None:
     cluster = OwnCluster(yard, 5)
     cluster.submit({"container": {"name": "web", "replicas": 25}})
@@ -257,6 +260,7 @@ def spread_of(cluster: OwnCluster) -> dict[str, int]:
     return spread
 
 
+@pytest.mark.slow
 def test_clusters_come_and_go_with_their_ports(yard: Yard) -> None:
     made = yard.call("POST", "/clusters", {"nodes": 3})
     assert made.status == 201
@@ -280,6 +284,7 @@ def test_clusters_come_and_go_with_their_ports(yard: Yard) -> None:
     assert until(lambda: all(is_free(port) for port in ports))
 
 
+@pytest.mark.slow
 def test_the_example_response_of_the_documentation_has_the_fields_of_a_real_one(yard: Yard) -> None:
     cluster = OwnCluster(yard, nodes=5)
     cluster.submit({"container": {"id": 5, "replicas": 25}})
@@ -303,6 +308,7 @@ def names_of(value: Any, path: str = "$") -> set[str]:
     } or {path}
 
 
+@pytest.mark.slow
 def test_any_node_takes_a_service_call(yard: Yard) -> None:
     cluster = OwnCluster(yard, 3)
     follower = next(address for address in cluster.addresses if address != cluster.leader)
@@ -313,6 +319,7 @@ def test_any_node_takes_a_service_call(yard: Yard) -> None:
     assert yard.call("DELETE", cluster.path).status == 200
 
 
+@pytest.mark.slow
 def test_a_burst_of_calls_is_carried_out_each_once(yard: Yard) -> None:
     # The original executed 10 of 200.
     cluster = OwnCluster(yard, 3)
@@ -330,6 +337,7 @@ def test_a_burst_of_calls_is_carried_out_each_once(yard: Yard) -> None:
     assert yard.call("DELETE", cluster.path).status == 200
 
 
+@pytest.mark.slow
 def test_a_follower_that_was_cut_off_takes_nothing_away_when_it_is_back(yard: Yard) -> None:
     # The original's wins the next election with an empty log.
     cluster = OwnCluster(yard, 3)
@@ -350,6 +358,7 @@ def caught_up(node: Reply, cluster: Any) -> Any:
     return node.body["log"] if node.body["commit_index"] >= committed else None
 
 
+@pytest.mark.slow
 def test_an_address_may_be_spelt_as_a_number(yard: Yard) -> None:
     cluster = OwnCluster(yard, 3)
     first, second, _ = cluster.addresses
@@ -359,6 +368,7 @@ def test_an_address_may_be_spelt_as_a_number(yard: Yard) -> None:
     assert yard.call("DELETE", cluster.path).status == 200
 
 
+@pytest.mark.slow
 def test_without_a_leader_its_questions_are_503_and_stats_still_answer(yard: Yard) -> None:
     cluster = OwnCluster(yard, 3)
     cluster.set_cables(0)
@@ -377,6 +387,7 @@ def test_without_a_leader_its_questions_are_503_and_stats_still_answer(yard: Yar
     assert yard.call("DELETE", cluster.path).status == 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "path", "body", "status", "said"),
     [
@@ -422,18 +433,21 @@ def test_a_mistake_is_named_with_what_to_do(
     assert answer.body["hint"]
 
 
+@pytest.mark.slow
 def test_a_misspelled_field_is_named_with_its_path(yard: Yard) -> None:
     answer = yard.curl(MISTYPED)
     assert (answer.status, answer.body["detail"]) == (422, "unknown field replcas")
     assert answer.body["errors"][0]["path"] == "$.container.replcas"
 
 
+@pytest.mark.slow
 def test_a_body_that_is_not_json_is_a_400(yard: Yard) -> None:
     answer = yard.curl(JSON + "'{\"container\": ' localhost:8000/clusters/0/service")
     assert answer.status == 400
     assert answer.body["detail"].startswith("the body is not JSON")
 
 
+@pytest.mark.slow
 def test_a_node_on_a_port_that_is_taken_is_a_409(yard: Yard) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
@@ -443,6 +457,7 @@ def test_a_node_on_a_port_that_is_taken_is_a_409(yard: Yard) -> None:
     assert port not in [node["stats"]["port"] for node in yard.get("/clusters/0/stats").body["nodes"]]
 
 
+@pytest.mark.slow
 def test_a_second_run_on_the_same_port_says_which_and_how_to_change_it(yard: Yard, tmp_path: Path) -> None:
     said = refuses(tmp_path, PORT=str(yard.base))
     assert said == (
@@ -451,12 +466,14 @@ def test_a_second_run_on_the_same_port_says_which_and_how_to_change_it(yard: Yar
     )
 
 
+@pytest.mark.slow
 def test_a_node_s_port_that_is_taken_is_named_too(tmp_path: Path) -> None:
     base = free_base()
     with socket.create_server(("127.0.0.1", base + 3)):
         assert f"port {base + 3} of node_2 is in use" in refuses(tmp_path, PORT=str(base))
 
 
+@pytest.mark.slow
 def test_a_bad_setting_is_named_with_what_was_expected(tmp_path: Path) -> None:
     assert refuses(tmp_path, PORT="80x") == (
         "raftyard: PORT=80x: expected a whole number from 1 to 65535; set PORT in .env or the environment"
@@ -465,18 +482,21 @@ def test_a_bad_setting_is_named_with_what_was_expected(tmp_path: Path) -> None:
     assert "NODES=none" in refuses(tmp_path)
 
 
+@pytest.mark.slow
 def test_an_address_that_others_can_reach_needs_a_token(tmp_path: Path) -> None:
     said = refuses(tmp_path, DEFAULT_HOST="0.0.0.0", PORT=str(free_base()))
     assert "DEFAULT_HOST=0.0.0.0" in said
     assert "TOKEN" in said
 
 
+@pytest.mark.slow
 def test_an_address_that_the_machine_has_not_is_named_with_its_setting(tmp_path: Path) -> None:
     said = refuses(tmp_path, DEFAULT_HOST="203.0.113.5", TOKEN="t" * 32, PORT=str(free_base()))
     assert "DEFAULT_HOST=203.0.113.5" in said
     assert "203.0.113.5 is not an address of this machine; use one of its own" in said
 
 
+@pytest.mark.slow
 def test_nodes_answer_on_every_address_of_the_machine_and_are_known_by_each(
     tmp_path: Path,
 ) -> None:
@@ -495,6 +515,7 @@ def test_nodes_answer_on_every_address_of_the_machine_and_are_known_by_each(
     assert code == 0, errors
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux lets `kill` select a thread")
 @pytest.mark.parametrize("options", [(), ("--processes",)])
 def test_a_signal_ends_it_whichever_thread_receives_it(tmp_path: Path, options: tuple[str, ...]) -> None:
@@ -510,6 +531,7 @@ def test_a_signal_ends_it_whichever_thread_receives_it(tmp_path: Path, options: 
         yard.stop()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_ends_it_in_order_and_a_request_under_way_is_answered(tmp_path: Path, number: int) -> None:
     yard = Yard(tmp_path, NODES="3")
@@ -538,6 +560,7 @@ def test_a_signal_ends_it_in_order_and_a_request_under_way_is_answered(tmp_path:
         yard.process.wait(PATIENCE_S)
 
 
+@pytest.mark.slow
 def test_settings_come_from_a_file_and_the_environment_overrides_them(tmp_path: Path) -> None:
     base = free_base()
     (tmp_path / ".env").write_text("NODES=4\nCAPACITY=7\nTOKEN=secret\n")

@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 from reader import SMALLER, STANDS_FOR, Reader, blocks_of, commands_of, inline_commands
 
+pytestmark = pytest.mark.slow
+
 PAGES = {
     "scenarios": ("docs/scenarios.md",),
     "stacks": ("docs/stacks.md",),

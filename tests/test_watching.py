@@ -4,7 +4,10 @@ import http.client
 import json
 from pathlib import Path
 
+import pytest
 from program import Program, program
+
+pytestmark = pytest.mark.slow
 
 ELECTED = "/clusters/0/events?kinds=leader-elected&since=0"
 

@@ -26,6 +26,8 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.system import Live, Virtual
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=["virtual", "live"])
 def clocked(request: pytest.FixtureRequest) -> Iterator[Yard]:

@@ -25,6 +25,7 @@ def isolate_all(yard: Yard) -> None:
     yard.until(lambda: yard.front().leader is None)
 
 
+@pytest.mark.slow
 def test_a_call_is_answered_at_once_and_then_spread(yard: Yard):
     answer = yard.submit(wait_s=None, web=99)
     assert answer["status"] == "spreading pending" and "log_index" not in answer
@@ -52,6 +53,7 @@ def test_the_same_name_sets_the_number_and_does_not_add(yard: Yard):
     assert sum(yard.placed("web").values()) == 4
 
 
+@pytest.mark.slow
 def test_a_call_with_many_services_is_executed_in_parts_which_the_next_leader_continues():
     """In one step, it would take so long that the others would elect another leader meanwhile, who begins again."""
     services = {f"s{number}": 2 for number in range(110)}
@@ -67,6 +69,7 @@ def test_a_call_with_many_services_is_executed_in_parts_which_the_next_leader_co
         assert len(yard.events("service-set")) == 1 + 110, "each is set once"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", [{"mode": "global"}, {"mode": "global-job"}])
 def test_a_call_for_a_global_service_fails_with_what_to_do_and_holds_nothing_up(yard: Yard, spec):
     yard.ask(ChangeService(service="logs", body=spec))
@@ -76,6 +79,7 @@ def test_a_call_for_a_global_service_fails_with_what_to_do_and_holds_nothing_up(
     assert yard.submit(wait_s=5.0, web=5)["status"] == "executed"
 
 
+@pytest.mark.slow
 def test_a_burst_of_200_calls_is_executed_whole_and_in_order(yard: Yard):
     yard.promises.with_states = False  # the states of 800 entries with 200 services take long to compare
     calls = [yard.submit(wait_s=None, **{f"s{n}": 1})["service_id"] for n in range(200)]
@@ -88,6 +92,7 @@ def test_a_burst_of_200_calls_is_executed_whole_and_in_order(yard: Yard):
     assert len(yard.state().services()) == 200
 
 
+@pytest.mark.slow
 def test_waiting_calls_for_one_service_become_one_and_those_for_others_do_not(yard: Yard):
     isolate_all(yard)
     yard.submit(wait_s=None, first=1)
@@ -101,6 +106,7 @@ def test_waiting_calls_for_one_service_become_one_and_those_for_others_do_not(ya
     assert [yard.call(call)["status"] for call in (older, other, newer)] == ["executed"] * 3
 
 
+@pytest.mark.slow
 def test_the_same_idempotency_key_is_the_same_call(yard: Yard):
     body = {"container": {"id": 5, "replicas": 25}}
     first = yard.ask(SubmitServiceCall(body=body, idempotency_key="k", wait_s=5.0))
@@ -110,6 +116,7 @@ def test_the_same_idempotency_key_is_the_same_call(yard: Yard):
     assert sum(yard.placed("id-5").values()) == 3, "the repeated call came too late to change anything"
 
 
+@pytest.mark.slow
 def test_an_idempotency_key_holds_across_a_crash_of_the_front_door(yard: Yard):
     body = {"container": {"id": 5, "replicas": 25}}
     first = yard.ask(SubmitServiceCall(body=body, idempotency_key="k", wait_s=5.0))
@@ -119,6 +126,7 @@ def test_an_idempotency_key_holds_across_a_crash_of_the_front_door(yard: Yard):
     assert (again["service_id"], again["log_index"]) == (first["service_id"], first["log_index"])
 
 
+@pytest.mark.slow
 def test_a_full_queue_says_so_and_takes_calls_again_after_the_heal():
     with Yard(seed=2, queue_limit=10) as yard:
         yard.settle()
@@ -133,6 +141,7 @@ def test_a_full_queue_says_so_and_takes_calls_again_after_the_heal():
         assert yard.submit(one_more=1)["status"] == "executed"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("after", range(0, 60, 3))
 def test_a_call_is_executed_once_wherever_in_its_life_the_leader_crashes(after: int):
     """The leader crashes when so many messages have been handled since the call came."""
@@ -149,6 +158,7 @@ def test_a_call_is_executed_once_wherever_in_its_life_the_leader_crashes(after: 
         assert sum(yard.placed("web").values()) == 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("every_ms", range(1, 11))
 def test_calls_keep_their_order_while_leadership_is_handed_over(every_ms: int):
     with Yard(seed=4, link=LinkPolicy(delay_s=0.02)) as yard:
@@ -163,6 +173,7 @@ def test_calls_keep_their_order_while_leadership_is_handed_over(every_ms: int):
         assert len(History(yard.promises.raft()).executed) == 30
 
 
+@pytest.mark.slow
 def test_a_leader_takes_no_command_before_the_one_that_its_session_sent_ahead_of_it(yard: Yard):
     """The first was refused, say, while leadership was handed over: the second may not overtake it."""
     leader = node_actor("0", yard.leader())
@@ -182,6 +193,7 @@ def test_a_leader_takes_no_command_before_the_one_that_its_session_sent_ahead_of
     assert yard.state().service("web").replicas == 2
 
 
+@pytest.mark.slow
 def test_the_front_door_starts_anew_when_the_cluster_has_forgotten_it(yard: Yard):
     """Its session expired: service calls have ids, so they are sent again under another one, and none is lost."""
     yard.submit(web=1)
@@ -243,6 +255,7 @@ def with_key(yard: Yard, body: dict[str, object], wait_s: float | None = None) -
     return dict(yard.ask(SubmitServiceCall(body=body, idempotency_key="k", wait_s=wait_s)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wait_s", [None, 5.0])
 @pytest.mark.parametrize("between", ["nothing", "its end", "another leader", "another front door"])
 def test_a_key_that_comes_again_with_another_body_is_refused(yard: Yard, between: str, wait_s: float | None):
@@ -265,6 +278,7 @@ def test_a_key_that_comes_again_with_another_body_is_refused(yard: Yard, between
     assert sum(yard.placed("id-5").values()) == 25
 
 
+@pytest.mark.slow
 def test_a_key_whose_call_no_leader_has_yet_is_refused_with_another_body_too(yard: Yard):
     isolate_all(yard)
     yard.run(3.0)
@@ -292,6 +306,7 @@ def steps_until_answered(yard: Yard, message: Message) -> list[str]:
     return steps[::-1]
 
 
+@pytest.mark.slow
 def test_an_answer_follows_the_commit_without_another_question(yard: Yard):
     yard.begin()
     committed = ["Append", "AppendReply"]

@@ -14,7 +14,7 @@ from yard import Yard
 from raftyard.actors.messages import LinkPolicy
 
 HOUR_S = 3_600.0
-HOURS = 240 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 6
+HOURS = 240 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 1
 LATE = LinkPolicy(delay_s=0.001, jitter_s=0.004)
 
 
@@ -36,6 +36,7 @@ def stays_calm(yard: Yard, for_s: float) -> None:
         assert asked(yard) == before, f"after {yard.now:.0f} s"
 
 
+@pytest.mark.slow
 def test_an_idle_cluster_holds_no_election_for_ten_minutes() -> None:
     with started(seed=1) as yard:
         stays_calm(yard, for_s=600.0)

@@ -32,6 +32,7 @@ def addresses(yard: Yard, cluster: str) -> list[str]:
     return [node["address"] for node in yard.picture(cluster)["nodes"]]
 
 
+@pytest.mark.slow
 def test_a_new_cluster_elects_a_leader_and_takes_calls_while_the_others_go_on(yard: Yard):
     assert [create(yard), create(yard)] == ["1", "2"]
     for number, cluster in enumerate(clusters(yard)):
@@ -41,6 +42,7 @@ def test_a_new_cluster_elects_a_leader_and_takes_calls_while_the_others_go_on(ya
     assert [sum(yard.placed("web", cluster).values()) for cluster in clusters(yard)] == [1, 2, 3]
 
 
+@pytest.mark.slow
 def test_each_further_cluster_has_the_next_free_hundred_of_ports():
     ports = PortsOfOthers(8202)
     with Yard(ports=ports) as yard:
@@ -75,6 +77,7 @@ def test_a_removed_cluster_is_gone_with_all_its_actors(yard: Yard):
     assert len(yard.system.names()) == len(before)
 
 
+@pytest.mark.slow
 def test_a_replaced_cluster_starts_empty_with_its_new_nodes(yard: Yard):
     create(yard, "7")
     yard.settle(cluster="7")
@@ -101,6 +104,7 @@ def test_ids_in_use_and_unknown_ones_are_refused(yard: Yard):
         yard.ask(RemoveClusterRequest(cluster="8"), ORCHESTRATOR)
 
 
+@pytest.mark.slow
 def test_the_list_of_clusters_outlasts_the_leader_of_cluster_0(yard: Yard):
     create(yard, "7")
     yard.settle(cluster="7")

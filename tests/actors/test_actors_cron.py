@@ -17,6 +17,8 @@ from raftyard.actors.system import Live, Virtual
 from raftyard.actors.system.virtual import EPOCH_NS
 from raftyard.actors.system.wall import ms_of
 
+pytestmark = pytest.mark.slow
+
 CRON = {"mode": "cron", "schedule": "* * * * *", "simulate": {"run_s": 5}}
 
 

@@ -20,6 +20,7 @@ from raftyard.actors.state.records import Assignments
 from raftyard.actors.system import Event, Terminated
 
 
+@pytest.mark.slow
 def test_a_leader_is_elected_within_a_second():
     for seed in range(20):
         with Yard(seed=seed) as yard:
@@ -27,6 +28,7 @@ def test_a_leader_is_elected_within_a_second():
             assert yard.now <= 1.0
 
 
+@pytest.mark.slow
 def test_a_leader_is_known_whose_claim_meets_a_full_mailbox(monkeypatch: pytest.MonkeyPatch):
     """It claims to lead only once: without that nobody was served for as long as it led."""
     monkeypatch.setattr(Cluster, "mailbox_capacity", 200)
@@ -45,6 +47,7 @@ def test_a_leader_is_known_whose_claim_meets_a_full_mailbox(monkeypatch: pytest.
         assert yard.leader() != old
 
 
+@pytest.mark.slow
 def test_two_leaders_are_both_shown_with_their_terms_and_the_higher_term_is_followed(yard: Yard):
     yard.submit(web=10)
     old = yard.leader()
@@ -67,6 +70,7 @@ def test_an_isolated_leader_steps_down_by_itself(yard: Yard):
     assert [claim[2] for claim in yard.claims()] == [False, True]
 
 
+@pytest.mark.slow
 def test_after_the_heal_there_is_one_leader_and_every_call_counts_once(yard: Yard):
     yard.submit(web=10)
     old = yard.leader()
@@ -84,6 +88,7 @@ def test_after_the_heal_there_is_one_leader_and_every_call_counts_once(yard: Yar
     assert len(executed) == len(set(executed))
 
 
+@pytest.mark.slow
 def test_a_leader_that_nobody_hears_is_replaced_and_its_replicas_run_within_two_seconds(yard: Yard):
     yard.submit(web=50)
     before = {task.id: task.slot for name in yard.names() for task in yard.state().tasks_of(name)}
@@ -102,6 +107,7 @@ def test_a_leader_that_nobody_hears_is_replaced_and_its_replicas_run_within_two_
     assert sorted(running) == sorted(after)
 
 
+@pytest.mark.slow
 def test_a_follower_that_was_cut_off_comes_back_without_a_new_term(yard: Yard):
     follower = next(name for name in yard.names() if name != yard.leader())
     before = yard.claims()
@@ -114,6 +120,7 @@ def test_a_follower_that_was_cut_off_comes_back_without_a_new_term(yard: Yard):
     assert yard.node(follower).applied == yard.node(yard.leader()).applied
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("with_leader", [False, True])
 def test_cutting_one_connection_changes_the_leader_at_most_once_in_a_minute(yard: Yard, with_leader: bool):
     leader = yard.leader()
@@ -170,6 +177,7 @@ def test_a_transfer_from_a_leader_that_dies_is_answered(yard: Yard):
         yard.ask(TransferRequest())
 
 
+@pytest.mark.slow
 def test_the_latest_twenty_leader_claims_are_kept(yard: Yard):
     for _ in range(25):
         before = yard.leader()
@@ -198,6 +206,7 @@ def test_without_a_leader_what_only_a_leader_knows_is_answered_so(yard: Yard):
     assert [node["accessible"] for node in yard.picture()["nodes"]] == [True] * 5
 
 
+@pytest.mark.slow
 def test_a_crashed_leader_comes_back_from_its_storage_as_one_of_the_others(yard: Yard):
     yard.submit(web=30)
     yard.settle()
@@ -210,6 +219,7 @@ def test_a_crashed_leader_comes_back_from_its_storage_as_one_of_the_others(yard:
     assert yard.agreed() == before
 
 
+@pytest.mark.slow
 def test_all_nodes_may_crash_at_once_and_nothing_agreed_is_lost(yard: Yard):
     call = yard.submit(web=30)["service_id"]
     yard.settle()
@@ -221,6 +231,7 @@ def test_all_nodes_may_crash_at_once_and_nothing_agreed_is_lost(yard: Yard):
     assert yard.call(call)["status"] == "executed"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [cluster_actor("0"), "orchestrator"])
 def test_a_front_door_that_crashes_finds_everything_again(yard: Yard, name: str):
     yard.submit(web=30)
@@ -246,6 +257,7 @@ def test_an_agent_that_crashes_runs_its_replicas_again(yard: Yard):
     assert yard.running() == before
 
 
+@pytest.mark.slow
 def test_replicas_that_a_crashed_agent_had_to_stop_count_as_ended(yard: Yard):
     yard.submit(web=30)
     yard.settle()

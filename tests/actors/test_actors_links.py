@@ -171,6 +171,7 @@ def test_an_address_may_be_spelt_either_way(yard: Yard):
     assert yard.row("localhost:8001")["localhost:8003"] == 0
 
 
+@pytest.mark.slow
 def test_a_star_is_every_other_node_and_what_is_named_beats_it(yard: Yard):
     one, *others = [f"localhost:{8001 + number}" for number in range(5)]
 

@@ -39,6 +39,7 @@ def moved(before: dict[str, list[int]], after: dict[str, list[int]]) -> int:
     return len({task for tasks in after.values() for task in tasks} - {t for tasks in before.values() for t in tasks})
 
 
+@pytest.mark.slow
 def test_more_replicas_than_room_wait_with_the_reason_and_start_when_a_node_joins(yard: Yard):
     answer = yard.submit(web=550)
     assert (answer["status"], answer["placed"], answer["pending"]) == ("executed", 500, 50)
@@ -51,6 +52,7 @@ def test_more_replicas_than_room_wait_with_the_reason_and_start_when_a_node_join
     assert not yard.state().pending()
 
 
+@pytest.mark.slow
 def test_a_joining_node_moves_nothing_and_takes_the_next_load(yard: Yard):
     yard.submit(web=50)
     yard.settle()
@@ -72,6 +74,7 @@ def test_a_node_that_joins_over_slow_links_is_not_taken_for_silent():
         assert not yard.events("node-down")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("which", ["leader", "follower"])
 def test_a_removed_node_leaves_and_just_its_replicas_move(yard: Yard, which: str):
     yard.submit(web=50)
@@ -85,6 +88,7 @@ def test_a_removed_node_leaves_and_just_its_replicas_move(yard: Yard, which: str
     assert sum(yard.placed("web").values()) == 50 and moved(before, yard.running()) == 10
 
 
+@pytest.mark.slow
 def test_a_node_that_falls_silent_is_replaced_within_a_second_and_back_again_runs_nothing_twice(yard: Yard):
     yard.submit(web=50)
     yard.settle()
@@ -128,6 +132,7 @@ def test_the_last_two_nodes_removed_at_once_leave_one():
         yard.settle()
 
 
+@pytest.mark.slow
 def test_all_five_voters_are_replaced_one_after_another(yard: Yard):
     yard.submit(web=50)
     for number in range(5):
@@ -182,6 +187,7 @@ def test_a_worker_becomes_a_voter_when_a_voter_leaves():
         assert yard.ask(AskNode(node="node_6"))["state"] == "WORKER"
 
 
+@pytest.mark.slow
 def test_a_silent_worker_is_replaced_too():
     with Yard(nodes=7) as yard:
         yard.settle()
@@ -242,6 +248,7 @@ def test_there_is_no_port_above_the_highest():
         assert yard.ask(AddNodeRequest(port=9_000))["address"] == "localhost:9000"
 
 
+@pytest.mark.slow
 def test_twenty_thousand_replicas_are_one_entry():
     with Yard(capacity=5000) as yard:
         yard.settle()
@@ -253,6 +260,7 @@ def test_twenty_thousand_replicas_are_one_entry():
         assert set(yard.placed("web").values()) == {4000}
 
 
+@pytest.mark.slow
 def test_sixty_nodes_run_a_thousand_replicas_and_survive_the_loss_of_ten():
     with Yard(nodes=60) as yard:
         yard.settle()

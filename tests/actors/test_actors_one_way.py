@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
 from yard import Yard
 
 from raftyard.actors.messages import cluster_actor, link_actor
 from raftyard.actors.scheduling import reconcile
 
 
+@pytest.mark.slow
 def test_a_node_that_hears_nothing_is_not_given_replicas_although_it_can_be_heard():
     with Yard(seed=3) as yard:
         leader = yard.leader()
@@ -44,10 +46,10 @@ def test_a_front_door_that_crashes_leaves_cut_what_was_cut():
 
 
 def test_a_call_that_cannot_be_planned_fails_and_the_next_one_is_carried_out(monkeypatch):
-    def plan_call(state, call, scores):
+    def plan_call(state, call, *more):
         if call.services[0].name == "poison":
             raise ValueError("no plan")
-        return reconcile.plan_call(state, call, scores)
+        return reconcile.plan_call(state, call, *more)
 
     monkeypatch.setattr("raftyard.actors.leader.loop.plan_call", plan_call)
     with Yard(seed=5) as yard:

@@ -46,6 +46,7 @@ def either(request):
         yield made
 
 
+@pytest.mark.slow
 def test_a_plan_predicts_what_happens_on_both_clocks(either: Yard):
     spec = {"image": "nginx", "replicas": 12}
     planned = plan(either, service={"name": "web", "spec": spec})
@@ -60,6 +61,7 @@ def test_a_plan_predicts_what_happens_on_both_clocks(either: Yard):
     assert shown["load_distribution"] == gains(planned, "web")
 
 
+@pytest.mark.slow
 def test_a_version_that_was_planned_on_is_refused_once_somebody_else_was_quicker(yard: Yard):
     put(yard, "web", replicas=3)
     version = plan(yard, service={"name": "web", "patch": {"replicas": 9}})["services"][0]["version"]
@@ -70,6 +72,7 @@ def test_a_version_that_was_planned_on_is_refused_once_somebody_else_was_quicker
         plan(yard, service={"name": "web", "patch": {"replicas": 9}, "version": version})
 
 
+@pytest.mark.slow
 def test_a_drain_is_planned_by_the_address_of_the_node(yard: Yard):
     put(yard, "web", replicas=10)
     yard.settle()
@@ -90,6 +93,7 @@ def test_the_loss_of_a_majority_says_that_nobody_would_decide(yard: Yard):
     assert not plan(yard, loss=["node_0", "node_1", "node_2"])["voters"]["is_majority"]
 
 
+@pytest.mark.slow
 def test_every_node_in_turn_is_asked_about(yard: Yard):
     put(yard, "web", replicas=10)
     yard.settle()
@@ -111,6 +115,7 @@ def test_several_plans_are_made_one_after_the_other(yard: Yard):
     assert [one.result()["summary"]["starts"] for one in asked] == [1, 2, 3, 4, 5]
 
 
+@pytest.mark.slow
 def test_the_cluster_goes_on_while_a_plan_is_made(yard: Yard, monkeypatch):
     """Nothing is applied while the state is copied, bit by bit; all of it is afterwards."""
     monkeypatch.setattr("raftyard.actors.state.forks.LARGE", 0)

@@ -39,6 +39,7 @@ def reason(yard: Yard, name: str) -> str:
     return str(yard.ask(DescribeService(service=name)).get("reason", ""))
 
 
+@pytest.mark.slow
 def test_preemption_is_off_until_it_is_switched_on_and_victims_come_back(clocked: Yard):
     assert clocked.ask(DescribeSettings()) == {"preemption": False}
     put(clocked, "batch", replicas=12, priority=20)
@@ -58,6 +59,7 @@ def test_preemption_is_off_until_it_is_switched_on_and_victims_come_back(clocked
     clocked.until(lambda: reason(clocked, "batch") == "")
 
 
+@pytest.mark.slow
 def test_a_plan_says_who_has_to_go_and_so_it_happens(clocked: Yard):
     clocked.ask(ChangeSettings(body={"preemption": True}))
     put(clocked, "batch", replicas=12, priority=20)
@@ -105,6 +107,7 @@ def test_a_priority_is_from_0_to_100(yard: Yard, priority: int):
     assert (wrong.value.path, wrong.value.hint) == ("$.priority", "use 0 to 100")
 
 
+@pytest.mark.slow
 def test_another_priority_replaces_no_replica(yard: Yard):
     put(yard, "web", replicas=3, priority=50)
     yard.settle()

@@ -19,6 +19,8 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.system import Live, Virtual
 
+pytestmark = pytest.mark.slow
+
 SLOW = {"start_s": 0.5}
 """Replicas that take long enough to be watched on their way."""
 

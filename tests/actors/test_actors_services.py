@@ -29,6 +29,8 @@ from raftyard.actors.requests import (
     UpdateNodeRequest,
 )
 
+pytestmark = pytest.mark.slow
+
 
 def put(yard: Yard, name: str, version: int | None = None, **spec):
     return yard.ask(ChangeService(service=name, body=spec, version=version))

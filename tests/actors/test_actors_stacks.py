@@ -32,6 +32,7 @@ def deploy(yard: Yard, document=SHOP, version: int | None = None):
     return yard.ask(ChangeStack(stack="shop", body=document, version=version))
 
 
+@pytest.mark.slow
 def test_a_stack_is_deployed_as_a_whole_and_tells_what_it_ignored(yard: Yard):
     made = deploy(yard)
     assert [service["name"] for service in made["services"]] == ["shop_web", "shop_db"]
@@ -61,6 +62,7 @@ def test_a_compose_file_is_returned_as_it_was_sent(yard: Yard):
     assert restored.document_of("shop") == (text, {"TAG": "17"})
 
 
+@pytest.mark.slow
 def test_a_stack_without_a_compose_file_gets_one_that_changes_nothing(yard: Yard):
     secret = {"secrets": {"key": {"content": "geheim"}}}
     services = {name: one | {"secrets": ["key"]} for name, one in SHOP["services"].items()}
@@ -84,6 +86,7 @@ def test_a_compose_file_is_forgotten_with_the_last_service_of_its_stack(yard: Ya
     assert not yard.state().document_of("shop")[0]
 
 
+@pytest.mark.slow
 def test_a_compose_file_is_changed_without_its_credentials(yard: Yard):
     text = "services:\n  db:\n    image: postgres:17\n    environment:\n      POSTGRES_PASSWORD: geheim # or gehe1m\n"
     deploy(yard, text)
@@ -119,6 +122,7 @@ def test_a_variable_without_a_value_is_named(yard: Yard):
         deploy(yard, {"document": text, "variables": {"TAG": [1]}})
 
 
+@pytest.mark.slow
 def test_managers_are_the_nodes_that_vote_and_workers_the_others():
     with Yard(seed=3, nodes=7) as yard:
         roles = ("manager", "worker")
@@ -139,6 +143,7 @@ def test_managers_are_the_nodes_that_vote_and_workers_the_others():
         assert places[0] == sorted(voters)
 
 
+@pytest.mark.slow
 def test_a_service_that_left_the_document_is_removed_with_the_same_entry(yard: Yard):
     first = deploy(yard)
     made = deploy(
@@ -197,6 +202,7 @@ def test_a_mistake_in_a_compose_document_is_reported_with_its_path(yard: Yard):
     assert caught.value.path == "$.stack.document.services.web.imag"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", ["virtual", "live"])
 def test_a_stack_is_planned_before_it_is_deployed_on_either_clock(clock):
     system = Virtual(seed=2, raise_crashes=True, codec_check=True) if clock == "virtual" else Live(seed=2)

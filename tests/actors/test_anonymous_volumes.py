@@ -9,6 +9,8 @@ from raftyard.actors.replicas.runtime import SlotData
 from raftyard.actors.replicas.unused_volumes import UnusedVolumes
 from raftyard.actors.requests import ChangeService, RemoveService
 
+pytestmark = pytest.mark.slow
+
 DATA = ({"target": "/data"},)
 
 
@@ -19,7 +21,7 @@ def _often(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def names(yard: EngineYard) -> list[str]:
-    return [volume.name for volume in yard.engine.volumes]
+    return sorted(volume.name for volume in yard.engine.volumes)
 
 
 def scale(yard: EngineYard, replicas: int) -> None:

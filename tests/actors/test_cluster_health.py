@@ -23,6 +23,7 @@ def kinds(yard: Any) -> list[str]:
     return [problem["kind"] for problem in yard.ask(DescribeHealth())["problems"]]
 
 
+@pytest.mark.slow
 def test_a_service_that_runs_is_well() -> None:
     with EngineYard() as yard:
         yard.serve(replicas=3)
@@ -35,6 +36,7 @@ def test_a_service_that_runs_is_well() -> None:
         assert health["headline"] == "All is well: all 3 replicas are running."
 
 
+@pytest.mark.slow
 def test_a_service_that_crashes_every_minute_keeps_crashing_until_it_has_run_for_three() -> None:
     with EngineYard(nodes=1) as yard:
         yard.serve(replicas=1)
@@ -54,6 +56,7 @@ def test_a_service_that_crashes_every_minute_keeps_crashing_until_it_has_run_for
         assert kinds(yard) == []
 
 
+@pytest.mark.slow
 def test_deploying_a_failed_service_again_does_not_wait_for_its_next_attempt() -> None:
     spec = {"simulate": {"run_s": 0.1, "exit_code": 1}, "restart": {"delay_s": 300}}
     with EngineYard() as yard:
@@ -67,6 +70,7 @@ def test_deploying_a_failed_service_again_does_not_wait_for_its_next_attempt() -
         assert len(yard.engine.starts) == 2
 
 
+@pytest.mark.slow
 def test_a_failed_update_is_reported_although_the_previous_version_runs() -> None:
     with EngineYard() as yard:
         yard.serve(replicas=2, update={"order": "start-first"})
@@ -110,6 +114,7 @@ def test_problems_of_another_cluster_are_one_sentence() -> None:
         assert problem["sentence"] == "Cluster big: 2 replicas of db cannot be placed: no node is suitable."
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("host", ["a", "b", "c"])
 def test_every_host_gives_the_same_answer(host: str) -> None:
     with ClusterHosts() as hosts:

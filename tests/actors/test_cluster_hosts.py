@@ -30,6 +30,8 @@ from raftyard.actors.requests import (
     TransferRequest,
 )
 
+pytestmark = pytest.mark.slow
+
 A, B, C = "localhost:8001", "localhost:8101", "localhost:8201"
 
 

@@ -35,6 +35,7 @@ def test_the_check_finds_pending_replicas_that_a_node_could_run(small: Yard, mon
     assert "web waits, and node_3 would take a replica" in str(why_not_converged(small.state(), small.running()))
 
 
+@pytest.mark.slow
 def test_the_check_finds_pending_replicas_that_could_preempt_others(small: Yard, monkeypatch: pytest.MonkeyPatch):
     put(small, "low", replicas=12, priority=10)
     put(small, "high", replicas=2, priority=90)
@@ -61,6 +62,7 @@ def test_a_task_that_runs_and_should_not_is_found(small: Yard):
 # -- a plan that the state refuses
 
 
+@pytest.mark.slow
 def test_a_plan_that_the_state_refuses_again_and_again_is_proposed_once_a_tick(
     small: Yard, monkeypatch: pytest.MonkeyPatch
 ):

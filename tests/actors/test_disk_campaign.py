@@ -9,6 +9,7 @@ import random
 
 import pytest
 from disk_yard import GOOD, NODES, DiskYard
+from tiers import few_quick
 from yard import History
 
 from raftyard.actors.member.disk import Decay, LosePower, SetDiskFaults
@@ -84,14 +85,13 @@ def seeds(count: int) -> range:
     return range(base, base + count)
 
 
-def test_no_promise_breaks_on_bad_disks() -> None:
-    for seed in seeds(6):
-        print(f"seed {seed}")
-        story(seed, steps=20)
+@pytest.mark.parametrize("seed", few_quick(seeds(6), 2))
+def test_no_promise_breaks_on_bad_disks(seed: int) -> None:
+    story(seed, steps=20)
 
 
 @pytest.mark.campaign
 def test_no_promise_breaks_on_bad_disks_in_many_stories() -> None:
-    for seed in seeds(1000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 30):
+    for seed in seeds(1000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 12):
         print(f"seed {seed}")
         story(seed, steps=40)

@@ -10,6 +10,8 @@ from raftyard.actors.errors import UnknownService
 from raftyard.actors.replicas.engine_questions import MOST_SEARCHES
 from raftyard.actors.requests import ChangeService, DescribeLogs, RemoveService, UpdateNodeRequest
 
+pytestmark = pytest.mark.slow
+
 
 def texts(hosts: ClusterHosts, name: str, **asked: object) -> list[str]:
     return [line["text"] for line in hosts.ask(name, DescribeLogs(service="web", **asked))["lines"]]

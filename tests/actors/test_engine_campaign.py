@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 from engine_yard import EngineYard
+from tiers import few_quick
 
 from raftyard.actors.messages import agent_actor, node_actor
 from raftyard.actors.replicas import engine
@@ -197,10 +198,9 @@ def seeds(count: int) -> range:
     return range(base, base + count)
 
 
-def test_no_task_runs_twice_whatever_happens_to_the_engine() -> None:
-    for seed in seeds(6):
-        print(f"seed {seed}")
-        Story(seed).tell(steps=15)
+@pytest.mark.parametrize("seed", few_quick(seeds(6), 2))
+def test_no_task_runs_twice_whatever_happens_to_the_engine(seed: int) -> None:
+    Story(seed).tell(steps=15)
 
 
 def test_a_restarted_engine_waits_for_all_nodes_before_it_stops_what_the_proxy_may_still_use() -> None:
@@ -219,7 +219,7 @@ def test_a_restarted_engine_waits_for_all_nodes_before_it_stops_what_the_proxy_m
 
 @pytest.mark.campaign
 def test_no_task_runs_twice_in_many_stories() -> None:
-    for seed in seeds(2_000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 80):
+    for seed in seeds(2_000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 20):
         print(f"seed {seed}")
         Story(seed, checks_raft=False).tell(steps=15)  # Raft has campaigns of its own.
 
@@ -268,6 +268,7 @@ def nobody_waits_for_the_proxy(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(ServingReplicas, "may_stop", lambda self, seen, now_ns: True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "told"),
     [

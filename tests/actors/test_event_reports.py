@@ -16,6 +16,8 @@ from raftyard.actors.state.records import Happening
 from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.system import Virtual
 
+pytestmark = pytest.mark.slow
+
 SNAPSHOT_EACH = RaftConfig(snapshot_entries=1, keep_entries=0)
 
 

@@ -22,6 +22,8 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.transport.host_table import HostTable
 
+pytestmark = pytest.mark.slow
+
 
 def request(hosts: ClusterHosts, name: str, message: Any) -> None:
     promise = hosts.system(name).ask_later(ORCHESTRATOR, message)

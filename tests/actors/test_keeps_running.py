@@ -13,6 +13,8 @@ from raftyard.actors.replicas.runtime import EngineRefused
 from raftyard.actors.replicas.simulated import EngineFaults, SimulatedEngine
 from raftyard.actors.requests import ChangeStack, DescribeService, RollBackService, UpdateNodeRequest
 
+pytestmark = pytest.mark.slow
+
 
 def shown(yard: EngineYard, service: str = "web") -> dict[str, Any]:
     return dict(yard.ask(DescribeService(service=service)))

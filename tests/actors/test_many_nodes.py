@@ -1,8 +1,12 @@
 """Clusters of more nodes than one slice of applied entries adds."""
 
+import pytest
+
 from raftyard.actors import OrchestratorSettings, Statistics, Virtual, start_orchestrator
 from raftyard.actors.member.member import APPLY_SLICE
 from raftyard.actors.messages import node_actor
+
+pytestmark = pytest.mark.slow
 
 NODES = APPLY_SLICE + 10
 

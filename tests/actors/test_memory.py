@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from campaign_slices import only_in_full
 from yard import Yard
 
 from raftyard.actors.errors import QueueFull
@@ -24,6 +25,8 @@ from raftyard.actors.messages import Outcome, Submit, node_actor
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.requests import SubmitServiceCall
 from raftyard.actors.system import Probe
+
+pytestmark = pytest.mark.slow
 
 MIB = 1 << 20
 OFFERED = 1024
@@ -99,7 +102,7 @@ STORIES: dict[str, Callable[[], dict[str, Any]]] = {
 
 
 def told(story: str) -> dict[str, Any]:
-    environment = os.environ | {"PYTHONPATH": str(Path(__file__).parent)}
+    environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[1])}
     ran = subprocess.run(
         [sys.executable, __file__, story], capture_output=True, text=True, check=False, env=environment
     )
@@ -121,7 +124,9 @@ def test_p34_an_isolated_leader_that_is_offered_1_gb_stays_bounded_and_refuses(a
     assert refused["no leader"] == OFFERED // 2
 
 
-@pytest.mark.parametrize("story", ["front door", pytest.param("front door, 1 GB", marks=pytest.mark.campaign)])
+@pytest.mark.parametrize(
+    "story", ["front door", pytest.param("front door, 1 GB", marks=[pytest.mark.campaign, only_in_full])]
+)
 def test_p34_a_front_door_without_a_leader_takes_no_more_than_its_queue_and_refuses(story: str) -> None:
     found = told(story)
     assert QUEUE_BYTES // 2 < found["kept"] <= QUEUE_BYTES

@@ -17,6 +17,8 @@ from raftyard.actors.requests import (
     MoveVolume,
 )
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def yard() -> Iterator[Machines]:

@@ -30,6 +30,8 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.system import Virtual
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def nest() -> Iterator[Nest]:

@@ -14,6 +14,8 @@ from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.simulated import DiskFaults
 from raftyard.actors.system import Live, System, Virtual
 
+pytestmark = pytest.mark.slow
+
 
 def a_system(clock: str, seed: int = 1) -> System:
     return Virtual(seed=seed, raise_crashes=True) if clock == "virtual" else Live(seed=seed)

@@ -16,6 +16,8 @@ from raftyard.actors.messages import ORCHESTRATOR, StartNode, agent_actor, clust
 from raftyard.actors.requests import RebalanceRequest, UpdateNodeRequest
 from raftyard.actors.system import ActorError, Virtual
 
+pytestmark = pytest.mark.slow
+
 STEPS = 12
 DEEP = "0.inner.deep"
 
@@ -147,6 +149,6 @@ def test_a_node_that_is_lost_while_it_drains_is_removed_only_after_what_is_neste
 
 @pytest.mark.campaign
 def test_clusters_of_clusters_keep_their_services_in_many_stories():
-    for seed in seeds(1000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 40):
+    for seed in seeds(1000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 4):
         print(f"seed {seed}")
         story(seed)

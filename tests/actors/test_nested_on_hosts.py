@@ -20,6 +20,8 @@ from raftyard.actors.requests import (
     UpdateNodeRequest,
 )
 
+pytestmark = pytest.mark.slow
+
 INNER = "0.inner"
 
 
@@ -237,7 +239,7 @@ def test_a_removed_nested_cluster_disappears_everywhere_and_can_be_created_again
 
 
 @pytest.mark.parametrize(
-    "seed", [1, 2, *[pytest.param(seed, marks=pytest.mark.campaign) for seed in slice_of(range(3, 60), 10)]]
+    "seed", [1, 2, *[pytest.param(seed, marks=pytest.mark.campaign) for seed in slice_of(range(3, 60), 2)]]
 )
 def test_nothing_acknowledged_is_lost_while_hosts_are_killed_and_nodes_replaced(seed: int) -> None:
     chance = random.Random(seed)

@@ -18,6 +18,8 @@ from raftyard.actors.requests import (
     UpdateNodeRequest,
 )
 
+pytestmark = pytest.mark.slow
+
 NAME = "app:latest"
 
 

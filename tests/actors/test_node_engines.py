@@ -9,6 +9,8 @@ from engine_yard import EngineYard
 from raftyard.actors.replicas.simulated import EngineFaults, SimulatedEngine
 from raftyard.actors.requests import AskNode, DescribeLogs, DescribeMetrics, DescribeTasks, RemoveService
 
+pytestmark = pytest.mark.slow
+
 
 class TwoEngines(EngineYard):
     """Three nodes, of which the last one has the engine `own`."""

@@ -4,6 +4,7 @@ import json
 from typing import Any
 
 import pytest
+from campaign_slices import only_in_full
 from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard
 from yard import Yard
@@ -26,6 +27,8 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.state.commands import TellProblems
 from raftyard.actors.state.notifications import Notifying, ToldProblem
+
+pytestmark = pytest.mark.slow
 
 SECRET = "T0P-SECRET"
 URL = f"https://hooks.test/{SECRET}"
@@ -90,6 +93,7 @@ def test_a_crash_loop_with_two_changes_of_leaders_is_two_messages() -> None:
 
 
 @pytest.mark.campaign
+@only_in_full
 def test_an_hour_of_crashes_is_two_messages() -> None:
     crash_loop(20 * MINUTE_S)
 

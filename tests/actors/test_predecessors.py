@@ -6,12 +6,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+import pytest
 from engine_yard import EngineYard
 from msgspec.structs import replace
 
 from raftyard.actors.replicas.simulated import EngineFaults
 from raftyard.actors.requests import DescribeService
 from raftyard.actors.storage.simulated import DiskFaults
+
+pytestmark = pytest.mark.slow
 
 
 class Database(EngineYard):

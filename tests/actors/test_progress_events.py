@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+import pytest
 from yard import Yard
 
 from raftyard.actors.messages import LINK_FAULTS, LinkPolicy
@@ -29,6 +30,7 @@ def test_an_election_is_told_vote_by_vote():
         assert len({vote.node for vote in votes} - {elected.node}) == len(votes) <= 4
 
 
+@pytest.mark.slow
 def test_commits_are_told_once_a_second_however_many_there_are():
     with Yard() as yard:
         yard.begin()
@@ -47,6 +49,7 @@ def test_commits_are_told_once_a_second_however_many_there_are():
         assert all(later - earlier >= 10**9 for earlier, later in pairwise(times))
 
 
+@pytest.mark.slow
 def test_an_idle_cluster_tells_no_commits():
     with Yard() as yard:
         yard.begin()
@@ -58,6 +61,7 @@ def test_an_idle_cluster_tells_no_commits():
         assert yard.system.events.last_seq == before
 
 
+@pytest.mark.slow
 def test_entries_that_a_new_leader_replaced_are_told():
     with Yard() as yard:
         yard.begin()
@@ -91,6 +95,7 @@ def test_faults_of_a_link_are_told_when_they_change():
         ]
 
 
+@pytest.mark.slow
 def test_services_that_begin_and_cease_to_wait_are_told_once_each_whoever_leads():
     with Yard(capacity=1) as yard:
         yard.begin()

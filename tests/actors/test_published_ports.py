@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+import pytest
 from engine_yard import EngineYard
 
 from raftyard.actors.replicas.ports.proxy_interface import Backend, SimulatedProxy
 from raftyard.actors.replicas.ports.serving_replicas import PATIENCE_S
 from raftyard.actors.requests import DescribeMetrics, DescribeService, RemoveService
 from raftyard.actors.state.specs import HostPort
+
+pytestmark = pytest.mark.slow
 
 HTTP: dict[str, Any] = {"ports": [{"published": 8080, "target": 80, "mode": "ingress"}]}
 

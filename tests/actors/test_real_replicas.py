@@ -14,6 +14,8 @@ from raftyard.actors.replicas.ports.proxy_interface import SimulatedProxy
 from raftyard.actors.replicas.simulated import EngineFaults
 from raftyard.actors.requests import DescribeLogs, DescribeService, DescribeTasks, RemoveService
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_service_runs_as_containers_of_one_image() -> None:
     with EngineYard() as yard:

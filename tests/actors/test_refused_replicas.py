@@ -1,9 +1,12 @@
 """Services that a setting of the server refuses: the deployment says so, and a restart with the setting starts them."""
 
+import pytest
 from engine_yard import EngineYard
 
 from raftyard.actors.problems.allowing import Allowance, advice
 from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeService
+
+pytestmark = pytest.mark.slow
 
 NEEDED = Allowance(mounts=("/srv/app/data",))
 REFUSED = f"mounting /srv/app/data is not allowed. {advice(NEEDED)}"

@@ -26,6 +26,7 @@ def known(hosts: ClusterHosts) -> set[tuple[tuple[str, str], ...]]:
     return {tuple((name, one.password) for name, one in engine.logins.items()) for engine in engines if engine}
 
 
+@pytest.mark.slow
 def test_all_hosts_use_a_login_until_the_logout() -> None:
     with ClusterHosts(has_engines=True) as hosts:
         hosts.until(lambda: len(hosts.voters("a")) == 3)
@@ -77,6 +78,7 @@ def test_an_invalid_login_is_refused(login: AddRegistryLogin, message: str) -> N
             yard.ask(login)
 
 
+@pytest.mark.slow
 def test_an_image_that_one_host_has_runs_on_all() -> None:
     with ClusterHosts(has_engines=True) as hosts:
         hosts.until(lambda: len(hosts.voters("a")) == 3)
@@ -91,6 +93,7 @@ def test_an_image_that_one_host_has_runs_on_all() -> None:
         assert all("sha256:1" in engine.images for engine in engines)
 
 
+@pytest.mark.slow
 def test_a_worker_gets_images_but_no_login_and_gives_nothing() -> None:
     with ClusterHosts(1, has_engines=True) as hosts:
         hosts.until(lambda: hosts.voters("a"))

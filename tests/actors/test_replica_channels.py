@@ -22,6 +22,8 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.state import temporary_services
 
+pytestmark = pytest.mark.slow
+
 
 def task_of(yard: Yard) -> int:
     """A replica that runs."""

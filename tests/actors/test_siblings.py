@@ -1,8 +1,11 @@
 """Which replicas learn the names of their stack's services."""
 
+import pytest
 from engine_yard import EngineYard
 
 from raftyard.actors.requests import ChangeStack
+
+pytestmark = pytest.mark.slow
 
 FILE = {
     "services": {"web": {"image": "web", "networks": ["default", "proxy"]}, "db": {"image": "web"}},

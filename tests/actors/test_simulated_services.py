@@ -12,6 +12,8 @@ from raftyard.actors.requests import (
     RestartService,
 )
 
+pytestmark = pytest.mark.slow
+
 
 def restart(yard, **engines):
     """As after Ctrl-C, and a new start with the same data and these runtimes."""

@@ -109,6 +109,7 @@ def stopped(yard: Yard, name: str) -> int:
     return int(yard.system.peek(agent_actor("0", name)).statistics()["stopped"])
 
 
+@pytest.mark.slow
 def test_a_node_that_comes_back_goes_on_with_what_nobody_could_replace(clocked: Yard):
     clocked.submit(web=12)
     lost = follower(clocked)
@@ -124,6 +125,7 @@ def test_a_node_that_comes_back_goes_on_with_what_nobody_could_replace(clocked: 
     assert stopped(clocked, lost) == 0
 
 
+@pytest.mark.slow
 def test_a_node_that_comes_back_stops_just_what_was_replaced(clocked: Yard):
     clocked.submit(web=9)
     clocked.until(lambda: [len(tasks) for tasks in clocked.running().values()] == [3, 3, 3])
@@ -150,6 +152,7 @@ def test_a_node_that_was_away_for_less_than_three_beats_keeps_all_it_has(clocked
     assert stopped(clocked, lost) == 0
 
 
+@pytest.mark.slow
 def test_a_drain_goes_at_its_pace_until_its_deadline(clocked: Yard):
     slow = {"replicas": 4, "simulate": {"start_s": 0.4}}
     clocked.ask(ChangeService(service="web", body=slow | {"placement": {"constraints": ["node.name == node_0"]}}))
@@ -169,6 +172,7 @@ def test_a_drain_goes_at_its_pace_until_its_deadline(clocked: Yard):
 # -- what leaders leave to each other
 
 
+@pytest.mark.slow
 def test_attempts_delays_and_ends_are_counted_on_by_every_new_leader(yard: Yard):
     failing = {"simulate": {"run_s": 0.2, "exit_code": 1}, "restart": {"delay_s": 0.3, "max_attempts": 3}}
     yard.ask(ChangeService(service="web", body={"replicas": 2, **failing}))
@@ -189,6 +193,7 @@ def test_attempts_delays_and_ends_are_counted_on_by_every_new_leader(yard: Yard)
     assert yard.ask(DescribeTasks(service="web"))["metadata"]["count"] == 0
 
 
+@pytest.mark.slow
 def test_the_last_five_ends_of_each_slot_are_kept_when_the_leader_changes(yard: Yard):
     failing = {"simulate": {"run_s": 0.1, "exit_code": 1}, "restart": {"delay_s": 0.1}}
     yard.ask(ChangeService(service="web", body={"replicas": 2, **failing}))

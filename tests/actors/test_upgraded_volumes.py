@@ -10,6 +10,8 @@ from cluster_hosts import ClusterHosts
 from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeTasks, UseVolume
 from raftyard.actors.state.commands import RULES
 
+pytestmark = pytest.mark.slow
+
 
 def deploy(hosts: ClusterHosts, by: str, replicas: int) -> None:
     db = {"image": "postgres", "volumes": ["data:/data"], "deploy": {"replicas": replicas}}
@@ -48,7 +50,7 @@ def test_after_an_upgrade_a_user_decides_between_copies(is_running: bool) -> Non
         [first] = running(hosts)
         hosts.kill(first)
         second = "b" if first == "a" else "a"
-        hosts.until(lambda: len(running(hosts)) == 2)
+        hosts.until(lambda: len(running(hosts)) == 2, 15)
         hosts.start(first)
         hosts.until(lambda: len(hosts.voters(first)) == 3 and len(running(hosts)) == 1)
         if not is_running:

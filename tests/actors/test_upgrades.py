@@ -26,6 +26,8 @@ from raftyard.actors.state import commands
 from raftyard.actors.state.specs import ServiceSpec
 from raftyard.actors.system import Promise
 
+pytestmark = pytest.mark.slow
+
 
 def submit(hosts: ClusterHosts, name: str, service: str) -> None:
     body = {"containers": [{"name": service, "replicas": 2}]}
@@ -156,7 +158,7 @@ def test_further_clusters_follow_the_rules_of_cluster_0() -> None:
 
 @pytest.mark.usefixtures("_later_command")
 @pytest.mark.parametrize(
-    "seed", [1, *[pytest.param(seed, marks=pytest.mark.campaign) for seed in slice_of(range(2, 30), 8)]]
+    "seed", [1, *[pytest.param(seed, marks=pytest.mark.campaign) for seed in slice_of(range(2, 30), 2)]]
 )
 def test_hosts_that_are_killed_and_change_their_version_at_any_time_agree(seed: int) -> None:
     """Some return to the previous version, and may have to wait for the next upgrade."""

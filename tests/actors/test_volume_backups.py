@@ -19,6 +19,8 @@ from raftyard.actors.requests import (
     TransferRequest,
 )
 
+pytestmark = pytest.mark.slow
+
 EVERY_S = 20
 
 

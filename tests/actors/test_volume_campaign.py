@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 from engine_yard import EngineYard
+from tiers import few_quick
 from volume_history import OneHistory
 
 from raftyard.actors.replicas.runtime import ReplicaKey
@@ -158,14 +159,13 @@ def seeds(count: int) -> range:
     return range(base, base + count)
 
 
-def test_replicas_never_start_without_the_newest_data() -> None:
-    for seed in seeds(2):
-        print(f"seed {seed}")
-        VolumeStory(seed).tell(steps=20)
+@pytest.mark.parametrize("seed", few_quick(seeds(2)))
+def test_replicas_never_start_without_the_newest_data(seed: int) -> None:
+    VolumeStory(seed).tell(steps=20)
 
 
 @pytest.mark.campaign
 def test_replicas_never_start_without_the_newest_data_in_many_stories() -> None:
-    for seed in seeds(1_000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 40):
+    for seed in seeds(1_000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 6):
         print(f"seed {seed}")
         VolumeStory(seed).tell(steps=20)

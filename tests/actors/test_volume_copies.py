@@ -26,6 +26,8 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.system import Virtual
 
+pytestmark = pytest.mark.slow
+
 
 class Machines(Yard):
     """Three nodes with an engine each. They have reported their volumes, unless everything has just started."""

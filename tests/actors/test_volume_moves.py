@@ -19,6 +19,8 @@ from raftyard.actors.requests import (
     UpdateNodeRequest,
 )
 
+pytestmark = pytest.mark.slow
+
 PHASES = ("copying", "stopping", "finishing")
 
 

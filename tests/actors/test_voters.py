@@ -113,6 +113,7 @@ def test_a_draining_node_votes_until_another_one_of_its_host_does() -> None:
     assert next_change(alone, nodes[:3], (), lambda name: True, 7) is None
 
 
+@pytest.mark.slow
 def test_two_voters_lost_for_good_are_replaced_and_become_workers_when_they_return() -> None:
     with Yard(nodes=8, capacity=100, raft=RaftConfig(snapshot_entries=20, keep_entries=5)) as yard:
         yard.leader()
@@ -135,6 +136,7 @@ def test_two_voters_lost_for_good_are_replaced_and_become_workers_when_they_retu
         assert yard.node(yard.leader()).raft.membership.learners == ()
 
 
+@pytest.mark.slow
 def test_a_thousand_nodes_place_ten_thousand_replicas_and_lose_fifty_workers() -> None:
     begin = time.process_time()
     with Yard(nodes=1_000, capacity=20, checked=False) as yard:

@@ -51,6 +51,7 @@ def cluster() -> Iterator[Client]:
         server.stop()
 
 
+@pytest.mark.slow
 def test_services_are_created_scaled_rolled_back_and_deleted(cluster: Client) -> None:
     cluster.update({"web": {"image": "web:1", "replicas": 2}}, within=30)
     cluster.update({"web": {"image": "web:2", "update": {"monitor_s": 0}}}, within=30)
@@ -75,6 +76,7 @@ def cut(cluster: Client) -> int:
     return sum(not up for row in cluster.ask("GET", "/connections").values() for up in row.values())
 
 
+@pytest.mark.slow
 def test_links_are_written_as_in_scenarios(cluster: Client) -> None:
     for links, many in (
         ("node_0-node_1", 2),
@@ -88,6 +90,7 @@ def test_links_are_written_as_in_scenarios(cluster: Client) -> None:
         assert cut(cluster) == 0
 
 
+@pytest.mark.slow
 def test_links_of_nodes_with_hyphens_in_their_names_are_cut(cluster: Client) -> None:
     cluster.add("gpu-1", capacity=5)
     for links, many in (("gpu-1", 6), ("node_0-gpu-1", 2), ("gpu-1-node_0", 2), ("gpu-1->node_0", 1)):
@@ -97,6 +100,7 @@ def test_links_of_nodes_with_hyphens_in_their_names_are_cut(cluster: Client) -> 
     cluster.remove("gpu-1")
 
 
+@pytest.mark.slow
 def test_nodes_are_drained_labelled_added_and_removed(cluster: Client) -> None:
     cluster.update({"web": {"replicas": 6}}, within=30)
     cluster.drain("node_0", within=30)
@@ -114,6 +118,7 @@ def test_nodes_are_drained_labelled_added_and_removed(cluster: Client) -> None:
     cluster.delete("web")
 
 
+@pytest.mark.slow
 def test_errors_are_those_of_embedded_clusters(cluster: Client) -> None:
     with pytest.raises(UnknownService, match="no service 'x'"):
         cluster.service("x")

@@ -56,6 +56,7 @@ def test_a_cluster_is_made_of_a_number_of_nodes(ask, clusters):
     assert ask("GET", "/clusters").json["metadata"] == {"count": 2}
 
 
+@pytest.mark.slow
 def test_a_cluster_is_made_of_described_nodes(ask):
     body = {"id": "blue", "capacity": 10, "nodes": [{"port": "8201"}, {"port": 8202, "capacity": 5}]}
 

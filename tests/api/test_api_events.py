@@ -289,6 +289,7 @@ def test_a_query_that_waits_is_answered_when_the_server_stops(server, clusters):
     assert json.loads(answers[0])["results"] == []
 
 
+@pytest.mark.slow
 def test_watchers_hold_no_threads_and_leave_nothing_behind(server, clusters):
     with watching(server.port) as first:
         elect(clusters)
@@ -323,6 +324,7 @@ def test_a_last_event_id_that_is_no_number_is_refused(ask):
     assert ask("GET", "/events", headers=SSE | {"Last-Event-ID": "abc"}).status_code == 400
 
 
+@pytest.mark.slow
 def test_a_head_request_watches_nothing(ask, clusters):
     assert ask("HEAD", "/events", headers=SSE).status_code == 200
     assert not clusters.log._subscribers

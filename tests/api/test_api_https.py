@@ -54,6 +54,7 @@ def connect(port: int, buffer: int = 1 << 16) -> ssl.SSLSocket:
     return context.wrap_socket(client, suppress_ragged_eofs=False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scheme", ["http", "https"])
 def test_one_port_answers_both_on_this_machine(port: int, scheme: str) -> None:
     client = Client(f"{scheme}://127.0.0.1:{port}", token=TOKEN)
@@ -71,6 +72,7 @@ def test_events_are_streamed_until_the_client_has_enough(port: int) -> None:
             received += stream.recv(1000) or pytest.fail(received.decode())
 
 
+@pytest.mark.slow
 def test_a_slow_client_receives_everything_and_learns_that_it_is_complete(certificate: ServerCertificate) -> None:
     def app(environ, start_response):
         start_response("200 OK", [("Content-Length", str(len(BIG)))])
@@ -90,6 +92,7 @@ def test_a_slow_client_receives_everything_and_learns_that_it_is_complete(certif
         server.stop()
 
 
+@pytest.mark.slow
 def test_clients_that_do_not_complete_the_handshake_delay_nobody(port: int) -> None:
     silent = [socket.create_connection(("127.0.0.1", port)) for _ in range(20)]
     for one in silent:
@@ -118,10 +121,12 @@ def test_a_client_without_the_token_of_the_server_sends_nothing_to_it(port: int,
     assert "TOKEN" in refused.value.hint
 
 
+@pytest.mark.slow
 def test_every_valid_token_proves_the_certificate(port: int) -> None:
     assert Client(f"https://127.0.0.1:{port}", token=NAMED).ask_server("GET", "clusters")
 
 
+@pytest.mark.slow
 def test_a_server_that_does_not_know_the_tokens_yet_asks_to_try_again(certificate: ServerCertificate) -> None:
     server = create_server(FakeClusters(), token=TOKEN, tokens=TokenTable(), certificate=certificate)
     server.start()
@@ -134,6 +139,7 @@ def test_a_server_that_does_not_know_the_tokens_yet_asks_to_try_again(certificat
         server.stop()
 
 
+@pytest.mark.slow
 def test_somebody_in_between_never_receives_the_token(port: int) -> None:
     """It forwards everything that it receives to the real server."""
     received = []
@@ -158,6 +164,7 @@ def test_somebody_in_between_never_receives_the_token(port: int) -> None:
     assert TOKEN not in received[0]
 
 
+@pytest.mark.slow
 def test_a_server_without_https_is_reported_as_such(monkeypatch: pytest.MonkeyPatch) -> None:
     """It waits for the end of a request."""
     monkeypatch.setattr(trust, "HANDSHAKE_S", 0.1)

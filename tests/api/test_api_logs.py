@@ -80,6 +80,7 @@ def test_a_task_without_a_number_and_an_unknown_service_are_not_found(ask):
     assert ask("GET", "/clusters/0/services/api/logs").status_code == 404
 
 
+@pytest.mark.slow
 def test_a_stream_tells_each_line_once_and_ends_with_its_service(clusters):
     clusters.output["web"] = [(1, "a"), (2, "b")]
     server = create_server(clusters)
@@ -99,6 +100,7 @@ def test_a_stream_tells_each_line_once_and_ends_with_its_service(clusters):
         server.stop()
 
 
+@pytest.mark.slow
 def test_a_stream_is_searched_too(clusters):
     clusters.output["web"] = [(1, "GET /"), (2, "POST /")]
     server = create_server(clusters)
@@ -115,6 +117,7 @@ def test_a_stream_is_searched_too(clusters):
         server.stop()
 
 
+@pytest.mark.slow
 def test_a_stream_stays_open_without_output_while_idle_connections_are_closed(clusters):
     clusters.output["web"] = [(1, "a")]
     server = create_server(clusters)

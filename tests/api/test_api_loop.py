@@ -183,6 +183,7 @@ def test_a_client_that_has_sent_its_last_request_gets_the_response(server, monke
         assert not waiting
 
 
+@pytest.mark.slow
 def test_a_long_response_in_parts_does_not_block_other_clients(slow):
     part = b"x" * (20 << 20)
 

@@ -65,6 +65,7 @@ def server(tmp_path: Path) -> Iterator[Server]:
         yield Server(system, tmp_path)
 
 
+@pytest.mark.slow
 def test_services_and_their_replicas_are_counted(server: Server) -> None:
     server.clusters.ask("0", ChangeService(service="web", body={"replicas": 3}))
     server.clusters.ask(
@@ -81,6 +82,7 @@ def test_services_and_their_replicas_are_counted(server: Server) -> None:
     assert (found["replicas cluster=0 state=running"], found["replicas cluster=0 state=pending"]) == (3, 1)
 
 
+@pytest.mark.slow
 def test_a_completed_job_wants_no_more_replicas(server: Server) -> None:
     job = {"mode": "replicated-job", "replicas": 2, "simulate": {"run_s": 0.5}}
     server.clusters.ask("0", ChangeService(service="report", body=job))
@@ -93,6 +95,7 @@ def test_a_completed_job_wants_no_more_replicas(server: Server) -> None:
     assert found["service_exits_total cluster=0 result=failure service=report"] == 0
 
 
+@pytest.mark.slow
 def test_replicas_that_end_are_counted_until_their_service_is_removed(server: Server) -> None:
     server.clusters.ask("0", ChangeService(service="bad", body=CRASHES))
     server.system.run(20.0)
@@ -110,6 +113,7 @@ def test_replicas_that_end_are_counted_until_their_service_is_removed(server: Se
     assert server.metrics()[exits] == 0
 
 
+@pytest.mark.slow
 def test_nodes_are_counted_by_state(server: Server) -> None:
     server.clusters.ask("0", UpdateNodeRequest(node="node_1", body={"availability": "drain"}))
     server.clusters.ask("0", UpdateNodeRequest(node="node_2", body={"availability": "pause"}))

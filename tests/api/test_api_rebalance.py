@@ -43,6 +43,7 @@ def test_a_rebalance_can_be_watched_and_stopped(ask):
     assert ask("DELETE", REBALANCE).status_code == 409
 
 
+@pytest.mark.slow
 def test_settings_are_read_and_changed(ask, clusters):
     assert ask("GET", "/clusters/0/settings").json == {"preemption": False}
     assert ask("PATCH", "/clusters/0/settings", {"preemption": True}).json == {"preemption": True}

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from falcon.testing import TestClient
 
 from raftyard.api import create_app
 from raftyard.api.ports import Answer, LogLines, LogQuery
 from raftyard.api.shapes import NewCluster
+
+pytestmark = pytest.mark.slow
 
 
 class EarlyClusters:

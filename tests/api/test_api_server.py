@@ -163,6 +163,7 @@ def test_a_port_that_there_is_not_is_a_conflict(server, port):
     assert "between 1024 and 65535" in caught.value.hint
 
 
+@pytest.mark.slow
 def test_ports_open_and_close_while_requests_run(server):
     steady = server.open(0)
     done = threading.Event()
@@ -191,6 +192,7 @@ def test_ports_open_and_close_while_requests_run(server):
     assert server.ports() == (steady,)
 
 
+@pytest.mark.slow
 def test_many_ports_cost_one_file_each_and_no_thread(server):
     before = open_files(), len(threads())
     ports = [server.open(0, f"node_{i}") for i in range(150)]
@@ -305,6 +307,7 @@ def test_a_request_that_has_arrived_is_answered_though_nobody_had_read_it_yet():
     server.stop()
 
 
+@pytest.mark.slow
 def test_stop_lets_a_slow_reader_have_the_whole_answer():
     answered = threading.Event()
 
@@ -364,6 +367,7 @@ def test_stop_may_be_repeated_and_come_before_start(gate):
         server.open(0)
 
 
+@pytest.mark.slow
 def test_requests_that_wait_occupy_no_thread_and_ask_everything_once(gate):
     server = Server(gate, threads=2)
     server.start()
@@ -384,6 +388,7 @@ def test_requests_that_wait_occupy_no_thread_and_ask_everything_once(gate):
     assert threads() == []
 
 
+@pytest.mark.slow
 def test_a_client_that_reads_no_responses_gets_only_the_first_and_occupies_no_thread():
     served = threading.Semaphore(0)
 

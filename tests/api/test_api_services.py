@@ -79,6 +79,7 @@ def test_a_call_that_fails_while_it_is_waited_for_is_a_conflict(ask, clusters):
     assert ask("POST", "/clusters/0/service?wait=executed", BODY).status_code == 409
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("query", "hint"),
     [
@@ -110,6 +111,7 @@ def test_an_idempotency_key_that_cannot_be_used_is_refused(ask, key):
     assert ask("POST", "/clusters/0/service", BODY, headers={"Idempotency-Key": key}).status_code == 400
 
 
+@pytest.mark.slow
 def test_negative_replicas_are_refused_with_their_path(ask):
     answer = ask("POST", "/clusters/0/service", {"containers": [{"description": "a", "replicas": -1}]})
 
@@ -134,6 +136,7 @@ def test_an_empty_body_is_no_service_call(ask, clusters):
     assert clusters.calls["0"] == []
 
 
+@pytest.mark.slow
 def test_clients_cannot_declare_a_leader(ask):
     answer = ask("POST", "/clusters/0/leader", {"address": "localhost:8005"})
 

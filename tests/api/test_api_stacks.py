@@ -10,6 +10,7 @@ SHOP = "/clusters/0/stacks/shop"
 DOCUMENT = {"services": {"web": {"image": "nginx"}, "db": {"image": "postgres"}}}
 
 
+@pytest.mark.slow
 def test_a_stack_is_deployed_shown_listed_and_removed(ask, clusters):
     made = ask("PUT", f"{SHOP}?version=0", DOCUMENT)
     assert (made.status_code, made.json["warnings"]) == (200, [])

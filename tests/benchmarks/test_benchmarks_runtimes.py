@@ -4,6 +4,8 @@ import pytest
 
 from benchmarks import runtimes
 
+pytestmark = pytest.mark.slow
+
 PORTS = {"raftyard": {"cpu_us_per_request": {"median": 3.0}}, "haproxy": None}
 
 

@@ -9,6 +9,8 @@ import pytest
 import benchmarks.__main__ as frame
 from benchmarks import UsageError, scale
 
+pytestmark = pytest.mark.slow
+
 
 def test_every_part_has_its_keys_and_places_all(capsys: pytest.CaptureFixture[str]) -> None:
     assert frame.main(["scale", "--shrink", "200", "--parts", "c1m,node_loss", "--json"]) == 0

@@ -14,6 +14,8 @@ from program import Program, program
 
 from raftyard.cli import main
 
+pytestmark = pytest.mark.slow
+
 SHOP = """
 services:
   web:

@@ -18,6 +18,8 @@ from raftyard.api import Client, create_server
 from raftyard.cli import main
 from raftyard.cli.rest_to_actors import ActorClusters
 
+pytestmark = pytest.mark.slow
+
 Run = Callable[..., click.testing.Result]
 
 

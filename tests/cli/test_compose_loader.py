@@ -119,6 +119,7 @@ def without_compose(monkeypatch):
     monkeypatch.setattr(compose_loader, "reference_loader", lambda: None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", PLAIN.values(), ids=PLAIN)
 def test_both_readers_make_the_same_of_a_plain_file(tmp_path, monkeypatch, text):
     monkeypatch.setenv("FROM_SHELL", "yes")
@@ -133,6 +134,7 @@ def test_both_readers_make_the_same_of_a_plain_file(tmp_path, monkeypatch, text)
     changes_nothing(by_us.services)
 
 
+@pytest.mark.slow
 def test_secrets_and_configs_arrive_with_their_contents(tmp_path):
     write(tmp_path, "TOKEN=from dotenv\n", ".env")
     (tmp_path / "key").write_bytes(b"\xff\x00")
@@ -154,6 +156,7 @@ def test_secrets_and_configs_arrive_with_their_contents(tmp_path):
     assert (spec.configs[0].content, spec.configs[0].mode) == ("#!/bin/sh\n", 0o555)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("given", ["file: nowhere", "environment: NOT_SET"])
 def test_a_secret_that_is_not_there_is_named(tmp_path, given):
     file = write(tmp_path, f"services: {{web: {{image: a, secrets: [key]}}}}\nsecrets: {{key: {{{given}}}}}")
@@ -161,11 +164,13 @@ def test_a_secret_that_is_not_there_is_named(tmp_path, given):
         load(Sources(files=(file,)), "shop")
 
 
+@pytest.mark.slow
 def test_a_command_without_an_image_is_a_process(tmp_path):
     spec = spec_of(write(tmp_path, "services: {web: {command: sleep 60}}"))
     assert (spec.image, spec.command) == ("", ("sleep", "60"))
 
 
+@pytest.mark.slow
 def test_several_files_are_merged_and_extensions_of_ours_arrive(tmp_path):
     first = write(tmp_path, "services: {web: {image: a, x-raftyard: {reservations: {slots: 2}}}}")
     second = write(tmp_path, 'services: {web: {ports: !override ["8080:80"]}}', "more.yaml")
@@ -174,6 +179,7 @@ def test_several_files_are_merged_and_extensions_of_ours_arrive(tmp_path):
     assert (spec.image, spec.ports[0].published, spec.reservations.slots) == ("a", 8080, 2)
 
 
+@pytest.mark.slow
 def test_without_a_file_compose_finds_its_own_and_the_override(tmp_path, monkeypatch):
     write(tmp_path, "services: {web: {image: a}}")
     write(tmp_path, "services: {web: {image: b}}", "compose.override.yaml")
@@ -181,6 +187,7 @@ def test_without_a_file_compose_finds_its_own_and_the_override(tmp_path, monkeyp
     assert read_stack("shop", load(Sources(), "shop").document).services[0][1].image == "b"
 
 
+@pytest.mark.slow
 def test_variables_of_a_named_file_replace_those_of_dotenv(tmp_path):
     write(tmp_path, "TAG=2\n", ".env")
     other = write(tmp_path, "TAG=3\n", "other.env")
@@ -203,6 +210,7 @@ def test_variables_in_another_encoding_are_refused_with_their_line(tmp_path):
         spec_of(write(tmp_path, "services: {web: {image: 'shop:$TAG'}}"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_us", [False, True])
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 def test_the_project_directory_has_the_variables_and_relative_paths(tmp_path, monkeypatch, encoding, by_us):
@@ -230,6 +238,7 @@ def test_the_last_of_several_variable_files_takes_precedence(tmp_path, monkeypat
     assert spec_of(file, env_files=env_files).image == "1211$A"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 def test_a_dotenv_in_the_current_directory_wins_over_that_of_the_project(tmp_path, monkeypatch, encoding):
     write(tmp_path, "services: {web: {image: '$A$B'}}")
@@ -240,6 +249,7 @@ def test_a_dotenv_in_the_current_directory_wins_over_that_of_the_project(tmp_pat
     assert read_stack("shop", load(Sources(), "shop").document).services[0][1].image == "12"
 
 
+@pytest.mark.slow
 def test_a_profile_brings_its_services(tmp_path):
     file = write(tmp_path, PLAIN["profiles"])
     assert len(load(Sources(files=(file,)), "shop").document["services"]) == 1
@@ -256,6 +266,7 @@ def test_files_are_read_as_windows_saves_them(tmp_path, monkeypatch, encoding, b
     assert spec_of(file).image == "b\u00fccher"
 
 
+@pytest.mark.slow
 def test_an_optional_dependency_may_be_missing_and_another_may_not(tmp_path):
     text = "services: {web: {image: a, depends_on: {db: {condition: service_started, required: %s}}}}"
     assert not spec_of(write(tmp_path, text % "false")).depends_on
@@ -269,6 +280,7 @@ def test_errors_of_docker_compose_are_reported_in_its_own_words(tmp_path):
         load(Sources(files=(file,)), "shop")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "told"),
     [
@@ -363,6 +375,7 @@ FILES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "service", "field", "value"),
     [
@@ -397,6 +410,7 @@ SECRETS = """
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_us", [False, True])
 def test_secrets_from_variables_have_all_their_lines(tmp_path, monkeypatch, by_us):
     if by_us:
@@ -428,6 +442,7 @@ O=pa\$A
 """
 
 
+@pytest.mark.slow
 def test_variable_files_are_read_alike_with_and_without_compose(tmp_path, monkeypatch):
     write(tmp_path, DOTENV, ".env")
     file = write(tmp_path, f"services: {{web: {{image: a, environment: [{', '.join('ABCDEFGHIJKLMNO')}]}}}}")
@@ -493,6 +508,7 @@ def test_a_copy_of_the_clients_token_is_not_passed_on(tmp_path, client):
     assert given_to(spec_of(write(tmp_path, OURS)))[:2] == ("a:changeme", 4000)
 
 
+@pytest.mark.slow
 def test_variables_are_for_the_file_if_the_server_is_named_otherwise(tmp_path, monkeypatch, client):
     monkeypatch.setenv("RAFTYARD_TOKEN", "another")
     assert given_to(spec_of(write(tmp_path, OURS), url="http://localhost:9000"))[:2] == ("a:of-the-cluster", 8100)
@@ -500,6 +516,7 @@ def test_variables_are_for_the_file_if_the_server_is_named_otherwise(tmp_path, m
     assert given_to(spec_of(write(tmp_path, OURS), url="localhost:8100"))[:2] == ("a:changeme", 3000)
 
 
+@pytest.mark.slow
 def test_withheld_variables_are_named_if_the_file_uses_them(tmp_path, client):
     loaded = load(Sources(files=(write(tmp_path, "services: {web: {image: a, environment: [TOKEN]}}"),)), "shop")
     assert loaded.warnings[0].startswith("TOKEN in the environment: taken as the server's")
@@ -510,6 +527,7 @@ def test_withheld_variables_are_named_if_the_file_uses_them(tmp_path, client):
     assert load(Sources(files=(file,)), "shop").warnings == ()
 
 
+@pytest.mark.slow
 def test_named_profiles_replace_those_of_the_environment(tmp_path, monkeypatch, either):
     file = write(
         tmp_path,
@@ -556,6 +574,7 @@ def test_a_seccomp_profile_is_inserted_for_the_engine(tmp_path, monkeypatch, by_
     assert found == (profile, "no-new-privileges:true", "seccomp=unconfined")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("content", "problem"), [(None, "cannot be read"), ("x", "is not JSON"), ("[]", "is not a")])
 def test_a_seccomp_profile_that_cannot_be_used_is_named(tmp_path, content, problem):
     if content is not None:

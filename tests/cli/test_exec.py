@@ -30,6 +30,8 @@ from raftyard.cli import channels
 from raftyard.cli.rest_to_actors import ActorClusters
 from raftyard.cli.terminal import attach
 
+pytestmark = pytest.mark.slow
+
 RAFTYARD = str(Path(sys.executable).with_name("raftyard"))
 
 

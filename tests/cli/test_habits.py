@@ -15,6 +15,8 @@ from raftyard.api import Client, create_server
 from raftyard.cli import main
 from raftyard.cli.rest_to_actors import ActorClusters
 
+pytestmark = pytest.mark.slow
+
 PAGE = Path(__file__).parents[2] / "docs" / "from-docker.md"
 COMPOSE = "services:\n  web:\n    image: nginx:1.27\n"
 

@@ -56,6 +56,7 @@ def replicas(hosts: ClusterHosts, name: str, cluster: str) -> dict[str, int]:
     return {one["name"]: one["placed"] for one in hosts.ask(name, DescribeServices(), cluster)["results"]}
 
 
+@pytest.mark.slow
 def test_a_backup_from_any_host_founds_the_clusters_again_beside_the_former_hosts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -118,6 +119,7 @@ def test_a_backup_of_several_hosts_needs_a_server(tmp_path: Path, monkeypatch: p
     assert not (tmp_path / "file").exists()
 
 
+@pytest.mark.slow
 def test_a_service_that_is_a_cluster_keeps_its_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Also if none of its nodes was on the host whose nodes are restored."""
     with ClusterHosts(3, tmp_path) as hosts:

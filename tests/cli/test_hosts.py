@@ -19,6 +19,8 @@ from raftyard.actors.transport.joining import Token, new_key, public_key
 from raftyard.cli.hosts import Join, JoinFailed, open_host
 from raftyard.cli.settings import Settings
 
+pytestmark = pytest.mark.slow
+
 ME, OTHER = "0000000a", "0000000b"
 
 

@@ -30,6 +30,7 @@ def test_a_new_address_gets_a_new_certificate_with_the_same_key(tmp_path: Path) 
     assert key in (tmp_path / FILE).read_text()
 
 
+@pytest.mark.slow
 def test_standard_clients_accept_it_for_its_names(tmp_path: Path) -> None:
     server = open_certificate(tmp_path, "10.0.0.1")
     client = ssl.create_default_context(cadata=server.der)

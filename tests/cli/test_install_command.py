@@ -23,6 +23,7 @@ def run(*words: str) -> tuple[int, str]:
     return ended.exit_code, ended.output
 
 
+@pytest.mark.slow
 def test_equal_programs_become_equal_wheels_with_everything_that_is_needed(tmp_path: Path) -> None:
     wheel = pack_wheel(tmp_path)
     packed = wheel.read_bytes()

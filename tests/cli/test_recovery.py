@@ -17,6 +17,7 @@ from raftyard.actors.transport.host_table import HostTable
 from raftyard.cli.recovery import CannotRecover, recover
 
 
+@pytest.mark.slow
 def test_the_last_of_three_hosts_continues_alone_and_others_can_join_it(tmp_path: Path) -> None:
     with ClusterHosts(3, tmp_path) as hosts:
         hosts.until(lambda: len(hosts.voters("b")) == 3)

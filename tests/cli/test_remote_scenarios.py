@@ -23,6 +23,8 @@ from raftyard.actors.scenarios import play, read_scenario_file, stories
 from raftyard.cli import main
 from raftyard.cli.remote_cluster import PAGE, all_events
 
+pytestmark = pytest.mark.slow
+
 HEAD = "scenario: remote\nversion: 1\nalways: [at-most-one-leader-per-term, linearizable, raft]\nsteps:\n"
 
 

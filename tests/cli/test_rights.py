@@ -15,6 +15,8 @@ from raftyard.api.app import create_app
 from raftyard.api.security import Guard
 from raftyard.cli.rest_to_actors import ActorClusters
 
+pytestmark = pytest.mark.slow
+
 
 class Server:
     """A server in virtual time, whose own token is `secret`."""

@@ -92,6 +92,7 @@ def test_containers_without_the_docker_package_are_refused_with_how_to_install_i
         serve.serve(Settings(runtime=("container",)))
 
 
+@pytest.mark.slow
 def test_a_server_without_data_ends_in_order_though_its_engine_does_not_answer(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

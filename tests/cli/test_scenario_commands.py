@@ -34,6 +34,7 @@ def test_a_scenario_that_passes_ends_with_0_and_tells_its_seed(files):
     assert shown.output.startswith("passed  a leader is found\n  seed 7, virtual clock")
 
 
+@pytest.mark.slow
 def test_a_broken_promise_ends_with_1_and_the_command_that_replays_it(files):
     shown = run("run", files["fails"])
     assert shown.exit_code == 1
@@ -62,6 +63,7 @@ def test_a_story_of_simulated_disks_is_played_live_and_says_what_is_not_watched_
     assert "not checked, because it requires the virtual clock: raft" in shown.output
 
 
+@pytest.mark.slow
 def test_stories_are_listed_shown_and_played_by_name():
     names = [line.split()[0] for line in run("list").output.splitlines()]
     assert "isolated-leader" in names
@@ -76,6 +78,7 @@ def test_stories_are_listed_shown_and_played_by_name():
     )
 
 
+@pytest.mark.slow
 def test_a_campaign_tells_what_failed_and_writes_it_smaller(files, tmp_path):
     shown = run(
         "run", files["fails"], "--seeds", 3, "--jobs", 1, "--shrunk", tmp_path / "small.scenario.yaml"
@@ -85,6 +88,7 @@ def test_a_campaign_tells_what_failed_and_writes_it_smaller(files, tmp_path):
     assert run("run", tmp_path / "small.scenario.yaml").exit_code == 1
 
 
+@pytest.mark.slow
 def test_files_with_dots_in_their_names_are_shrunk_to_a_file_each(tmp_path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.chdir(tmp_path)
     for name in ("net.one.scenario.yaml", "net.two.scenario.yaml", "plain.yaml"):
@@ -110,6 +114,7 @@ def test_a_failure_that_cannot_be_reproduced_is_reported_and_written_unchanged(
     assert run("run", small).output.startswith("passed  a leader is found\n  seed 3")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("clock", "wait", "kind"), [("virtual", "2m", "virtual"), ("live", "10ms", "real")])
 def test_a_campaign_is_played_on_the_clock_that_is_named_and_says_which(tmp_path, clock: str, wait: str, kind: str):
     of_file = {"virtual": "live", "live": "virtual"}[clock]

@@ -18,6 +18,8 @@ from raftyard.api import Client, create_server
 from raftyard.cli import main
 from raftyard.cli.rest_to_actors import ActorClusters
 
+pytestmark = pytest.mark.slow
+
 COUNTS = "echo started; n=0; while [ $n -lt 100 ]; do n=$((n+1)); echo line $n; sleep 0.02; done; exec sleep 1000"
 Run = Callable[..., click.testing.Result]
 

@@ -48,6 +48,7 @@ def test_steps_lead_from_event_to_event(time, client):
     assert client.simulate_get("/clock").json == paused
 
 
+@pytest.mark.slow
 def test_the_past_comes_back_with_what_was_changed_until_then(time, client):
     run_until(time, "node-added")
     assert client.simulate_put("/clusters/0/services/early", json={"replicas": 4}).status_code == 201

@@ -4,9 +4,12 @@ import logging
 import subprocess
 import sys
 
+import pytest
+
 from raftyard.cli.server_output import WithoutFirstElection
 
 
+@pytest.mark.slow
 def test_a_full_disk_behind_stdout_stops_nothing():
     code = "from raftyard.cli.server_output import print_line; print_line('one'); print_line('two')"
     with open("/dev/full", "w") as full:

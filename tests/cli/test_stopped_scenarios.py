@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 from yard_process import PATIENCE_S, until
 
+pytestmark = pytest.mark.slow
+
 HEAVY = "scenario: heavy\nversion: 1\nsteps:\n  - wait: 10m\n"
 
 

@@ -17,6 +17,8 @@ from raftyard.api import Client, create_server
 from raftyard.cli import main
 from raftyard.cli.rest_to_actors import ActorClusters
 
+pytestmark = pytest.mark.slow
+
 DATABASE = {"image": "db:1", "volumes": [{"type": "volume", "source": "data", "target": "/data"}]}
 
 

@@ -23,12 +23,8 @@ ENGINES = ("docker", "podman")
 HAS_FAILED = pytest.StashKey[bool]()
 
 
-@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark the tests on hosts with engines. Those with new hosts come last, so that the shared ones start only once."""
-    for item in items:
-        if "lab" in getattr(item, "fixturenames", ()):
-            item.add_marker(pytest.mark.hosts)
+    """Tests with new hosts come last, so that the shared ones start only once."""
     items.sort(key=lambda item: "new_hosts" in getattr(item, "fixturenames", ()))
 
 

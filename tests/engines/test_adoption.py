@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from engine_case import HOME, until, wanted
+from engine_case import HELPERS, HOME, until, wanted
 
 from raftyard.actors.replicas.containers.container_runtime import DockerRuntime
 from raftyard.actors.replicas.processes.process_runtime import ProcessRuntime
@@ -68,7 +68,7 @@ def job(engine: str) -> DesiredReplica:
 
 
 def runs_once(engine: str, folder: Path, runtime: Runtime, moment: tuple[str, str, str]) -> None:
-    environment = os.environ | {"PYTHONPATH": str(Path(__file__).parent)}
+    environment = os.environ | {"PYTHONPATH": HELPERS}
     killed = subprocess.run(
         [sys.executable, "-c", KILLED, engine, folder, *moment], env=environment, check=False
     )

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from engine_case import HOME, ended, output, seen, until, wanted
+from engine_case import HELPERS, HOME, ended, output, seen, until, wanted
 
 from raftyard.actors.replicas.containers.access_policy import Policy
 from raftyard.actors.replicas.containers.container_runtime import DockerRuntime
@@ -220,7 +220,7 @@ runtime.create(wanted(2, "sleep", "1000", kind="container", image="busybox:1"))
 
 
 def test_containers_of_a_killed_program_are_found_again(containers: DockerRuntime, tmp_path: Path):
-    environment = os.environ | {"PYTHONPATH": str(Path(__file__).parent)}
+    environment = os.environ | {"PYTHONPATH": HELPERS}
     arguments = [sys.executable, "-c", STARTS_AND_DIES, containers._api.url, str(tmp_path)]
     assert subprocess.run(arguments, env=environment, check=False).returncode == -signal.SIGKILL
     whole, half = containers.look()

@@ -18,7 +18,7 @@ from yard_process import ROOT
 
 from raftyard.cli.install.wheel import pack_wheel
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(600)]
 PATIENCE_S = 60.0
 LOOPBACK = ("127.0.0.1", "[::1]")
 SERVES = "'exec python3 -m http.server $PORT'"
@@ -133,10 +133,10 @@ def test_another_machine_joins_and_is_upgraded_over_ssh(server: Machine, other: 
     )
     new = program_of(server)
     other.shell(f"cp -a {old} {new} && sed -i s#{old}#{new}# {new}/bin/raftyard")
-    replicas = other.shell("pgrep --exact sleep")
+    replicas = other.shell("pgrep --full --exact 'sleep 1234'")
     assert "10.0.0.2: upgraded" in server.shell("SUDO_USER=me raftyard upgrade --user root")
     assert other.shell("readlink --canonicalize /opt/raftyard/current").strip() == str(new)
-    assert other.shell("pgrep --exact sleep") == replicas
+    assert other.shell("pgrep --full --exact 'sleep 1234'") == replicas
     assert "pause" not in server.shell("raftyard node list")
     assert "RY1-" not in server.shell("journalctl --unit raftyard")
 

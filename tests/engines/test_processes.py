@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from engine_case import HOME, ended, output, seen, until, wanted
+from engine_case import HELPERS, HOME, ended, output, seen, until, wanted
 
 from raftyard.actors.replicas.processes.process_runtime import ProcessRuntime
 from raftyard.actors.replicas.runtime import EngineRefused
@@ -32,7 +32,7 @@ os.kill(os.getpid(), signal.SIGKILL)
 def test_replicas_outlive_a_killed_program_and_keep_their_exit_codes(
     tmp_path: Path, processes: ProcessRuntime
 ):
-    environment = os.environ | {"PYTHONPATH": str(Path(__file__).parent)}
+    environment = os.environ | {"PYTHONPATH": HELPERS}
     ran = subprocess.run([sys.executable, "-c", STARTS_AND_DIES, tmp_path], env=environment, check=False)
     assert ran.returncode == -signal.SIGKILL
 

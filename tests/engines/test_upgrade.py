@@ -15,6 +15,7 @@ from pathlib import Path
 from threading import Event, Thread
 
 import pytest
+from campaign_slices import only_in_full
 from engine_case import until
 from yard_process import ROOT
 
@@ -25,7 +26,7 @@ pytestmark = [
     pytest.mark.engines,
     pytest.mark.campaign,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(os.environ.get("RAFTYARD_CAMPAIGN") != "full", reason="takes minutes; .ci/long runs it"),
+    only_in_full,
 ]
 
 RELEASED = "aec7f83"

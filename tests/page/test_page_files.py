@@ -75,6 +75,7 @@ def test_no_other_files_of_the_package_are_served(name):
     assert get(client(), f"/page/{name}").status_code == 404
 
 
+@pytest.mark.slow
 def test_the_page_says_what_it_may_do():
     assert 'data-mode="full"' in get(client(), "/", BROWSER).text
     assert 'data-mode="read-only"' in get(client(page="read-only"), "/", BROWSER).text

@@ -55,6 +55,7 @@ def test_a_token_is_valid_until_it_is_replaced_or_removed(yard: Yard) -> None:
     assert yard.ask(DescribeTokens())["results"] == []
 
 
+@pytest.mark.slow
 def test_a_token_expires_and_so_does_the_one_that_replaces_it(yard: Yard) -> None:
     yard.create(expires="60s")
     yard.system.run(59)

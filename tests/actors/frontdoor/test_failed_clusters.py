@@ -47,6 +47,7 @@ def test_no_id_is_the_name_of_another_file_of_the_data_folder(data: DataFolder):
     assert len(names) == 3 and "lock" not in names
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("replace", [False, True])
 def test_a_cluster_that_cannot_start_says_why_and_hinders_nobody(data: DataFolder, replace: bool):
     ports = PortsOfOthers()
@@ -76,6 +77,7 @@ def test_a_cluster_that_cannot_start_says_why_and_hinders_nobody(data: DataFolde
         yard.until(lambda: yard.picture("7")["leader"])
 
 
+@pytest.mark.slow
 def test_only_the_cluster_whose_file_is_damaged_fails_and_what_is_nested_in_it_is_kept(data: DataFolder):
     with Nest(data=data) as yard:
         yard.settle()
@@ -105,6 +107,7 @@ def test_only_the_cluster_whose_file_is_damaged_fails_and_what_is_nested_in_it_i
     assert not home.parent.exists() and not inner.parent.exists()
 
 
+@pytest.mark.slow
 def test_a_nested_cluster_whose_file_is_damaged_fails_alone_and_keeps_its_files(data: DataFolder):
     with Nest(data=data) as yard:
         yard.settle()
@@ -122,6 +125,7 @@ def test_a_nested_cluster_whose_file_is_damaged_fails_alone_and_keeps_its_files(
         yard.until(lambda: yard.clusters() == ("0",))
 
 
+@pytest.mark.slow
 def test_files_that_cannot_be_removed_are_left_behind_and_said(data: DataFolder):
     with Nest(data=data) as yard:
         yard.settle()

@@ -63,6 +63,7 @@ def test_the_newest_twenty_claims_are_remembered_and_one_a_node_is_current():
     assert [claim.term for claim in claims.all() if claim.is_current] == [29, 30]
 
 
+@pytest.mark.slow
 def test_a_node_takes_its_cuts_with_it_and_its_successor_finds_whole_links():
     with Yard(seed=5) as yard:
         yard.settle()

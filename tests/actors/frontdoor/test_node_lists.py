@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
 from yard import Yard
 
 from raftyard.actors.messages import DescribeNode
 from raftyard.actors.requests import DescribeLinks, DescribeLoads, DescribeVoters, SubmitServiceCall
 
 
+@pytest.mark.slow
 def test_an_isolated_leader_shows_how_old_its_load_is():
     with Yard() as yard:
         yard.begin()
@@ -82,6 +84,7 @@ def test_links_are_listed_in_pages_with_their_statistics():
         assert yard.ask(DescribeLinks(offset=6)).links == ()
 
 
+@pytest.mark.slow
 def test_a_node_shows_its_present_log_also_after_entries_were_replaced():
     with Yard() as yard:
         yard.begin()

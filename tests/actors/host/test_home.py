@@ -122,6 +122,7 @@ def test_a_crash_while_a_cluster_is_removed_leaves_no_cluster_behind(
         assert not folder.path.exists()
 
 
+@pytest.mark.slow
 def test_a_node_that_was_removed_and_added_again_is_heard_though_the_clock_was_set_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -138,6 +139,7 @@ def test_a_node_that_was_removed_and_added_again_is_heard_though_the_clock_was_s
         yard.settle()
 
 
+@pytest.mark.slow
 def test_the_front_door_and_the_host_may_write_at_the_same_time_and_nothing_is_lost(tmp_path: Path) -> None:
     """What is not recorded is taken for the remains of a crash at the next start, and removed."""
     home = Home(ClusterSpec(cluster="c", nodes=(NODE,)), ClusterFolder(tmp_path / "c"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from yard import Yard
 
 from raftyard.actors import Cluster, ClusterSettings, Home, Virtual
@@ -18,6 +19,7 @@ class BrokenRuntime:
         raise ModuleNotFoundError("No module named 'engine'")
 
 
+@pytest.mark.slow
 def test_an_engine_that_always_crashes_does_not_end_the_nodes():
     with Yard(Virtual(seed=1), engines={"container": BrokenRuntime()}, home="home") as yard:
         yard.run(10)

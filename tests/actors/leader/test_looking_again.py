@@ -44,6 +44,7 @@ def status(yard: Yard, term: int | None = None) -> commands.SetNodeStatus:
     return commands.SetNodeStatus(name=follower, status="down", term=term)
 
 
+@pytest.mark.slow
 def test_refused_commands_cost_no_round_beyond_the_ticks(yard: Yard, rounds: list[float]):
     before = yard.node(yard.leader()).applied
     for _ in range(50):
@@ -53,6 +54,7 @@ def test_refused_commands_cost_no_round_beyond_the_ticks(yard: Yard, rounds: lis
     assert len(rounds) <= 6  # half a second has five ticks
 
 
+@pytest.mark.slow
 def test_every_command_that_changes_something_is_looked_at_at_once(yard: Yard, rounds: list[float]):
     for _ in range(10):
         before = len(rounds)

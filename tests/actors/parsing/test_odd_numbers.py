@@ -43,6 +43,7 @@ def refusal(read, *arguments):
     return ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", ODD, ids=lambda value: str(value)[:12])
 def test_a_spec_with_an_odd_number_is_read_or_refused(value):
     bodies = list(numbers_in(ServiceSpec, value))

@@ -63,6 +63,7 @@ def test_a_mistake_is_reported_with_its_position(text: str, mistake: str) -> Non
     assert mistake in str(mistakes[0])
 
 
+@pytest.mark.slow
 def test_a_short_text_cannot_expand_to_a_huge_one() -> None:
     lines = ["a0: &a0 [x, x, x, x, x, x, x, x, x, x]"]
     lines += [f"a{i}: &a{i} [{', '.join([f'*a{i - 1}'] * 10)}]" for i in range(1, 10)]

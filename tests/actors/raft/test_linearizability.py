@@ -200,6 +200,7 @@ def test_many_writes_at_the_same_time_do_not_cost_all_their_orders() -> None:
         assert not is_linearizable([*open_ones, *late, *reads, again])
 
 
+@pytest.mark.slow
 def test_a_long_text_is_checked_fast_though_nobody_reads_for_a_while() -> None:
     """Without the order that the last read shows, the checker would try all orders of the words between two reads."""
     draw = random.Random(5)
@@ -215,6 +216,7 @@ def test_a_long_text_is_checked_fast_though_nobody_reads_for_a_while() -> None:
     assert not is_linearizable([*history, stale])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write", ["put", "add"])
 def test_skipping_hopeless_orders_does_not_change_the_verdict(write: str) -> None:
     def plain(state: str | None, operation: Operation) -> tuple[str | None, object]:

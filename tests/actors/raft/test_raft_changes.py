@@ -147,6 +147,7 @@ def quorums(membership: Membership) -> list[set[str]]:
     return [who for who in sets if all(len(half & who) > len(half - who) for half in halves)]
 
 
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None)
 @given(st.sampled_from(("a", "ab", "abc", "abcd")), st.lists(changes, max_size=6))
 def test_any_changes_in_a_row_come_out_as_the_oracle_says(start: str, asked: list[tuple[Any, ...]]) -> None:

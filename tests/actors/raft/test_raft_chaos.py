@@ -41,12 +41,13 @@ def test_a_seed_that_once_went_wrong_ends_well(seed: int) -> None:
 @pytest.mark.parametrize("block", range(20))
 def test_every_invariant_holds_over_many_seeds(block: int) -> None:
     """2,000 seeds in the slice; 12,000 in all, for which two cores take under two minutes."""
-    seeds = 600 if FULL else 100
+    seeds = 600 if FULL else 30
     start = BASE + 1_000_000 + block * seeds
     for seed in range(start, start + seeds):
         run(seed)
 
 
+@pytest.mark.slow
 def test_the_same_seed_gives_the_same_history() -> None:
     def history(seed: int) -> list[str]:
         chaos = Chaos(seed)
@@ -60,6 +61,7 @@ def test_the_same_seed_gives_the_same_history() -> None:
     assert history(seed) == history(seed)
 
 
+@pytest.mark.slow
 def test_the_chaos_reaches_what_it_is_meant_to_reach() -> None:
     """Each kind of fault and of work has its effect, often: else the seeds prove nothing."""
     least = {

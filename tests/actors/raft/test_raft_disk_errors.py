@@ -107,6 +107,7 @@ def fill_up(path: Path, limit: int) -> None:
     print(json.dumps([saved, *said]))
 
 
+@pytest.mark.slow
 def test_p23_a_disk_that_is_full_in_the_middle_of_a_record_leaves_nothing_torn(tmp_path: Path) -> None:
     """A real write that ends half-way, in sqlite's log."""
     path = tmp_path / "a.sqlite"

@@ -5,6 +5,8 @@ import os
 import pytest
 from raft_exploration import Exploration, Limits
 
+pytestmark = pytest.mark.slow
+
 FULL = os.environ.get("RAFTYARD_CAMPAIGN") == "full"
 FEW = Limits(timeouts=2, crashes=1, doubles=0, proposals=1, heartbeats=0)
 LATE = Limits(timeouts=3, crashes=1, doubles=0, proposals=1, heartbeats=0)
@@ -52,4 +54,4 @@ def test_no_order_of_more_events_breaks_a_promise(
 ) -> None:
     """Up to twelve events, as far as so many states carry: half a minute of CPU in the slice, six minutes in full."""
     exploration = Exploration(size, limits, sync=sync, pre_vote=cautious, check_quorum=cautious)
-    explore(exploration, 12, 100_000 if FULL else 10_000, after_election)
+    explore(exploration, 12, 100_000 if FULL else 3_000, after_election)

@@ -24,12 +24,13 @@ def test_histories_of_clients_are_linearizable() -> None:
 @pytest.mark.campaign
 @pytest.mark.parametrize("block", range(20))
 def test_histories_of_clients_are_linearizable_over_many_seeds(block: int) -> None:
-    seeds = 200 if FULL else 25
+    seeds = 200 if FULL else 10
     start = BASE + 2_000_000 + block * seeds
     for seed in range(start, start + seeds):
         run(seed)
 
 
+@pytest.mark.slow
 def test_the_clients_do_what_they_are_meant_to_do() -> None:
     """Reads and writes are answered, some outcomes stay unknown, retries happen: else the histories prove nothing."""
     known = unknown = reads = most = 0

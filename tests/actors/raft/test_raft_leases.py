@@ -45,6 +45,7 @@ def test_a_follower_asks_a_leased_leader_with_one_question_and_one_answer() -> N
     assert simulation.sent["ReadIndexRequest"] == simulation.sent["ReadIndexReply"] == 1
 
 
+@pytest.mark.slow
 def test_a_lease_ends_before_anybody_else_can_lead() -> None:
     for seed in range(20):
         simulation, leader = leased(seed)

@@ -197,6 +197,7 @@ def test_uncommitted_entries_of_an_isolated_leader_are_replaced_when_it_rejoins(
         assert simulation.applied(name) == [b"101", b"203", b"104x", b"105"]
 
 
+@pytest.mark.slow
 def test_logs_that_parted_far_back_come_together_fast() -> None:
     """Fifty uncommitted entries on each of two halves, fifty committed ones between them, and leadership moves."""
     simulation = Simulation(voters=5, seed=1)
@@ -321,6 +322,7 @@ def test_a_restarted_leader_agrees_with_a_stale_follower() -> None:
         assert simulation.applied(name) == [b"101", b"102", b"103", b"104"]
 
 
+@pytest.mark.slow
 def test_figure_8_over_and_over_ends_in_agreement() -> None:
     """A thousand times: each leader gets a command and crashes soon after; three of five are kept alive."""
     simulation = Simulation(voters=5, seed=8, delay_ms=(1, 3))
@@ -340,6 +342,7 @@ def test_figure_8_over_and_over_ends_in_agreement() -> None:
     simulation.agree(b"end", simulation.names)
 
 
+@pytest.mark.slow
 def test_figure_8_on_a_bad_network_ends_in_agreement() -> None:
     """As before with members cut off, not crashed, losses, and from round 200 on messages that come far too late."""
     simulation = Simulation(voters=5, seed=9, delay_ms=(0, 27), in_order=False)
@@ -385,6 +388,7 @@ def test_agreement_on_a_lossy_network() -> None:
     assert [simulation.applied(name) for name in simulation.names] == [[*given, b"end"]] * 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", [0.0, 0.1])
 def test_committed_entries_are_in_the_final_log(loss: float) -> None:
     simulation = Simulation(voters=5, seed=4, delay_ms=(1, 20), in_order=False)

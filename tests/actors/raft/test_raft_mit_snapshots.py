@@ -10,6 +10,8 @@ from raft_simulation import Simulation
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.raft.events import Ready
 
+pytestmark = pytest.mark.slow
+
 INTERVAL = 10
 ROUNDS = 30
 MOST_BYTES = 2_000

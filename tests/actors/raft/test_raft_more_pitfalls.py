@@ -200,6 +200,7 @@ def test_a_learner_that_was_not_told_who_votes_does_not_become_a_voter() -> None
     assert member.step(PromoteLearner(member="d")).accepted
 
 
+@pytest.mark.slow
 def test_a_burst_on_a_wire_that_reorders_and_doubles_begets_no_storm() -> None:
     """Who gets an entry before its predecessor refuses it; that must not send a whole window again."""
     simulation = Simulation(config=RaftConfig(max_batch_entries=1), delay_ms=(1, 60), in_order=False)

@@ -171,6 +171,7 @@ def test_a_candidate_that_wins_nothing_starts_a_new_election() -> None:
     assert member.core.term == term + 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [200, pytest.param(1_000, marks=pytest.mark.campaign)])
 def test_two_who_ask_at_once_rarely_split_the_votes_again_and_again(seeds: int) -> None:
     """P06: five members whose timers all start at the same instant."""

@@ -379,6 +379,7 @@ def test_a_single_proposal_above_the_limit_is_taken_when_nothing_else_waits() ->
 # --- Leadership ---
 
 
+@pytest.mark.slow
 def test_p35_a_member_that_was_isolated_for_long_comes_back_without_disturbance() -> None:
     simulation = Simulation(voters=3)
     leader = simulation.elect()
@@ -591,6 +592,7 @@ def test_p43_a_leader_whose_disk_hangs_leads_on_where_the_others_cannot_do_witho
     assert serve_without_a_disk(member, 20, "b") == [] and member.core.is_leader
 
 
+@pytest.mark.slow
 def test_p43_another_takes_over_from_a_leader_whose_disk_hangs() -> None:
     simulation = Simulation(voters=3)
     leader = simulation.elect()

@@ -38,6 +38,7 @@ def slow_reached(voters: tuple[str, ...], match: dict[str, int]) -> int:
     return 0
 
 
+@pytest.mark.slow
 @given(some_voters, voter_sets, voter_sets)
 def test_a_quorum_is_a_majority_of_each_voter_set(
     voters: tuple[str, ...], outgoing: tuple[str, ...], who: tuple[str, ...]
@@ -46,6 +47,7 @@ def test_a_quorum_is_a_majority_of_each_voter_set(
     assert membership.is_quorum(who) == slow_quorum(membership, who)
 
 
+@pytest.mark.slow
 @given(some_voters, voter_sets)
 @settings(max_examples=40, deadline=None)
 def test_two_quorums_always_meet_also_one_of_the_joint_and_one_of_either_set(
@@ -61,6 +63,7 @@ def test_two_quorums_always_meet_also_one_of_the_joint_and_one_of_either_set(
             assert all(any(voter in who for voter in mine) for mine in of_joint)
 
 
+@pytest.mark.slow
 @given(st.data(), some_voters)
 def test_the_index_that_a_majority_has_reached_matches_a_slow_search(
     data: st.DataObject, voters: tuple[str, ...]
@@ -69,6 +72,7 @@ def test_the_index_that_a_majority_has_reached_matches_a_slow_search(
     assert reached_by_majority([match[voter] for voter in voters]) == slow_reached(voters, match)
 
 
+@pytest.mark.slow
 @given(st.data(), some_voters, some_voters)
 def test_jointly_reached_is_what_every_set_has_reached(
     data: st.DataObject, voters: tuple[str, ...], outgoing: tuple[str, ...]

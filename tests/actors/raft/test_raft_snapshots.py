@@ -322,6 +322,7 @@ def test_a_snapshot_of_an_earlier_life_does_not_cut_the_log() -> None:
     assert raft.first_index == 3
 
 
+@pytest.mark.slow
 def test_the_random_stories_send_snapshots() -> None:
     """Else they prove nothing of this page."""
     installed = 0

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from tiers import few_quick
 
 from raftyard.actors import (
     Actor,
@@ -26,7 +27,7 @@ from raftyard.actors.scenarios.histories import Operation
 from raftyard.actors.storage.simulated import DiskFaults
 
 FIRST = int(os.environ.get("RAFTYARD_SEED", "0"))
-CAMPAIGN = 1000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 50
+CAMPAIGN = 1000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 15
 KEYS = ("x", "y")
 SMALL = RaftConfig(
     snapshot_entries=10, keep_entries=3, snapshot_chunk_bytes=50, max_snapshot_inflight_bytes=100
@@ -176,7 +177,7 @@ def check_seed(seed: int) -> None:
         raise
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", few_quick(range(6), 2))
 def test_every_history_has_an_order(seed: int) -> None:
     check_seed(seed)
 

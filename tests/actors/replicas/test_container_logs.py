@@ -50,6 +50,7 @@ def read(
         return [line.text for line in runtime.logs(id, 0, tail)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tail", [None, 1, 2, 3, 10])
 def test_a_long_line_is_one_line(tmp_path: Path, tail: int | None) -> None:
     lines = ["first", LONG, "", LONG, "last"]

@@ -9,6 +9,7 @@ from raftyard.actors.replicas.containers.usage import _names_of
 from raftyard.actors.state.containers import Healthcheck, Network, Subnet
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", ["macvlan", "ipvlan"])
 def test_a_container_is_reached_through_its_bridge_network(tmp_path: Path, driver: str) -> None:
     drivers = {"shop_a-lan": driver, "shop_default": "bridge"}

@@ -45,6 +45,7 @@ def pair(folders: tuple[Path, Path]) -> Iterator[VolumePair]:
         yield made
 
 
+@pytest.mark.slow
 def test_each_round_copies_what_has_changed(pair: VolumePair, folders: tuple[Path, Path]) -> None:
     source, target = (folder / "shop_data" for folder in folders)
     (source / "large").write_bytes(b"0123456789" * 500_000)
@@ -61,6 +62,7 @@ def test_each_round_copies_what_has_changed(pair: VolumePair, folders: tuple[Pat
     }
 
 
+@pytest.mark.slow
 def test_a_volume_that_exists_already_is_not_overwritten(pair: VolumePair, folders: tuple[Path, Path]) -> None:
     data = folders[1] / "shop_data" / "data"
     data.parent.mkdir()
@@ -69,6 +71,7 @@ def test_a_volume_that_exists_already_is_not_overwritten(pair: VolumePair, folde
     assert data.exists()
 
 
+@pytest.mark.slow
 def test_an_interrupted_copy_begins_again(pair: VolumePair, folders: tuple[Path, Path]) -> None:
     source, target = (folder / "shop_data" for folder in folders)
     (source / "old").touch()
@@ -81,6 +84,7 @@ def test_an_interrupted_copy_begins_again(pair: VolumePair, folders: tuple[Path,
     assert [path.name for path in target.iterdir()] == ["new"]
 
 
+@pytest.mark.slow
 def test_a_copy_whose_receiver_has_restarted_begins_again(pair: VolumePair, folders: tuple[Path, Path]) -> None:
     (folders[0] / "shop_data" / "data").touch()
     assert not pair.copy("shop_data").is_interrupted
@@ -90,6 +94,7 @@ def test_a_copy_whose_receiver_has_restarted_begins_again(pair: VolumePair, fold
     assert (folders[1] / "shop_data" / "data").exists()
 
 
+@pytest.mark.slow
 def test_a_volume_that_does_not_exist_cannot_be_copied(pair: VolumePair) -> None:
     assert pair.copy("shop_logs").problem == "there is no volume shop_logs"
 
@@ -107,6 +112,7 @@ def test_a_round_that_did_not_begin_is_not_complete_for_requests_that_waited_mea
     assert status.problem or status.is_interrupted
 
 
+@pytest.mark.slow
 def test_a_copy_that_replicas_use_is_never_overwritten(pair: VolumePair, folders: tuple[Path, Path]) -> None:
     source, target = (folder / "shop_data" for folder in folders)
     (source / "old").touch()

@@ -140,6 +140,7 @@ def test_open_connections_survive_new_domains_and_certificates(server: Server) -
         server.browser("a.test")
 
 
+@pytest.mark.slow
 def test_another_port_takes_over_without_closing_connections(server: Server) -> None:
     web = Upstream("web")
     server.program.serve((web.at("a.test"),), {"a.test": A})
@@ -152,6 +153,7 @@ def test_another_port_takes_over_without_closing_connections(server: Server) -> 
     moved.close()
 
 
+@pytest.mark.slow
 def test_more_routes_than_fit_into_one_command(server: Server) -> None:
     web = Upstream("web")
     server.program.serve((web.at("a.test"),), {"a.test": A})
@@ -161,6 +163,7 @@ def test_more_routes_than_fit_into_one_command(server: Server) -> None:
     assert server.browser("a.test").get("/")[0] == 404
 
 
+@pytest.mark.slow
 def test_a_port_that_is_in_use_is_named(server: Server) -> None:
     with socket.create_server(("127.0.0.1", server.https_port)), pytest.raises(WebServerAway) as away:
         server.program.serve((Upstream("web").at("a.test"),), {"a.test": A})

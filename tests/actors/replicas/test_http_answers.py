@@ -36,6 +36,7 @@ def test_an_answer_is_complete_after_its_stated_length(question: bytes, answer: 
     assert is_unfinished(question, answer[:HEAD_BYTES], len(answer), answer[-5:]) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("headers", [b"Content-Length: 20000\r\n\r\n", b"Transfer-Encoding: chunked\r\n\r\n4e20\r\n"])
 def test_a_client_that_asks_before_the_end_of_an_answer_gets_all_of_it(headers: bytes) -> None:
     old, new = Replica(), Replica()
@@ -60,6 +61,7 @@ def test_a_client_that_asks_before_the_end_of_an_answer_gets_all_of_it(headers: 
         proxy.close()
 
 
+@pytest.mark.slow
 def test_a_client_with_several_requests_at_once_stays_with_its_replica() -> None:
     old, new = Replica(), Replica()
     proxy = ProxyProcess(None)

@@ -110,6 +110,7 @@ def test_output_is_deleted_after_its_time(disk: Disk) -> None:
     database.close()
 
 
+@pytest.mark.slow
 def test_ten_times_the_limit_leaves_the_newest_output(tmp_path: Path) -> None:
     disk, chance = Disk(tmp_path, total_mib=1), random.Random(1)
     for task in range(1, 201):

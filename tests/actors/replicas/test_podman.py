@@ -14,6 +14,7 @@ from raftyard.actors.state.containers import EngineOptions, Mount
 PROFILE = '{"defaultAction":"SCMP_ACT_ERRNO"}'
 
 
+@pytest.mark.slow
 def test_gpus_are_requested_as_each_engine_reads_it(tmp_path: Path) -> None:
     found = []
     for podman in ("", "5.4.0"):
@@ -82,6 +83,7 @@ def test_a_name_that_is_still_in_use_is_a_conflict(tmp_path: Path, status: int, 
             engine.runtime().create(wanted())
 
 
+@pytest.mark.slow
 def test_a_volume_that_another_replica_has_just_created_is_used(tmp_path: Path) -> None:
     answers = [
         (500, {"message": "UNIQUE constraint failed: VolumeConfig.Name"}),
@@ -125,6 +127,7 @@ def test_a_removal_that_podman_does_not_resume_after_a_crash_is_repeated(
         assert len(engine.asked(f"DELETE /containers/{id}")) == removals
 
 
+@pytest.mark.slow
 def test_a_list_does_not_wait_for_a_removal_in_progress(tmp_path: Path) -> None:
     with FakeEngine(tmp_path, podman="4.3.1") as engine:
         runtime = engine.runtime()

@@ -20,6 +20,8 @@ from raftyard.actors.replicas.ports import proxy_process
 from raftyard.actors.replicas.ports.proxy_interface import Backend, ProxyAway, PublishedPort
 from raftyard.actors.replicas.ports.proxy_process import ProxyProcess
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def proxy() -> Iterator[ProxyProcess]:

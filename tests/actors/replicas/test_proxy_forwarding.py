@@ -14,6 +14,8 @@ from raftyard.actors.messages import Gate
 from raftyard.actors.replicas.ports.proxy_interface import Backend, PublishedPort
 from raftyard.actors.replicas.ports.proxy_process import ProxyProcess
 
+pytestmark = pytest.mark.slow
+
 
 class Hosts:
     """Host `a` listens on 127.0.0.1 and `b` on 127.0.0.2, both on the same published port."""

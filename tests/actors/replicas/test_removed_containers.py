@@ -8,6 +8,7 @@ from fake_engine import FakeEngine, wanted
 from raftyard.actors.replicas.runtime import EngineRefused
 
 
+@pytest.mark.slow
 def test_a_container_that_ends_while_podman_removes_it_is_removed_by_the_next_call(tmp_path: Path) -> None:
     answers = [(204, None), (500, {"message": "container not running"})]
     with FakeEngine(tmp_path, podman="4.3.1") as engine:

@@ -49,6 +49,7 @@ def contents(folder: Path) -> dict[str, str]:
     return {file.name: file.read_text() for file in folder.iterdir()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["stats", "backup", "snapshots", "restore", "after-restore"])
 def test_after_a_failure_the_data_is_unchanged_and_is_backed_up_the_next_time(folder: Path, step: str) -> None:
     fault = folder / f"repository/fails-{step}"
@@ -71,6 +72,7 @@ def test_a_backup_that_does_not_fit_changes_nothing(folder: Path) -> None:
     assert contents(folder / "volumes/data") == {"file": "present"}
 
 
+@pytest.mark.slow
 def test_a_restore_that_has_begun_to_replace_data_is_continued(folder: Path) -> None:
     """Replicas would otherwise start with a part of it."""
     move = folder / "bin/mv"
@@ -84,6 +86,7 @@ def test_a_restore_that_has_begun_to_replace_data_is_continued(folder: Path) -> 
     assert contents(folder / "volumes/data") == {"file": "restored"}
 
 
+@pytest.mark.slow
 def test_a_restore_goes_on_alone_if_the_program_restarts(folder: Path) -> None:
     gate = folder / "repository/gate"
     os.mkfifo(gate)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from engine_yard import EngineYard
 
 from raftyard.actors.messages import MeasureUsage, ServiceUsage
@@ -47,6 +48,7 @@ def test_an_answer_waits_for_every_engine_and_has_only_what_was_asked_for():
     assert measuring.report().services == (web,)
 
 
+@pytest.mark.slow
 def test_a_service_on_an_engine_shows_what_its_replicas_use():
     with EngineYard(seed=1) as yard:
         yard.begin()

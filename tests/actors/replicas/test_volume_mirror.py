@@ -194,6 +194,7 @@ def test_a_copy_that_does_not_fit_is_refused_before_it_begins(tmp_path: Path) ->
         Receiver(str(tmp_path), told.read).receive()
 
 
+@pytest.mark.slow
 def test_holes_are_not_sent(pair: Pair) -> None:
     file = pair.original / "disk"
     with file.open("wb") as writing:
@@ -203,6 +204,7 @@ def test_holes_are_not_sent(pair: Pair) -> None:
     assert (pair.copy / "disk").stat().st_blocks * 512 < 2 * BLOCK
 
 
+@pytest.mark.slow
 def test_after_any_changes_the_copy_is_equal(pair: Pair) -> None:
     seed = int(os.environ.get("RAFTYARD_SEED", "7"))
     print(f"RAFTYARD_SEED={seed}")
@@ -249,6 +251,7 @@ def test_files_that_have_not_changed_are_not_sent_again(tmp_path: Path) -> None:
     assert 1001 < pair.round() < 1200
 
 
+@pytest.mark.slow
 def test_a_large_file_may_become_shorter_while_it_is_sent(pair: Pair) -> None:
     """What the copy still has beyond its new end must not come back when the file grows again."""
     large = pair.original / "large"

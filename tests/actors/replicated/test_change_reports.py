@@ -14,6 +14,8 @@ import pytest
 from raftyard.actors import Change, Live, RaftConfig, Replicated, System, Virtual
 from raftyard.actors.replicated import change_reports
 
+pytestmark = pytest.mark.slow
+
 
 class Words:
     def __init__(self) -> None:

@@ -75,6 +75,7 @@ def killed(folder: Path, till: Callable[[], Any], pieces: int) -> Path:
     return copy
 
 
+@pytest.mark.slow
 def test_after_a_stop_in_good_order_new_code_does_not_apply_old_commands_again(tmp_path: Path) -> None:
     assert sell(tmp_path, Till, 100) == 1_000
     assert sell(tmp_path, type("Dearer", (Till,), {"price": 12}), 0) == 1_000  # even if its version is forgotten
@@ -83,6 +84,7 @@ def test_after_a_stop_in_good_order_new_code_does_not_apply_old_commands_again(t
     assert sell(tmp_path, LatestTill, 1) == 1_032
 
 
+@pytest.mark.slow
 def test_after_a_crash_earlier_commands_are_applied_by_the_code_of_their_time(tmp_path: Path) -> None:
     left = killed(tmp_path / "data", Till, 100)
     assert sell(left, TillWithHistory, 1) == 1_012
@@ -90,6 +92,7 @@ def test_after_a_crash_earlier_commands_are_applied_by_the_code_of_their_time(tm
     assert sell(left, LatestTill, 1) == 1_044
 
 
+@pytest.mark.slow
 def test_without_the_code_of_their_time_the_members_stop_and_say_what_to_do(tmp_path: Path) -> None:
     left = killed(tmp_path / "data", Till, 100)
     with Live() as system, Replicated(system, "till", DearerTill, data=left) as group:
@@ -99,6 +102,7 @@ def test_without_the_code_of_their_time_the_members_stop_and_say_what_to_do(tmp_
     assert sell(left, Till, 0) == 1_000  # nothing is lost by the attempt
 
 
+@pytest.mark.slow
 def test_a_program_older_than_the_agreed_version_says_so(tmp_path: Path) -> None:
     assert sell(tmp_path, DearerTill, 1) == 12
     with Live() as system, Replicated(system, "till", Till, data=tmp_path) as group:
@@ -144,6 +148,7 @@ class Forgetful(Till):
         raise KeyError("a field that older snapshots do not have")
 
 
+@pytest.mark.slow
 def test_an_exception_in_restore_stops_the_members_and_names_file_and_line(tmp_path: Path) -> None:
     assert sell(tmp_path, Till, 1) == 10
     with Live() as system, Replicated(system, "till", Forgetful, data=tmp_path) as group:
@@ -160,6 +165,7 @@ class Textual(Till):
         return "no bytes"
 
 
+@pytest.mark.slow
 def test_a_snapshot_that_is_no_bytes_is_not_stored(tmp_path: Path) -> None:
     with Live() as system, Replicated(system, "till", Textual, data=tmp_path) as group:
         assert group.call(1, timeout_s=20) == 10

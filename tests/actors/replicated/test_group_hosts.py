@@ -48,6 +48,7 @@ def test_a_group_is_founded_only_when_all_have_been_reached(hosts: Hosts) -> Non
     assert hosts.call("b:1", "now") == 1
 
 
+@pytest.mark.slow
 def test_a_member_that_lost_its_data_has_no_vote_until_it_has_the_state(hosts: Hosts) -> None:
     hosts.start()
     assert hosts.call("a:1", "one") == 1
@@ -71,6 +72,7 @@ def test_a_member_that_lost_its_data_has_no_vote_until_it_has_the_state(hosts: H
     assert hosts.call(wiped, "four") == 4, "it votes again"
 
 
+@pytest.mark.slow
 def test_callers_hear_that_most_members_have_lost_their_data(hosts: Hosts) -> None:
     hosts.start()
     assert hosts.call("a:1", "one") == 1
@@ -112,6 +114,7 @@ def test_followers_elect_another_leader_as_soon_as_its_process_has_ended(hosts: 
     assert hosts.now_s - killed_s < 0.2
 
 
+@pytest.mark.slow
 def test_a_connection_that_is_closed_and_opened_again_deposes_nobody(hosts: Hosts) -> None:
     hosts.start()
     hosts.call("a:1", "one")
@@ -126,6 +129,7 @@ def test_a_connection_that_is_closed_and_opened_again_deposes_nobody(hosts: Host
     assert sum(event.kind == "leader-elected" for event in events) == 1
 
 
+@pytest.mark.slow
 def test_a_group_grows_to_five_members_and_shrinks_to_three_while_it_works(monkeypatch: pytest.MonkeyPatch) -> None:
     with closing(Hosts(monkeypatch, count=5)) as hosts:
         three, two = hosts.names[:3], hosts.names[3:]
@@ -159,6 +163,7 @@ def test_the_first_command_of_a_group_can_add_a_member(monkeypatch: pytest.Monke
         assert {group.members for group in hosts.groups.values()} == {hosts.names}
 
 
+@pytest.mark.slow
 def test_a_member_that_returns_hears_from_a_snapshot_who_has_joined(monkeypatch: pytest.MonkeyPatch) -> None:
     often = partial(RaftConfig, snapshot_entries=1, keep_entries=0)
     monkeypatch.setattr("raftyard.actors.replicated.program_api.RaftConfig", often)
@@ -188,6 +193,7 @@ def test_a_lease_ends_although_nobody_asks_the_new_leader(monkeypatch: pytest.Mo
         assert hosts.ask(other, acquire)[0]
 
 
+@pytest.mark.slow
 def test_a_member_that_was_removed_hears_so_and_cannot_come_back_by_itself(hosts: Hosts) -> None:
     hosts.start()
     hosts.call("a:1", "one")

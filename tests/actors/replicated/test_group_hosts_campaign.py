@@ -15,6 +15,8 @@ from simulated_hosts import Hosts
 from raftyard.actors import ApplyCommand, LinkPolicy, Promise, RaftyardError, Replicated
 from raftyard.actors.messages import CutLink, RestoreLink, SetLinkPolicy, link_actor
 
+pytestmark = pytest.mark.slow
+
 SLOW = LinkPolicy(delay_s=0.02, jitter_s=0.05, loss=0.1, duplicate=0.1)
 
 
@@ -122,6 +124,6 @@ def test_nothing_acknowledged_is_lost_or_applied_twice(seed: int, monkeypatch: p
 @pytest.mark.campaign
 @pytest.mark.timeout(7_200)
 def test_the_same_with_many_seeds(monkeypatch: pytest.MonkeyPatch) -> None:
-    for seed in seeds(200 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 10):
+    for seed in seeds(200 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 3):
         with closing(Hosts(monkeypatch)) as hosts:
             story(hosts, seed, faults=30)

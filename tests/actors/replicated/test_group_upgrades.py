@@ -36,6 +36,7 @@ def upgrade(hosts: Hosts, name: str) -> None:
     hosts.start(name)
 
 
+@pytest.mark.slow
 def test_the_group_works_while_its_processes_are_upgraded(hosts: Hosts) -> None:
     hosts.start()
     count = 0

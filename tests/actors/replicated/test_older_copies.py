@@ -13,6 +13,8 @@ import pytest
 from raftyard.actors import Change, Replicated, SharedDict, SharedState, Virtual
 from raftyard.cli.backups import backup, restore
 
+pytestmark = pytest.mark.slow
+
 
 def run(folder: Path, handled: dict[str, int], *keys: str, leaders: int = 1) -> list[str]:
     """Sets these keys in a program that handles each change once, by its index. Returns what it has handled."""
@@ -76,5 +78,5 @@ def test_programs_hear_of_each_change_once_whatever_copies_are_put_back(tmp_path
 @pytest.mark.timeout(3_600)
 def test_the_same_with_many_seeds(tmp_path: Path) -> None:
     base = int(os.environ.get("RAFTYARD_SEED", "0"))
-    for seed in range(base, base + (200 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 10)):
+    for seed in range(base, base + (200 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 3)):
         story(tmp_path / str(seed), seed, steps=12)

@@ -57,6 +57,7 @@ class Unmade(Counter):
         raise SystemExit("no settings")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", [Virtual, Live])
 def test_everything_that_apply_raises_is_a_result(tmp_path: Path, clock: type[Virtual | Live]) -> None:
     seen: list[str | None] = []
@@ -79,6 +80,7 @@ def test_everything_that_apply_raises_is_a_result(tmp_path: Path, clock: type[Vi
         assert group.call(1, timeout_s=20) == 6
 
 
+@pytest.mark.slow
 def test_endless_recursion_in_apply_is_reported_and_ends_with_a_correction(tmp_path: Path) -> None:
     with Virtual(seed=1) as system, Replicated(system, "c", Endless, data=tmp_path) as group:
         assert group.call(5) == 5

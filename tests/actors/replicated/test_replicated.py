@@ -149,6 +149,7 @@ def test_a_session_s_command_that_is_repeated_is_applied_once(group: Replicated)
     assert group.read() == ["a", "b"]
 
 
+@pytest.mark.slow
 def test_a_crashed_member_comes_back_with_everything(group: Replicated) -> None:
     assert group.call("a") == 1
     group.crash(str(group.leader()))
@@ -213,6 +214,7 @@ def test_answers_that_are_lost_are_asked_for_again_and_found_in_the_session() ->
         assert group.read() == ["a", "b"]
 
 
+@pytest.mark.slow
 def test_a_command_whose_leader_is_lost_is_applied_once_by_the_next() -> None:
     for seed in range(10):
         system, link = Virtual(seed=seed, raise_crashes=True), LinkPolicy(delay_s=0.01)
@@ -290,6 +292,7 @@ def test_a_member_that_was_away_gets_a_snapshot_and_one_that_crashes_begins_with
             assert group.read(member=name) == ["first", *texts]
 
 
+@pytest.mark.slow
 def test_a_loss_of_power_of_all_simulated_disks_loses_nothing() -> None:
     with Virtual(seed=6) as system:
         disks = DiskFaults(sync_ms=2, jitter_ms=2)
@@ -306,6 +309,7 @@ def test_a_loss_of_power_of_all_simulated_disks_loses_nothing() -> None:
             assert [group.read(member=name) for name in group.members] == [texts] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", [Virtual, Live])
 def test_a_program_that_starts_again_finds_everything_in_its_folder(
     tmp_path: Path, clock: type[System]
@@ -428,6 +432,7 @@ def test_a_snapshot_of_a_newer_term_is_saved_before_the_term_is_and_then_told_to
     assert storage.hard_state.term == 5
 
 
+@pytest.mark.slow
 def test_a_member_to_which_a_snapshot_is_slow_does_not_keep_the_log_from_being_cut() -> None:
     """The leader waits, but not for ever: at four times of what makes one due it takes a newer one and begins again."""
     config = RaftConfig(
@@ -714,6 +719,7 @@ def test_a_group_that_was_closed_answers_with_an_error_of_raftyard() -> None:
             group.call("b")
 
 
+@pytest.mark.slow
 def test_a_session_is_valid_for_ten_minutes_however_many_others_come(monkeypatch: pytest.MonkeyPatch) -> None:
     def few(_: MachineMember, machine: Machine) -> Sessions:
         return Sessions(machine, idle_entries=10, max_sessions=3, valid_ms=SESSION_VALID_MS, most_sessions=1_000)

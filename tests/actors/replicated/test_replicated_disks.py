@@ -75,6 +75,7 @@ def run_until(system: System, holds: Callable[[], bool], within_s: float = 30.0,
             time.sleep(step_s)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "faults", [FULL, DiskFaults(sync_ms=1, failing_sync=1.0), DiskFaults(sync_ms=1, failing_sync=0.5)]
 )
@@ -112,6 +113,7 @@ def test_the_statistics_name_a_member_that_takes_no_part_and_why() -> None:
         assert actor_of(system, group.actor).statistics()["failed"] == f"{bad} does not participate: {why}"
 
 
+@pytest.mark.slow
 def test_with_all_disks_full_callers_are_told_the_reason_and_nothing_is_lost() -> None:
     system = Virtual(seed=3, raise_crashes=True)
     with system, Replicated(system, "diary", Diary, link=LINK, disks=GOOD) as group:
@@ -137,6 +139,7 @@ def test_with_all_disks_full_callers_are_told_the_reason_and_nothing_is_lost() -
         assert system.statistics()["crashes"] == 0
 
 
+@pytest.mark.slow
 def test_a_real_disk_without_room_takes_one_member_out_and_it_comes_back_when_there_is(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -169,6 +172,7 @@ def test_a_real_disk_without_room_takes_one_member_out_and_it_comes_back_when_th
         assert system.statistics()["crashes"] == 0
 
 
+@pytest.mark.slow
 def test_a_file_that_cannot_be_opened_is_tried_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """What the operating system says of it is no crash either."""
     monkeypatch.setattr("raftyard.actors.replicated.group_members.REVIVE_S", 0.01)
@@ -209,6 +213,7 @@ def damage(file: Path) -> None:
     file.with_name(file.name + "-wal").unlink(missing_ok=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", [Virtual, Live])
 def test_a_damaged_member_says_what_to_do_and_is_replaced(tmp_path: Path, clock: type[System]) -> None:
     """Twice, and once more by the next program: its starts count on, and its old files are set aside."""

@@ -67,6 +67,7 @@ def test_a_shared_dictionary_is_a_mapping(group: Replicated) -> None:
     assert not shared
 
 
+@pytest.mark.slow
 def test_a_lock_has_one_holder_whose_token_is_the_greatest(group: Replicated) -> None:
     first, second = SharedLock(group, "printer"), SharedLock(group, "printer")
     with first as token:
@@ -117,6 +118,7 @@ def test_a_job_belongs_to_its_process_until_that_is_gone(group: Replicated) -> N
     assert jobs.get(timeout_s=1) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lease_s", [5.0, 10.0, 30.0])
 def test_taking_other_locks_and_jobs_never_delays_a_renewal(group: Replicated, lease_s: float) -> None:
     migration, jobs = SharedLock(group, "migration", lease_s), SharedQueue(group, "jobs", lease_s)
@@ -134,6 +136,7 @@ def test_taking_other_locks_and_jobs_never_delays_a_renewal(group: Replicated, l
     jobs.ack(slow)
 
 
+@pytest.mark.slow
 def test_waiting_callers_continue_as_soon_as_an_item_or_lock_is_available() -> None:
     with Live(seed=1) as system, Replicated(system, "app", SharedState) as group:
         jobs, done, lock = SharedQueue(group, "jobs"), SharedQueue(group, "done"), SharedLock(group, "one")
@@ -257,6 +260,7 @@ def test_a_query_is_answered_once_for_all_who_wait_for_it() -> None:
         assert {probe.expect(Answered, within_s=1).ref for _ in range(50)} == set(range(50))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", [Virtual, Live])
 def test_a_closed_group_can_be_opened_again_at_once(tmp_path: Path, clock: type[Virtual | Live]) -> None:
     with clock(seed=1) as system:

@@ -23,6 +23,8 @@ from raftyard.actors.replicated.group_members import AwaitRemoval
 from raftyard.actors.scenarios.checkers.linearizability import check
 from raftyard.actors.scenarios.histories import Operation
 
+pytestmark = pytest.mark.slow
+
 LEASE_MS = 1_500
 
 
@@ -218,6 +220,6 @@ def test_a_member_that_lost_its_data_while_others_changed_gets_its_vote_back(
 @pytest.mark.campaign
 @pytest.mark.timeout(7_200)
 def test_the_same_with_many_seeds(monkeypatch: pytest.MonkeyPatch) -> None:
-    for seed in seeds(200 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 10):
+    for seed in seeds(200 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 3):
         with closing(Hosts(monkeypatch, 5, SharedState)) as hosts:
             story(hosts, seed, faults=24)

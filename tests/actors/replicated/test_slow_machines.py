@@ -12,6 +12,8 @@ import pytest
 from raftyard.actors import Live, Replicated
 from raftyard.actors.messages import node_actor
 
+pytestmark = pytest.mark.slow
+
 PATIENCE_S = 20.0
 
 

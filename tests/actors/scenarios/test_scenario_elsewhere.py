@@ -19,6 +19,8 @@ from raftyard.actors.requests import (
 from raftyard.actors.scenarios import ScenarioFailed, Simulation
 from raftyard.actors.system import System
 
+pytestmark = pytest.mark.slow
+
 SLOW = LinkPolicy(delay_s=0.03)
 
 

@@ -8,6 +8,8 @@ import pytest
 
 from raftyard.actors.scenarios import ScenarioFailed, Simulation, StepFailed, WrongScenario, read_scenario
 
+pytestmark = pytest.mark.slow
+
 INNER = "0.inner"
 ALWAYS = ("raft", "no-replica-lost", "no-replica-twice", "capacity-never-exceeded", "calls-executed-once")
 

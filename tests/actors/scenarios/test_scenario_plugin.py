@@ -9,6 +9,8 @@ from xml.etree import ElementTree
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 pytest_plugins = ["pytester"]
 
 PASSES = "scenario: a leader is found\nversion: 1\nseed: 3\nsteps:\n  - eventually: leader is not None\n"

@@ -28,6 +28,7 @@ def outcome() -> Outcome:
     return play(read_scenario(ISOLATION), with_messages=True)
 
 
+@pytest.mark.slow
 def test_recording_messages_changes_no_event(outcome: Outcome):
     assert outcome.messages
     assert outcome.digest == play(read_scenario(ISOLATION)).digest
@@ -106,6 +107,7 @@ def test_crashes_and_pauses_are_spans():
     assert spans[("down", "node_1")] == 2.0 and spans[("paused", "node_2")] == 1.0
 
 
+@pytest.mark.slow
 def test_junit_counts_failures_and_keeps_the_seed_and_the_story_of_each():
     failed = played("- expect: leader is not None")
     suite = ElementTree.fromstring(junit_xml([play(read_scenario(ISOLATION)), failed]))[0]

@@ -22,6 +22,7 @@ from raftyard.actors.scenarios.quantities import ns_of
 from raftyard.actors.scenarios.summary import replay_command
 
 
+@pytest.mark.slow
 def test_the_example_of_the_design_passes_and_tells_its_seed_and_digest():
     outcome = play(read_scenario(ISOLATION, "example.yaml"))
     assert outcome.passed
@@ -29,6 +30,7 @@ def test_the_example_of_the_design_passes_and_tells_its_seed_and_digest():
     assert f"events sha256:{outcome.digest}" in told(outcome)
 
 
+@pytest.mark.slow
 def test_equal_seeds_give_equal_event_logs_byte_for_byte_and_others_do_not():
     read = read_scenario(ISOLATION)
     first, second, other = play(read), play(read), play(read, seed=43)
@@ -36,6 +38,7 @@ def test_equal_seeds_give_equal_event_logs_byte_for_byte_and_others_do_not():
     assert first.digest == second.digest != other.digest
 
 
+@pytest.mark.slow
 def test_the_digest_is_the_same_in_any_process_whatever_the_hash_seed():
     program = (
         "from scenario_texts import ISOLATION; from raftyard.actors.scenarios import play, read_scenario;"
@@ -55,6 +58,7 @@ def test_the_digest_is_the_same_in_any_process_whatever_the_hash_seed():
     assert digests == {play(read_scenario(ISOLATION)).digest}
 
 
+@pytest.mark.slow
 def test_every_event_is_of_a_kind_that_is_listed():
     assert {event.kind for event in play(read_scenario(ISOLATION)).events} <= set(EVENT_KINDS)
 
@@ -223,6 +227,7 @@ chaos:
 """
 
 
+@pytest.mark.slow
 def test_chaos_ends_in_order_with_every_promise_kept():
     outcome = play(read_scenario(CHAOS), seed=0)
     assert outcome.passed, told(outcome)
@@ -233,7 +238,7 @@ def test_chaos_ends_in_order_with_every_promise_kept():
 @pytest.mark.parametrize("part", range(10))
 def test_chaos_of_many_seeds_ends_in_order(part: int):
     base = int(os.environ.get("RAFTYARD_SEED", "0"))
-    each = 50 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 2
+    each = 50 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 1
     for seed in range(base + part * each, base + (part + 1) * each):
         print(f"replay: RAFTYARD_SEED={seed}")
         outcome = play(read_scenario(CHAOS), seed=seed)

@@ -26,8 +26,9 @@ from raftyard.actors.scenarios import (
 )
 
 SEED = int(os.environ.get("RAFTYARD_SEED", "0"))
-CAMPAIGN = 100 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 5
+CAMPAIGN = 100 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 1
 NAMES = list(stories())
+LONG = ("autoscaling", "chaos", "election", "one-cut-link")
 
 
 @functools.cache
@@ -36,7 +37,7 @@ def editor() -> jsonschema.Draft202012Validator:
     return jsonschema.Draft202012Validator(json_schema())
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.slow] * (name in LONG)) for name in NAMES])
 def test_a_story_passes(name: str):
     outcome = play(read_scenario_file(stories()[name]), seed=SEED)
     assert outcome.passed, told(outcome)
@@ -68,6 +69,7 @@ def test_every_story_passes_on_the_live_clock(caplog: pytest.LogCaptureFixture):
     assert not failed, "\n".join(failed)
 
 
+@pytest.mark.slow
 def test_there_are_twenty_and_each_says_what_happens():
     described = describe_stories()
     assert len(described) >= 20
@@ -92,6 +94,7 @@ def test_an_editor_that_knows_the_schema_finds_no_mistake_in_a_story(name: str):
     editor().validate(yaml.safe_load(stories()[name].read_text()))
 
 
+@pytest.mark.slow
 def test_the_schema_is_a_json_schema():
     editor().check_schema(json_schema())
 

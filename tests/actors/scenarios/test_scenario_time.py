@@ -26,6 +26,7 @@ steps:
 """
 
 
+@pytest.mark.slow
 def test_a_scenario_says_what_the_calendar_says():
     outcome = play(read_scenario(CRON), seed=1)
     assert outcome.passed, told(outcome)
@@ -41,6 +42,7 @@ def test_a_moment_is_one_of_the_calendar():
     assert "such as 2026-03-28T23:59Z" in str(caught.value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", ["virtual", "live"])
 def test_a_demand_is_changed_and_what_replicas_use_is_a_condition(clock: str):
     with Simulation(nodes=3, seed=1, clock=clock) as sim:

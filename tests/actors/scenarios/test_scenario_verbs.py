@@ -53,6 +53,7 @@ def test_every_verb_of_a_file_is_a_method():
     assert not [verb for verb in VERBS if not callable(getattr(Simulation, verb, None))]
 
 
+@pytest.mark.slow
 def test_the_example_of_the_package_runs():
     with Simulation(nodes=5, seed=1) as sim:
         sim.eventually("leader is not None")
@@ -143,6 +144,7 @@ def test_links_become_slow_and_lossy_in_layers_and_calm_again(sim: Simulation):
 # -- nodes
 
 
+@pytest.mark.slow
 def test_a_crashed_node_is_down_until_it_is_restarted_and_its_replicas_move(sim: Simulation):
     sim.submit({"container": {"name": "web", "replicas": 10}}, within="5s")
     sim.crash("follower")
@@ -155,6 +157,7 @@ def test_a_crashed_node_is_down_until_it_is_restarted_and_its_replicas_move(sim:
     sim.settle()
 
 
+@pytest.mark.slow
 def test_a_crash_for_a_time_ends_by_itself(sim: Simulation):
     sim.crash("leader", for_="2s")
     sim.wait("1s")
@@ -163,6 +166,7 @@ def test_a_crash_for_a_time_ends_by_itself(sim: Simulation):
     sim.settle()
 
 
+@pytest.mark.slow
 def test_a_paused_leader_is_replaced_and_steps_down_when_it_goes_on(sim: Simulation):
     old = sim.leader()
     sim.pause("leader", for_="3s")
@@ -173,6 +177,7 @@ def test_a_paused_leader_is_replaced_and_steps_down_when_it_goes_on(sim: Simulat
     sim.settle()
 
 
+@pytest.mark.slow
 def test_nodes_join_leave_and_are_replaced(sim: Simulation):
     assert sim.add("spare", capacity=7) == "spare"
     sim.eventually("count(n.role != 'down' for n in nodes) == 6", within="5s")
@@ -198,6 +203,7 @@ def test_the_leadership_is_handed_over(sim: Simulation):
 # -- disks
 
 
+@pytest.mark.slow
 def test_disks_get_slow_full_and_lose_their_power(disks: Simulation):
     disks.submit({"container": {"name": "web", "replicas": 5}}, within="5s")
     with disks.disk("all", slow="100ms"):
@@ -213,6 +219,7 @@ def test_disks_get_slow_full_and_lose_their_power(disks: Simulation):
     assert disks.view.happened("storage-failed") > 0
 
 
+@pytest.mark.slow
 def test_a_flipped_bit_is_found_at_the_next_start(disks: Simulation):
     for replicas in range(1, 9):
         disks.submit({"container": {"name": "web", "replicas": replicas}}, within="5s")
@@ -226,6 +233,7 @@ def test_a_flipped_bit_is_found_at_the_next_start(disks: Simulation):
     disks.settle()
 
 
+@pytest.mark.slow
 def test_the_disk_of_a_paused_node_is_broken_and_made_good_at_once(disks: Simulation):
     for replicas in range(1, 9):
         disks.submit({"container": {"name": "web", "replicas": replicas}}, within="5s")
@@ -241,6 +249,7 @@ def test_the_disk_of_a_paused_node_is_broken_and_made_good_at_once(disks: Simula
     assert [event.node for event in disks.events if event.kind == "storage-failed"] == [node]
 
 
+@pytest.mark.slow
 def test_a_paused_node_that_loses_its_power_starts_again(disks: Simulation):
     node = next(name for name in disks.names() if name != disks.leader())
     disks.pause(node, for_="10s")
@@ -269,6 +278,7 @@ def containers() -> Iterator[Simulation]:
         yield made
 
 
+@pytest.mark.slow
 def test_containers_are_replaced_when_they_end_and_not_while_the_engine_is_away(containers: Simulation):
     with containers.engine(away=True):
         containers.wait("20s")
@@ -291,16 +301,19 @@ def created(sim: Simulation) -> float:
     return (sim.now_ns - before) / 1e9
 
 
+@pytest.mark.slow
 def test_calls_of_a_slow_engine_take_longer(containers: Simulation):
     with containers.engine(slow="1s"):
         assert created(containers) > 3
 
 
+@pytest.mark.slow
 def test_slow_pulls_delay_an_update_to_another_image(containers: Simulation):
     with containers.engine(slow_pulls="20s"):
         assert created(containers) > 20
 
 
+@pytest.mark.slow
 def test_containers_that_end_unreported_are_found_by_the_next_look(containers: Simulation):
     engine = containers.orchestrator_settings.engines["container"]
     containers.wait("3s")
@@ -311,6 +324,7 @@ def test_containers_that_end_unreported_are_found_by_the_next_look(containers: S
         assert (engine.news, len(engine.starts), len(engine.seen())) == (news, 4, 3)
 
 
+@pytest.mark.slow
 def test_containers_that_ignore_their_signal_are_killed_after_the_grace_period(containers: Simulation):
     engine = containers.orchestrator_settings.engines["container"]
     containers.wait("3s")
@@ -324,6 +338,7 @@ def test_containers_that_ignore_their_signal_are_killed_after_the_grace_period(c
     assert engine.seen() == ()
 
 
+@pytest.mark.slow
 def test_faults_of_the_engine_last_as_long_as_they_should(containers: Simulation):
     engine = containers.orchestrator_settings.engines["container"]
     containers.engine(slow="200ms", lost_events="50%", for_="5s")
@@ -352,6 +367,7 @@ def test_reads_and_writes_make_a_history(sim: Simulation):
     assert (put.kind, put.argument, put.end is not None, get.result) == ("put", "3", True, "3")
 
 
+@pytest.mark.slow
 def test_a_write_that_nobody_confirms_is_noted_as_unknown(sim: Simulation):
     sim.isolate("all")
     assert not sim.write({"x": 3})
@@ -433,6 +449,7 @@ def test_a_link_or_partition_that_cuts_nothing_is_said():
             sim.partition([["all"]])
 
 
+@pytest.mark.slow
 def test_a_call_without_within_is_only_made(sim: Simulation):
     sim.isolate("all", for_="3s")
     call = sim.submit({"container": {"name": "web", "replicas": 3}})
@@ -443,6 +460,7 @@ def test_a_call_without_within_is_only_made(sim: Simulation):
     sim.expect(replicas={"web": 4})
 
 
+@pytest.mark.slow
 def test_a_read_is_asked_again_until_its_time_is_up(sim: Simulation):
     assert sim.write({"x": 3}, within="5s")
     sim.isolate("node_0", for_="2500ms")
@@ -459,6 +477,7 @@ def test_a_write_that_is_confirmed_in_the_same_instant_still_has_an_order():
         assert put.end is not None and put.start < put.end
 
 
+@pytest.mark.slow
 def test_services_are_scaled_and_leave_the_rest_of_their_specs_alone(sim: Simulation):
     sim.update({"web": {"image": "web:1", "replicas": 2}}, within="5s")
     sim.scale({"web": 7}, within="5s")
@@ -470,6 +489,7 @@ def test_services_are_scaled_and_leave_the_rest_of_their_specs_alone(sim: Simula
         sim.scale({"web": 501}, within="1s")
 
 
+@pytest.mark.slow
 def test_an_update_replaces_the_replicas_or_says_that_it_was_rolled_back(sim: Simulation):
     policy = {"monitor_s": 1, "parallelism": 0, "failure_action": "rollback"}
     sim.update({"web": {"image": "web:1", "replicas": 4, "update": policy}}, within="5s")
@@ -484,6 +504,7 @@ def test_an_update_replaces_the_replicas_or_says_that_it_was_rolled_back(sim: Si
         sim.update({"web": {"imge": "x"}})
 
 
+@pytest.mark.slow
 def test_updates_are_paused_and_resumed_and_a_cron_service_runs_at_once(sim: Simulation):
     sim.update({"web": {"image": "web:1", "replicas": 4, "update": {"monitor_s": 1}}}, within="5s")
     sim.update({"web": {"image": "web:2", "simulate": {"start_s": 5}}})
@@ -503,6 +524,7 @@ def test_updates_are_paused_and_resumed_and_a_cron_service_runs_at_once(sim: Sim
         sim.pause_update("web")
 
 
+@pytest.mark.slow
 def test_services_are_rolled_back_and_deleted(sim: Simulation):
     sim.update({"web": {"image": "web:1", "replicas": 4, "update": {"parallelism": 0, "monitor_s": 0}}}, within="5s")
     sim.update({"web": {"image": "web:2"}}, within="10s")
@@ -522,6 +544,7 @@ def test_services_are_rolled_back_and_deleted(sim: Simulation):
 JOB = {"mode": "replicated-job", "replicas": 6, "max_concurrent": 2, "simulate": {"run_s": 1}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", ["virtual", "live"])
 def test_scale_and_update_wait_until_a_job_is_done(clock: str):
     run_s = 1 if clock == "virtual" else 0.05
@@ -538,6 +561,7 @@ def test_scale_and_update_wait_until_a_job_is_done(clock: str):
         sim.settle("30s")
 
 
+@pytest.mark.slow
 def test_a_job_that_gives_up_is_done_too_and_one_that_is_not_says_how_far_it_is(sim: Simulation):
     failing = {"mode": "replicated-job", "replicas": 3, "restart": {"max_attempts": 1, "delay_s": 1}}
     sim.update({"bad": failing | {"simulate": {"fails_to_start": True}}}, within="60s")
@@ -551,6 +575,7 @@ def test_a_job_that_gives_up_is_done_too_and_one_that_is_not_says_how_far_it_is(
     sim.expect("service('job').completed == 6")
 
 
+@pytest.mark.slow
 def test_a_run_of_a_schedule_is_waited_for_to_its_end(sim: Simulation):
     cron = {"mode": "cron", "schedule": "* * * * *", "replicas": 2, "simulate": {"run_s": 10}}
     sim.update({"tick": cron}, within="5s")
@@ -559,6 +584,7 @@ def test_a_run_of_a_schedule_is_waited_for_to_its_end(sim: Simulation):
     sim.expect("service('tick').completed == 2")
 
 
+@pytest.mark.slow
 def test_an_autoscaled_service_is_not_scaled_beyond_its_bounds(sim: Simulation):
     policy = {"min": 2, "max": 4, "metric": "queue", "target": 50}
     sim.update({"web": {"replicas": 2, "autoscale": policy}}, within="5s")
@@ -571,6 +597,7 @@ def test_an_autoscaled_service_is_not_scaled_beyond_its_bounds(sim: Simulation):
     assert sim.now - before < 1
 
 
+@pytest.mark.slow
 def test_a_drained_node_runs_nothing_until_the_drain_ends(sim: Simulation):
     sim.submit({"container": {"name": "web", "replicas": 10}}, within="5s")
     with sim.drain("leader", within="5s"):
@@ -586,6 +613,7 @@ def test_a_drained_node_runs_nothing_until_the_drain_ends(sim: Simulation):
         sim.drain(drained, within="1s")
 
 
+@pytest.mark.slow
 def test_a_drained_node_keeps_the_data_that_no_other_node_has(sim: Simulation):
     sim.update({"db": {"replicas": 1, "volumes": [{"target": "/data", "source": "data"}]}}, within="5s")
     nodes = [node.name for node in sim.view.nodes]
@@ -594,6 +622,7 @@ def test_a_drained_node_keeps_the_data_that_no_other_node_has(sim: Simulation):
     assert sim.view.service("db").on == {nodes[-1]: 1}
 
 
+@pytest.mark.slow
 def test_a_gentle_drain_moves_a_few_at_a_time_and_the_rest_at_its_deadline(sim: Simulation):
     sim.update({"web": {"replicas": 50, "simulate": {"start_s": 1}}}, within="5s")
     sim.wait("2s")
@@ -606,6 +635,7 @@ def test_a_gentle_drain_moves_a_few_at_a_time_and_the_rest_at_its_deadline(sim: 
         sim.drain("node_3", max_parallel=-1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", ["virtual", "live"])
 def test_labels_settings_and_stacks_stand_in_a_file(clock: str):
     text = """
@@ -638,6 +668,7 @@ steps:
     assert outcome.passed, outcome.failure
 
 
+@pytest.mark.slow
 def test_labels_are_changed_one_by_one_also_those_of_a_node_that_is_down(sim: Simulation):
     sim.label({"follower": {"zone": "b"}, "node_3": {"zone": "a", "rack": "r"}})
     sim.crash("node_3")
@@ -661,6 +692,7 @@ def test_settings_are_answered_and_a_stack_that_is_not_there_is_said(sim: Simula
 # -- clocks
 
 
+@pytest.mark.slow
 def test_a_clock_that_leaps_lets_its_node_ask_around_and_no_term_gets_two_leaders(sim: Simulation):
     follower = next(name for name in sim.names() if name != sim.leader())
     before = sim.inside.member(follower).context.now()
@@ -673,6 +705,7 @@ def test_a_clock_that_leaps_lets_its_node_ask_around_and_no_term_gets_two_leader
     assert sim.inside.member(follower).context.now() > sim.now + 59, "the next incarnation has the same clock"
 
 
+@pytest.mark.slow
 def test_a_clock_that_is_too_fast_rings_early_and_is_set_right_without_going_back(sim: Simulation):
     node = sim.leader()
     heartbeats = sim.orchestrator_settings.raft.heartbeat_ms
@@ -689,6 +722,7 @@ def test_a_clock_that_is_too_fast_rings_early_and_is_set_right_without_going_bac
     sim.settle()
 
 
+@pytest.mark.slow
 def test_the_latest_of_overlapping_clock_faults_applies_until_it_ends(sim: Simulation):
     node = sim.leader()
     clock = sim.inside.member(node).context
@@ -765,6 +799,7 @@ def test_a_cluster_that_does_not_settle_breaks_the_promise_to_converge():
 # -- the live clock
 
 
+@pytest.mark.slow
 def test_the_same_verbs_work_in_real_time():
     with Simulation(
         nodes=3, seed=1, clock="live", always=("at-most-one-leader-per-term", "linearizable", "raft")
@@ -783,6 +818,7 @@ def test_the_same_verbs_work_in_real_time():
         assert sim.watch.not_watched == ["raft"]
 
 
+@pytest.mark.slow
 def test_a_rebalance_moves_replicas_to_a_node_that_joined(sim):
     sim.submit({"container": {"name": "web", "replicas": 60}}, within="5s")
     sim.add("late")
@@ -795,6 +831,7 @@ def test_a_rebalance_moves_replicas_to_a_node_that_joined(sim):
     assert sim.rebalance()["state"] == "even"
 
 
+@pytest.mark.slow
 def test_a_rebalance_that_takes_too_long_says_how_far_it_is(sim):
     sim.submit({"container": {"name": "web", "replicas": 60}}, within="5s")
     sim.add("late")
@@ -802,6 +839,7 @@ def test_a_rebalance_that_takes_too_long_says_how_far_it_is(sim):
         sim.rebalance(within="10ms")
 
 
+@pytest.mark.slow
 def test_a_rebalance_stands_in_a_file_too():
     scenario = read_scenario(
         """
@@ -826,6 +864,7 @@ steps:
     assert play(scenario).failure is None
 
 
+@pytest.mark.slow
 def test_a_stack_is_deployed_and_what_left_its_document_goes(sim):
     web = {"image": "shop:1", "deploy": {"replicas": 4}, "depends_on": ["db"]}
     made = sim.deploy({"stack": "shop", "services": {"web": web, "db": {}}}, within="5s")
@@ -835,6 +874,7 @@ def test_a_stack_is_deployed_and_what_left_its_document_goes(sim):
     sim.eventually("count(s.name == 'shop_db' for s in services) == 0", within="5s")
 
 
+@pytest.mark.slow
 def test_a_stack_that_does_not_fit_says_how_much_waits(sim):
     huge = {"stack": "shop", "services": {"web": {"deploy": {"replicas": 9999}}}}
     with pytest.raises(StepFailed, match=r"deploy: \d+ replicas still wait after 1 s"):
@@ -873,6 +913,7 @@ def test_a_mistake_in_a_stack_is_reported_with_its_position_in_the_scenario(depl
         read_scenario(f"scenario: a\nversion: 1\nsteps:\n  - deploy: {deploy}\n")
 
 
+@pytest.mark.slow
 def test_the_end_of_the_latest_drain_makes_a_node_active_again():
     with Simulation(nodes=3, seed=1) as sim:
         sim.eventually("leader is not None")
@@ -904,6 +945,7 @@ def test_a_drain_that_ends_while_nobody_leads_ends_when_somebody_does(verb: str)
         assert drained(sim) == []
 
 
+@pytest.mark.slow
 def test_a_newer_drain_holds_where_an_older_one_could_not_be_ended():
     with Simulation(nodes=3, seed=1) as sim:
         sim.eventually("leader is not None")
@@ -918,6 +960,7 @@ def test_a_newer_drain_holds_where_an_older_one_could_not_be_ended():
         assert drained(sim) == []
 
 
+@pytest.mark.slow
 def test_settling_ends_drains_too():
     with Simulation(nodes=3, seed=1) as sim:
         sim.eventually("leader is not None")
@@ -934,6 +977,7 @@ def test_settling_ends_drains_too():
         assert drained(sim) == []
 
 
+@pytest.mark.slow
 def test_a_pause_that_a_crash_ended_makes_no_later_one_longer(sim: Simulation):
     sim.pause("node_0", for_="20s")
     sim.crash("node_0", for_="500ms")
@@ -943,6 +987,7 @@ def test_a_pause_that_a_crash_ended_makes_no_later_one_longer(sim: Simulation):
     assert [event.t_ns for event in sim.events if event.kind == "node-resumed"] == [sim.now_ns]
 
 
+@pytest.mark.slow
 def test_faults_of_a_node_that_was_wiped_make_no_later_ones_longer(disks: Simulation):
     disks.isolate("node_4", for_="60s")
     disks.loss("10%", links="node_4", for_="60s")
@@ -962,6 +1007,7 @@ def test_faults_of_a_node_that_was_wiped_make_no_later_ones_longer(disks: Simula
     disks.settle()
 
 
+@pytest.mark.slow
 def test_a_disk_is_as_slow_as_the_faults_since_the_wipe_say(disks: Simulation):
     disks.disk("node_4", slow="20ms", for_="60s")
     disks.wipe("node_4")

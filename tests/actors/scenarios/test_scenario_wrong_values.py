@@ -153,6 +153,7 @@ def test_the_full_file_says_everything_and_is_right():
 PARTS = 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wrong", "part"),
     [

@@ -113,6 +113,7 @@ POLICIES = some.builds(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(policy=POLICIES, rounds=some.lists(some.tuples(some.integers(0, 60), some.floats(0, 1e9)), max_size=40))
 def test_the_number_of_replicas_stays_within_its_bounds_for_any_measurement(policy, rounds):
@@ -124,6 +125,7 @@ def test_the_number_of_replicas_stays_within_its_bounds_for_any_measurement(poli
         assert policy.min <= current <= policy.max
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(
     demands=some.lists(some.floats(0, 2_000), min_size=1, max_size=60),

@@ -44,6 +44,7 @@ def waits(loop):
     return None if pending is None else pending.reason.partition("; ")[2]
 
 
+@pytest.mark.slow
 def test_replicas_wait_for_the_end_of_a_restore():
     loop = with_backups()
     assert loop.do(c.RestoreVolume(volume="shop_data", node="n2")).ok
@@ -81,6 +82,7 @@ def moved_to_a_lost_host():
     return loop
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("node", "problem"), [("n0", "wrong password"), ("n2", "")])
 def test_a_restore_never_deletes_what_a_move_has_left(node, problem):
     """It may be the newest data."""
@@ -91,6 +93,7 @@ def test_a_restore_never_deletes_what_a_move_has_left(node, problem):
     assert [one for one in leftovers(loop) if not one.is_kept] == []
 
 
+@pytest.mark.slow
 def test_the_only_copy_that_can_be_reached_is_not_deleted_by_mistake():
     loop = moved_to_a_lost_host()
     assert loop.do(c.ForgetVolume(name="shop_data", node="n0")).code == "only-copy"
@@ -194,6 +197,7 @@ class BackupStorm(VolumeStorm, AllBackedUp):
                 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEED, SEED + 5))
 def test_whatever_is_restored_replicas_start_with_the_newest_data(seed):
     storm = BackupStorm(seed)

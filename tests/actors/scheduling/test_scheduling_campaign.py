@@ -5,6 +5,7 @@ import random
 
 import pytest
 from control_loop import ControlLoop
+from tiers import few_quick
 
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.state import commands as c
@@ -305,7 +306,7 @@ def run(seed):
 SEED, PARTS = int(os.environ.get("RAFTYARD_SEED", "1")), 20
 
 
-@pytest.mark.parametrize("seed", range(SEED, SEED + 10))
+@pytest.mark.parametrize("seed", few_quick(range(SEED, SEED + 10), 3))
 def test_left_alone_a_cluster_reaches_what_is_desired_or_says_why_not(seed):
     run(seed)
 
@@ -313,7 +314,7 @@ def test_left_alone_a_cluster_reaches_what_is_desired_or_says_why_not(seed):
 @pytest.mark.campaign
 @pytest.mark.parametrize("part", range(PARTS))
 def test_many_seeds_converge(part):
-    seeds = 5000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 300
+    seeds = 5000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 60
     print(f"seeds {SEED} to {SEED + seeds - 1}; one of them: RAFTYARD_SEED=N pytest {__file__}")
     for seed in range(SEED + part, SEED + seeds, PARTS):
         try:

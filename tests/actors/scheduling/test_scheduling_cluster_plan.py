@@ -49,6 +49,7 @@ def carry_out(loop, plan, max_parallel=1):
     raise AssertionError(f"not done: {loop.state.rebalance()}")
 
 
+@pytest.mark.slow
 def test_a_node_that_joined_gets_its_share():
     loop = grown()
     plan = even_plan(loop.state, 100)
@@ -84,6 +85,7 @@ def test_a_few_replicas_are_spread_over_nodes_of_different_size_too():
     assert even_plan(loop.state, 100).moves == ()
 
 
+@pytest.mark.slow
 def test_the_plan_after_a_plan_is_empty():
     loop = grown()
     carry_out(loop, even_plan(loop.state, 100), 5)
@@ -139,6 +141,7 @@ def test_replicas_of_a_service_that_is_being_updated_stay():
     assert even_plan(loop.state, 100).moves == ()
 
 
+@pytest.mark.slow
 def test_most_replicas_a_node_and_ports_are_kept():
     loop = ControlLoop(2, 20)
     for number in range(8):
@@ -161,6 +164,7 @@ def test_no_more_of_a_service_come_to_one_node_than_it_may_have():
     assert carry_out(loop, plan).count("moved") == len(plan.moves) == 2
 
 
+@pytest.mark.slow
 def test_replicas_stay_spread_over_zones_and_extend_to_a_new_one():
     loop = ControlLoop(4, 20)
     for number in range(4):
@@ -192,6 +196,7 @@ def test_a_zone_that_was_drained_gets_a_replica_back():
     assert loop.state.load_distribution("web") == {"n0": 1, "n1": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [2, 4])
 def test_other_services_do_not_take_the_places_of_replicas_that_return_to_their_zone(nodes):
     loop = ControlLoop(nodes)
@@ -252,6 +257,7 @@ def test_two_replicas_change_places_if_no_single_move_helps():
     assert (loop.state.load_of("n0"), loop.state.load_of("n1")) == (7, 7)
 
 
+@pytest.mark.slow
 def test_a_large_cluster_is_looked_at_where_it_is_fullest(monkeypatch):
     monkeypatch.setattr("raftyard.actors.scheduling.rebalancing.cluster_plan.MOST_TASKS", 10)
     monkeypatch.setattr("raftyard.actors.scheduling.rebalancing.cluster_plan.MOST_A_SOURCE", 2)

@@ -5,6 +5,8 @@ from test_scheduling_campaign import Storm
 
 from raftyard.actors.state.forks import fork
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("seed", range(30))
 def test_a_copy_and_the_original_go_their_own_ways(seed):

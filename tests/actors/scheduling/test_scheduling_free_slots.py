@@ -3,6 +3,7 @@
 import random
 
 import numpy as np
+import pytest
 
 from raftyard.actors.scheduling.placement.free_slots import spread, take_away
 
@@ -38,6 +39,7 @@ def cluster(rng):
     return [rng.randrange(widest + 1) for _ in range(nodes)], rng.randrange(60), rng.choice([1, 1, 2, 3, 7])
 
 
+@pytest.mark.slow
 def test_spread_is_what_one_by_one_gives():
     for seed in range(2000):
         free, count, size = cluster(random.Random(seed))
@@ -45,6 +47,7 @@ def test_spread_is_what_one_by_one_gives():
         assert spread(np.array(free), count, size).tolist() == expected, f"seed {seed}"
 
 
+@pytest.mark.slow
 def test_take_away_is_what_one_by_one_gives():
     for seed in range(2000):
         rng = random.Random(seed)
@@ -54,6 +57,7 @@ def test_take_away_is_what_one_by_one_gives():
         assert take_away(np.array(free), np.array(held), count, size).tolist() == expected, f"seed {seed}"
 
 
+@pytest.mark.slow
 def test_taking_away_what_was_just_spread_leaves_nothing_changed():
     for seed in range(500):
         free, count, size = cluster(random.Random(seed))

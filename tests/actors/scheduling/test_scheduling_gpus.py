@@ -116,6 +116,7 @@ def test_a_global_service_holds_devices_on_every_node_that_has_them():
     assert devices(loop) == [("n0", (0,)), ("n2", (0,))]
 
 
+@pytest.mark.slow
 def test_replicas_that_are_replaced_one_by_one_get_devices_of_their_own():
     loop = racks(2, 2)
     loop.put(replicas=4, reservations={"gpus": 1}, update={"monitor_s": 0})
@@ -133,6 +134,7 @@ def test_replicas_that_are_replaced_one_by_one_get_devices_of_their_own():
     assert len(held) == 4 and {milli for _, _, milli in held} == {500}
 
 
+@pytest.mark.slow
 def test_more_replicas_than_one_plan_may_choose_devices_for_take_several_plans():
     loop = racks(*[32] * 40)
     for node in range(40):
@@ -275,6 +277,7 @@ def test_a_service_without_gpus_stands_in_the_log_as_before():
     assert msgspec.msgpack.decode(msgspec.msgpack.encode(loop.state.service("web").spec)) == {"replicas": 3}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(20))
 def test_no_device_is_ever_given_away_twice_and_what_waits_really_finds_none(seed):
     rng = random.Random(seed)

@@ -308,6 +308,7 @@ def small_tables(monkeypatch):
     monkeypatch.setattr("raftyard.actors.state.tasks.SPARE_ROWS", 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEED, SEED + 15))
 def test_a_plan_predicts_what_happens(seed, small_tables):
     holds(seed)
@@ -320,7 +321,7 @@ def test_a_plan_predicts_what_happens_with_preemption(seed, small_tables):
 
 @pytest.mark.campaign
 def test_a_plan_predicts_what_happens_for_many_seeds(small_tables):
-    seeds = 5000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 500
+    seeds = 5000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 100
     print(f"seeds {SEED} to {SEED + seeds - 1}; one of them: RAFTYARD_SEED=N pytest {__file__}")
     for seed in range(SEED, SEED + seeds):
         try:

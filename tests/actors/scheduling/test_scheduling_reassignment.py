@@ -30,6 +30,7 @@ COLUMNS = {
 }
 
 
+@pytest.mark.slow
 def test_plans_satisfy_all_rules_and_save_as_much_as_in_the_first_release() -> None:
     saved = 0
     for seed, (before, _) in enumerate(FIRST_RELEASE):

@@ -6,6 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from control_loop import ControlLoop
 
 from raftyard.actors.scheduling.reconcile import plan_call, plan_repair
@@ -237,6 +238,7 @@ print(loop.state.digest())
 """
 
 
+@pytest.mark.slow
 def test_equal_commands_give_equal_states_in_any_process_and_hash_seed():
     here = str(Path(__file__).parent)
     digests = [

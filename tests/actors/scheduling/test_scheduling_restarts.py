@@ -130,6 +130,7 @@ def test_the_delay_grows_up_to_its_limit():
         assert loop.after(0.01) == [1]
 
 
+@pytest.mark.slow
 def test_a_replica_that_ran_long_enough_restarts_after_the_initial_delay():
     loop = loop_with(replicas=2, restart={"delay_s": 1, "max_delay_s": 60, "max_attempts": 4, "reset_s": 10})
     for delay, ran in ((1, 0), (2, 9.9), (4, 10), (1, 0), (2, 9.9), (4, 0), (8, 0)):

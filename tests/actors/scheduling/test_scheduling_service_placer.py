@@ -275,6 +275,7 @@ def test_spread_with_affinities_is_what_one_gets_one_by_one(seed):
     assert placed(loop) == dict(sorted(expected.items()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("profile", ["spread", "binpack", "cosine", "mixed"])
 def test_placement_does_not_depend_on_the_size_of_a_plan(profile, monkeypatch):
     found = []
@@ -302,6 +303,7 @@ def test_a_plan_scores_a_limited_number_of_replicas_and_the_next_one_continues()
     assert sum(placed(loop).values()) == 400 and sum(placed(loop, "all").values()) == 300
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("profile", ["binpack", "cosine"])
 def test_scores_that_are_kept_from_plan_to_plan_change_no_choice(profile):
     rng, found = random.Random(7), []

@@ -309,6 +309,7 @@ def test_a_gentle_drain_goes_on_while_a_replica_elsewhere_fails_again_and_again(
     assert sorted(loop.tasks()) == [1, 2, 3]
 
 
+@pytest.mark.slow
 def test_a_gentle_drain_stops_where_what_it_moved_fails_in_its_new_place():
     loop = ControlLoop(nodes=2)
     loop.put(replicas=6, restart={"delay_s": 5})

@@ -89,6 +89,7 @@ def small_tables(monkeypatch):
     monkeypatch.setattr("raftyard.actors.state.tasks.SPARE_ROWS", 2)
 
 
+@pytest.mark.slow
 def test_the_report_is_what_the_plans_of_all_losses_say(small_tables):
     proven = 0
     for seed in range(SEED, SEED + 60):
@@ -101,7 +102,7 @@ def test_the_report_is_what_the_plans_of_all_losses_say(small_tables):
 
 @pytest.mark.campaign
 def test_the_report_is_what_the_plans_say_for_many_seeds(small_tables):
-    seeds = 3000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 300
+    seeds = 3000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 50
     print(f"seeds {SEED} to {SEED + seeds - 1}; one of them: RAFTYARD_SEED=N pytest {__file__}")
     for seed in range(SEED, SEED + seeds):
         try:

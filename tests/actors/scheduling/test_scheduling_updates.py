@@ -70,6 +70,7 @@ class Loop(ControlLoop):
         raise AssertionError(f"still {self.how}")
 
 
+@pytest.mark.slow
 def test_an_update_replaces_the_next_replica_when_the_last_one_runs():
     loop = Loop()
     loop.update()
@@ -131,6 +132,7 @@ def test_start_first_never_has_fewer_than_were_asked_for():
     assert (loop.how, loop.of("b"), loop.state.service("web").placed) == ("completed", 10, 10)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("affinities", [[], [{"constraint": "node.name == other", "weight": 1}]])
 @pytest.mark.parametrize("replicas", [{"web": 4}, {"one": 1, "two": 1, "three": 1, "four": 1}])
 @pytest.mark.parametrize("order", ["stop-first", "start-first"])
@@ -152,6 +154,7 @@ def test_updates_leave_replicas_as_evenly_spread_as_before(order, replicas, affi
         assert sorted(nodes) == ["n0", "n1", "n2", "n3"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["stop-first", "start-first"])
 def test_a_bad_version_is_paused_and_goes_no_further(order):
     loop = Loop(update={"order": order}, restart={"delay_s": 1})
@@ -180,6 +183,7 @@ def test_a_bad_version_is_rolled_back_and_what_was_not_touched_stays(order):
     assert len(kept) >= 9
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("action", ["pause", "rollback"])
 def test_start_first_given_up_in_the_middle_leaves_what_ran_before_wherever_it_is(action):
     """The new node has all of the bad ones, and the most room: the full nodes are not relieved of the good ones."""
@@ -236,6 +240,7 @@ def test_a_rollback_that_fails_is_not_rolled_back_but_paused():
     assert loop.how == "rollback_paused"
 
 
+@pytest.mark.slow
 def test_an_update_tolerates_max_failure_ratio_and_continue_ignores_failures():
     loop = Loop(update={"max_failure_ratio": 0.2, "parallelism": 2}, restart={"delay_s": 0})
     loop.update()
@@ -263,6 +268,7 @@ def test_a_replica_that_fails_after_the_monitoring_period_does_not_fail_the_upda
     assert loop.how == "completed"
 
 
+@pytest.mark.slow
 def test_the_same_spec_again_ends_a_pause():
     loop = Loop(restart={"delay_s": 1})
     loop.update()
@@ -285,6 +291,7 @@ def test_only_what_a_replica_is_made_from_starts_an_update():
     assert loop.how == "updating"
 
 
+@pytest.mark.slow
 def test_a_user_rolls_back_to_the_spec_before_and_to_any_that_is_kept():
     loop = Loop(update={"parallelism": 0})
     for image in "bc":
@@ -319,6 +326,7 @@ def test_a_rollback_to_a_spec_of_the_same_image_keeps_the_way_back():
     assert loop.state.service("web").spec.image == "a"
 
 
+@pytest.mark.slow
 def test_an_update_goes_on_with_a_new_leader_a_member_made_anew_and_a_lost_node():
     loop = Loop(update={"parallelism": 2})
     loop.update()
@@ -357,6 +365,7 @@ def test_a_global_service_is_updated_node_by_node():
     assert loop.state.service("logs").update.state == "completed"
 
 
+@pytest.mark.slow
 def test_a_paused_node_keeps_its_replica_of_a_global_service_through_an_update():
     loop = ControlLoop(nodes=3)
 
@@ -387,6 +396,7 @@ def test_a_paused_node_keeps_its_replica_of_a_global_service_through_an_update()
     assert versions == [2, 2, 2], "it is replaced once the node takes load again"
 
 
+@pytest.mark.slow
 def test_start_first_does_not_ask_for_slots_that_were_given_up():
     """The state would refuse them, and the same plan would be made for ever."""
     loop = Loop(restart={"max_attempts": 1, "delay_s": 0})
@@ -434,6 +444,7 @@ def test_the_update_of_a_job_is_complete_when_as_many_run_as_may_though_others_w
     assert loop.state.service("web").lost == 1
 
 
+@pytest.mark.slow
 def test_an_update_is_complete_though_a_slot_waits_whose_place_others_have_taken():
     update = {"order": "start-first", "parallelism": 0, "failure_action": "continue", "monitor_s": 0}
     loop = Loop(replicas=2, restart={"delay_s": 1_000}, update=update)
@@ -511,6 +522,7 @@ def test_replicas_follow_a_new_rule_with_the_delay_and_the_order_of_an_update(or
         loop.pass_time(0.1)
 
 
+@pytest.mark.slow
 def test_the_number_of_replicas_is_no_part_of_a_version():
     loop = Loop(replicas=2)
     loop.update()
@@ -561,6 +573,7 @@ def test_another_number_resumes_no_paused_update(replicas, good):
     assert (loop.how, loop.of("a")) == ("paused", good)
 
 
+@pytest.mark.slow
 def test_an_update_is_paused_and_resumed_by_request():
     loop = Loop()
     assert loop.do(c.PauseUpdate(name="web")).code == "no-update"
@@ -690,6 +703,7 @@ def scale(loop):
     loop.update(replicas=9)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("happens", "good"), [(lose_a_node, 5), (drain_a_node, 5), (crash_one, 5), (scale, 8)]
 )
@@ -765,6 +779,7 @@ def test_an_updated_service_gets_no_more_room_while_others_with_a_higher_priorit
     assert {service.name: service.placed for service in loop.state.services()} == {"low": 4, "high": 2}
 
 
+@pytest.mark.slow
 def test_a_rollback_skips_a_version_that_has_failed():
     loop = paused()
     loop.update("c", update={"monitor_s": 1, "failure_action": "rollback"})
@@ -792,6 +807,7 @@ def restart(loop):
     return outcome
 
 
+@pytest.mark.slow
 def test_a_restart_replaces_one_replica_at_a_time_and_keeps_the_spec():
     loop = Loop()
     spec = loop.state.service("web").spec

@@ -39,6 +39,7 @@ def finish(loop):
         run(loop)
 
 
+@pytest.mark.slow
 def test_a_database_continues_on_the_other_host(loop):
     assert move(loop).ok
     run(loop)
@@ -115,6 +116,7 @@ def test_a_move_that_ends_early_changes_nothing(loop, steps, problem):
     assert move(loop).ok, "it can be tried again"
 
 
+@pytest.mark.slow
 def test_services_that_share_volumes_move_together(loop):
     both = {"image": "backup", "volumes": ["data:/data", "/own"]}
     deploy(loop, db=DB, backup=both)
@@ -148,6 +150,7 @@ def test_a_service_that_gets_another_volume_meanwhile_stays(loop):
     assert nodes(loop) == ["n0"]
 
 
+@pytest.mark.slow
 def test_a_service_is_scaled_and_updated_while_its_data_moves(loop):
     move(loop)
     deploy(loop, db=DB | {"image": "postgres:2", "deploy": {"replicas": 2}})
@@ -264,6 +267,7 @@ def drained(loop):
     return found
 
 
+@pytest.mark.slow
 def test_the_volumes_of_a_drained_node_leave_one_after_the_other(loop):
     other = {"image": "x", "volumes": ["/own"]}
     deploy(loop, db=DB, other=other | {"deploy": {"placement": {"constraints": ["node.name != n1"]}}})
@@ -277,6 +281,7 @@ def test_the_volumes_of_a_drained_node_leave_one_after_the_other(loop):
     assert loop.state.tasks_of("n0") == ()
 
 
+@pytest.mark.slow
 def test_a_volume_that_a_user_keeps_on_a_draining_node_stays_there(loop):
     drain(loop)
     volume, node = next_drained(loop)
@@ -303,6 +308,7 @@ def test_a_leader_examines_one_volume_at_a_time(loop):
     assert [[one.name for one in commands] for commands in proposed] == [[], [], ["shop_data"]]
 
 
+@pytest.mark.slow
 def test_a_volume_stays_on_a_draining_node_while_no_other_host_has_room(loop):
     loop.put("big", replicas=20, placement={"constraints": ["node.name != n0"]})
     run(loop)
@@ -321,6 +327,7 @@ def test_data_stays_if_another_node_of_the_host_can_use_it():
     assert nodes(loop) == ["n1"]
 
 
+@pytest.mark.slow
 def test_after_a_recovery_a_user_decides_about_data_that_moves_have_left(loop):
     """It was to be deleted, but a backup of the cluster may be older than the data."""
     move(loop)

@@ -72,6 +72,7 @@ SPEC = ServiceSpec(
 )
 
 
+@pytest.mark.slow
 def test_a_credential_is_found_after_a_long_line_of_urls():
     """If each URL was compared with the rest of the line, this would take minutes."""
     line = ",".join(f'"http://web-{number}:8080/"' for number in range(20_000))

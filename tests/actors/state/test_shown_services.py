@@ -38,6 +38,7 @@ def random_change(log: Log, draw: random.Random) -> None:
                 log.report(node, [(task.id, draw.choice(ENDS)) for task in draw.sample(tasks, 1)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_a_list_that_follows_all_changes_equals_a_new_one(seed: int) -> None:
     log, shown, draw = Log(nodes=3, capacity=4), ShownServices(), random.Random(seed)

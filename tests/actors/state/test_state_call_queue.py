@@ -195,6 +195,7 @@ def test_only_the_newest_finished_calls_are_kept(monkeypatch):
     assert finished(copy) == finished(log.state)
 
 
+@pytest.mark.slow
 def test_a_key_is_known_for_its_time_however_many_other_calls_come(monkeypatch):
     monkeypatch.setattr(call_queue, "FINISHED_KEPT", 3)
     log = Log(nodes=1)

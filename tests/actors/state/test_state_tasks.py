@@ -10,6 +10,7 @@ from raftyard.actors.state.task_states import TaskState
 from raftyard.actors.state.tasks import COLUMNS, TaskTable
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spare", [1, 7, 1024])
 def test_tasks_are_found_by_service_and_by_node_whatever_was_dropped(monkeypatch, spare):
     monkeypatch.setattr(tasks, "SPARE_ROWS", spare)

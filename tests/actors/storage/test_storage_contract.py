@@ -197,6 +197,7 @@ def test_a_write_before_the_snapshot_is_refused(make: Callable[[Restored], Stora
         storage.save(write(2, 2))
 
 
+@pytest.mark.slow
 def test_a_snapshot_is_read_in_pieces_of_any_size(make: Callable[[Restored], Storage]) -> None:
     storage = make(FRESH)
     storage.save(write(1, 1, 1, 1))

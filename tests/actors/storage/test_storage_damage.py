@@ -96,6 +96,7 @@ def flip(path: Path, bit: int) -> None:
         file.write(bytes([byte ^ 1 << bit % 8]))
 
 
+@pytest.mark.slow
 def test_no_changed_bit_ever_changes_what_is_found_silently(tmp_path: Path) -> None:
     change_bits(tmp_path, seed=0)
 

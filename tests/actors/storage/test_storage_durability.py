@@ -73,6 +73,7 @@ def test_a_backup_and_its_folder_are_synced_before_it_is_reported(
     assert len(ours) == 2 and ours[0].endswith(".part") and ours[1] == str(tmp_path)
 
 
+@pytest.mark.slow
 def test_a_backup_does_not_count_older_copies_of_files(tmp_path: Path) -> None:
     """Two of three members have an older file: what they agreed on since cannot be known from the third."""
     data = tmp_path / "data"
@@ -106,6 +107,7 @@ def test_a_database_is_synced_through_the_drives_cache(tmp_path: Path) -> None:
     storage.close()
 
 
+@pytest.mark.slow
 def test_the_write_ahead_log_is_shortened_after_another_program_has_read_the_file(tmp_path: Path) -> None:
     file = tmp_path / "node.sqlite"
     storage = SqliteStorage(file, "0", "node", Restored.bootstrap(("node",)))

@@ -81,6 +81,7 @@ def test_an_older_copy_of_a_members_file_is_refused_and_the_newest_one_is_not(tm
     assert note(folder, "c") == ["a", "b", "c"]
 
 
+@pytest.mark.slow
 def test_a_folder_of_which_all_but_one_file_is_older_is_not_used(tmp_path: Path) -> None:
     """Two older members would elect one of them, and overwrite what the newest one has."""
     note(tmp_path / "data", "a", members=3)
@@ -93,6 +94,7 @@ def test_a_folder_of_which_all_but_one_file_is_older_is_not_used(tmp_path: Path)
     assert note(tmp_path / "data", "c", members=3) == ["a", "b", "c"]
 
 
+@pytest.mark.slow
 def test_a_member_that_restarts_often_before_a_crash_is_not_mistaken_for_a_newer_one(tmp_path: Path) -> None:
     home = Home(SPEC, DataFolder(tmp_path).cluster("c"))
     home.storage("a").load()
@@ -133,6 +135,7 @@ def test_files_of_earlier_versions_may_have_started_more_often_than_was_counted(
     assert note(tmp_path, "b") == ["a", "b"]
 
 
+@pytest.mark.slow
 def test_a_folder_that_was_copied_moved_or_put_back_whole_is_as_good_as_before(tmp_path: Path) -> None:
     note(tmp_path / "data", "a", members=3)
     shutil.copytree(tmp_path / "data", tmp_path / "copy")
@@ -177,6 +180,7 @@ def test_a_folder_that_is_deleted_while_a_cluster_uses_it_is_recorded_anew(tmp_p
         Home.found(found).storage("a").load()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_noticed", [True, False])
 def test_a_data_folder_that_is_deleted_while_it_is_used_is_missed_at_the_next_start(
     tmp_path: Path, is_noticed: bool, monkeypatch: pytest.MonkeyPatch
@@ -214,6 +218,7 @@ def test_a_checkpoint_that_did_not_happen_is_none() -> None:
         sqlite._make_durable(Database())  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 def test_a_sessions_number_that_an_earlier_run_used_for_another_command_is_a_conflict(tmp_path: Path) -> None:
     """Also where the new command comes before the log has been applied again."""
     for text, number in (("ten apples", 1), ("ninety pears", 1), ("ten apples", 1), ("ninety pears", 2)):

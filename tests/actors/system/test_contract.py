@@ -661,6 +661,7 @@ def test_a_crash_in_on_start_follows_the_same_rules(system: System) -> None:
     assert watch.expect(Terminated).reason == "crashed"  # the parent, in its turn
 
 
+@pytest.mark.slow
 def test_a_thousand_crashes_in_a_row_are_no_deep_recursion(system: System) -> None:
     class NoStart(Scripted):
         def on_start(self) -> None:

@@ -31,6 +31,7 @@ def in_fork(act: Callable[[], object]) -> str:
     return text
 
 
+@pytest.mark.slow
 def test_a_forked_process_that_uses_a_group_is_told_at_once(tmp_path: Path) -> None:
     with Live() as system, Replicated(system, "app", SharedState, data=tmp_path) as group:
         group.call(["set", "d", "a", 1], 60)

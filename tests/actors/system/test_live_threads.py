@@ -150,6 +150,7 @@ def test_an_ask_that_finds_an_actor_with_its_own_thread_just_before_its_end_is_r
         assert isinstance(asked.error, NoSuchActor)
 
 
+@pytest.mark.slow
 def test_many_actors_share_few_threads() -> None:
     before = threading.active_count()
     with Live(threads=2) as system:
@@ -294,6 +295,7 @@ class Chatty(Actor):
         return None
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("hectic")
 def test_two_actors_with_intakes_that_send_to_each_other_do_not_lock_each_other() -> None:
     with Live(threads=2) as system:
@@ -313,6 +315,7 @@ def from_threads(count: int, work: Any) -> None:
         thread.join()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("hectic")
 def test_intake_and_handlers_of_one_actor_never_overlap() -> None:
     with Live(threads=2) as system:

@@ -66,6 +66,7 @@ print(digest_of(1), digest_of(1, 9))
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hash_seed", ["0", "4711"])
 def test_equal_seeds_give_equal_runs_in_any_process(hash_seed: str) -> None:
     ran = subprocess.run(
@@ -78,10 +79,12 @@ def test_equal_seeds_give_equal_runs_in_any_process(hash_seed: str) -> None:
     assert ran.stdout.split() == [digest_of(1), digest_of(1, 9)]
 
 
+@pytest.mark.slow
 def test_another_seed_or_another_shuffle_gives_another_run() -> None:
     assert len({digest_of(1), digest_of(2), digest_of(1, 1), digest_of(1, 2)}) == 4
 
 
+@pytest.mark.slow
 def test_the_written_out_loop_does_what_the_complete_one_does() -> None:
     with gossip(3) as plain, gossip(3) as observed:
         seen: list[tuple[str, Any]] = []
@@ -95,6 +98,7 @@ def test_the_written_out_loop_does_what_the_complete_one_does() -> None:
         assert len(seen) == observed.statistics()["handled"]
 
 
+@pytest.mark.slow
 def test_running_in_steps_is_the_same_as_running_at_once() -> None:
     with gossip(4) as once, gossip(4) as in_parts:
         once.run(1)

@@ -79,6 +79,7 @@ def test_fields_that_a_later_version_adds_are_passed_over() -> None:
     assert decode(b"\0".join((kind, to, later)), "b")[1] == vote
 
 
+@pytest.mark.slow
 @given(st.binary(max_size=200), st.sampled_from(MESSAGES), st.integers(0, 3))
 def test_no_frame_can_do_more_than_be_refused(noise: bytes, kind: type, shape: int) -> None:
     frame = encode("to", example(kind))

@@ -148,6 +148,7 @@ def problems() -> str:
     return "\n".join(broken) + BREAKS if broken else "\n".join(unknown) + NEEDS_RULES if unknown else ""
 
 
+@pytest.mark.slow
 def test_other_versions_can_read_what_this_one_sends() -> None:
     told = problems()
     assert not told, told

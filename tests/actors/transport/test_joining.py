@@ -75,6 +75,7 @@ def test_workers_have_a_token_of_their_own(host: Host) -> None:
     assert host.secrets == [WORKER_SECRET, SECRET]
 
 
+@pytest.mark.slow
 def test_a_wrong_token_a_refusal_and_an_incompatible_version_are_told_apart(
     host: Host, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -93,6 +94,7 @@ def test_a_wrong_token_a_refusal_and_an_incompatible_version_are_told_apart(
         join(host)
 
 
+@pytest.mark.slow
 def test_an_unreachable_or_undecided_cluster_is_named_in_the_error(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     host.answers = [JoinAnswer(status="wait")]
     with pytest.raises(CannotJoin, match="did not decide"):

@@ -19,6 +19,8 @@ from raftyard.actors.messages.groups import MachineAnswer, QueryMachine
 from raftyard.actors.raft.events import TimeoutNow
 from raftyard.actors.transport import Transport, connect
 
+pytestmark = pytest.mark.slow
+
 zmq = pytest.importorskip("zmq", reason="pip install -e '.[test]'")
 
 SECRET = "a secret among the tests"
