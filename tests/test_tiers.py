@@ -27,6 +27,11 @@ def simulate(messages):
 """
 
 
+@pytest.fixture(autouse=True)
+def _usual_seeds(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("RAFTYARD_SEED", raising=False)
+
+
 def run(folder: Path, tests: str, *options: str) -> tuple[int, str]:
     for name in ("conftest.py", "tiers.py"):
         shutil.copy(Path(__file__).with_name(name), folder)

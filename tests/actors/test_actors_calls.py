@@ -47,6 +47,7 @@ def test_a_client_that_waited_in_vain_receives_the_status_of_its_call(yard: Yard
     assert 1.9 < yard.now - before < 6.0
 
 
+@pytest.mark.slow
 def test_the_same_name_sets_the_number_and_does_not_add(yard: Yard):
     yard.submit(web=10)
     yard.submit(web=4)

@@ -67,6 +67,7 @@ def test_a_port_that_was_asked_for_and_is_taken_makes_no_cluster():
         assert clusters(yard) == ("0",) and 9001 not in ports.open_ports
 
 
+@pytest.mark.slow
 def test_a_removed_cluster_is_gone_with_all_its_actors(yard: Yard):
     before = yard.system.names()
     create(yard)

@@ -62,6 +62,7 @@ def test_two_leaders_are_both_shown_with_their_terms_and_the_higher_term_is_foll
     assert second_term > first_term
 
 
+@pytest.mark.slow
 def test_an_isolated_leader_steps_down_by_itself(yard: Yard):
     old = yard.leader()
     yard.cut(*yard.around(old))
@@ -141,6 +142,7 @@ def test_leadership_is_handed_over_on_request(yard: Yard):
     yard.settle()
 
 
+@pytest.mark.slow
 def test_a_transfer_that_comes_to_nothing_says_why_and_the_leader_serves_on(yard: Yard):
     leader = yard.leader()
     away = next(name for name in yard.names() if name != leader)
@@ -247,6 +249,7 @@ def test_a_front_door_that_crashes_finds_everything_again(yard: Yard, name: str)
     assert yard.submit(web=40)["status"] == "executed"
 
 
+@pytest.mark.slow
 def test_an_agent_that_crashes_runs_its_replicas_again(yard: Yard):
     yard.submit(web=30)
     yard.settle()
@@ -280,6 +283,7 @@ def test_a_deposed_leader_has_no_say_in_what_a_node_runs(yard: Yard):
     assert yard.running() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("after_ms", range(0, 100, 5))
 def test_the_first_nodes_are_recorded_wherever_the_first_leader_crashes(after_ms: int):
     with Yard(seed=1, link=LinkPolicy(delay_s=0.01)) as yard:

@@ -226,6 +226,7 @@ def test_a_link_keeps_its_cut_and_its_policy_when_the_front_door_the_host_or_the
     assert (yard.link(*pair).cut, yard.link(*pair).policy) == (False, policy)
 
 
+@pytest.mark.slow
 def test_a_node_that_joins_under_a_former_name_gets_links_without_faults(yard: Yard):
     yard.ask(AddNodeRequest(name="extra"))
     yard.settle()

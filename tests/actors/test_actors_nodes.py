@@ -65,6 +65,7 @@ def test_a_joining_node_moves_nothing_and_takes_the_next_load(yard: Yard):
     assert yard.placed("db") == {"extra": 10}
 
 
+@pytest.mark.slow
 def test_a_node_that_joins_over_slow_links_is_not_taken_for_silent():
     with Yard(link=LinkPolicy(delay_s=0.05)) as yard:
         yard.settle()
@@ -153,6 +154,7 @@ def test_a_node_of_an_old_name_comes_back_as_a_new_one(yard: Yard):
     assert yard.ask(AskNode(node="node_2"))["state"] == "FOLLOWER"
 
 
+@pytest.mark.slow
 def test_beyond_five_nodes_are_workers_that_run_replicas_and_answer():
     with Yard(nodes=7) as yard:
         yard.settle()
@@ -178,6 +180,7 @@ def test_a_node_says_the_capacity_that_was_agreed_on_and_not_the_one_it_was_star
         assert Inside(yard.system, "0").node("node_1").capacity == 3
 
 
+@pytest.mark.slow
 def test_a_worker_becomes_a_voter_when_a_voter_leaves():
     with Yard(nodes=7) as yard:
         yard.settle()

@@ -58,6 +58,7 @@ def test_a_call_that_cannot_be_planned_fails_and_the_next_one_is_carried_out(mon
         assert yard.submit(web=3)["status"] == "executed"
 
 
+@pytest.mark.slow
 def test_a_call_is_known_before_a_leader_has_it():
     with Yard(seed=6) as yard:
         yard.crash_node(yard.leader())

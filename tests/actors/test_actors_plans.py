@@ -108,6 +108,7 @@ def test_every_node_in_turn_is_asked_about(yard: Yard):
     assert report["losses"][0]["waits"] == 90
 
 
+@pytest.mark.slow
 def test_several_plans_are_made_one_after_the_other(yard: Yard):
     bodies = [{"call": {"container": {"id": number, "replicas": number}}} for number in range(1, 6)]
     asked = [yard.later(DescribePlan(body=body)) for body in bodies]

@@ -78,6 +78,7 @@ def test_a_stack_without_a_compose_file_gets_one_that_changes_nothing(yard: Yard
     assert yard.state().service("shop_web").spec.secrets[0].content == "geheim"
 
 
+@pytest.mark.slow
 def test_a_compose_file_is_forgotten_with_the_last_service_of_its_stack(yard: Yard):
     deploy(yard, "services:\n  db:\n    image: postgres:17\n  web:\n    image: shop\n")
     yard.ask(RemoveService(service="shop_db"))
@@ -101,6 +102,7 @@ def test_a_compose_file_is_changed_without_its_credentials(yard: Yard):
     assert "geheim" not in document_of(yard)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["DB_PASSWORD", "LOGIN"])
 def test_variables_with_credentials_are_hidden_and_keep_their_values(yard: Yard, name: str):
     text = f"services:\n  db:\n    image: postgres:17\n    environment:\n      PASSWORD: ${{{name}}}\n"
@@ -183,6 +185,7 @@ def test_a_schedule_that_is_none_is_refused_with_its_path_before_anything_is_dep
     assert refused.value.path == "$.stack.document.services.job.x-raftyard.schedule"
 
 
+@pytest.mark.slow
 def test_a_stack_is_removed_with_its_services(yard: Yard):
     deploy(yard)
     assert yard.ask(RemoveStack(stack="shop"))["status"] == "ok"

@@ -98,6 +98,7 @@ def test_replicas_that_wait_for_a_label_name_it() -> None:
         assert problem["command"] == "raftyard node update NODE --label disk=SSD"
 
 
+@pytest.mark.slow
 def test_problems_of_another_cluster_are_one_sentence() -> None:
     with Yard(nodes=3) as yard:
         yard.run(2)

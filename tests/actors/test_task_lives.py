@@ -140,6 +140,7 @@ def test_a_node_that_comes_back_stops_just_what_was_replaced(clocked: Yard):
     assert stopped(clocked, lost) == 2
 
 
+@pytest.mark.slow
 def test_a_node_that_was_away_for_less_than_three_beats_keeps_all_it_has(clocked: Yard):
     clocked.submit(web=6)
     clocked.until(lambda: [len(tasks) for tasks in clocked.running().values()] == [2, 2, 2])

@@ -166,6 +166,7 @@ def options(kind: type, verb: str) -> set[str]:
     return {parameter.name for parameter in parameters if parameter.kind is Parameter.KEYWORD_ONLY}
 
 
+@pytest.mark.slow
 def test_a_message_is_answered_as_in_an_embedded_cluster(cluster: Client) -> None:
     cluster.send(ChangeService(service="typed", body={"replicas": 2}))
     assert cluster.send(DescribeService(service="typed"))["replicas"] == 2

@@ -7,6 +7,7 @@ import json
 import pytest
 
 
+@pytest.mark.slow
 def test_the_list_of_clusters_holds_the_clusters(ask):
     answer = ask("GET", "/clusters")
 
@@ -15,6 +16,7 @@ def test_the_list_of_clusters_holds_the_clusters(ask):
     assert answer.json["results"][0]["id"] == "0"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("view", ["", "/stats", "/state"])
 def test_a_cluster_shows_nodes_connections_and_services(ask, view):
     answer = ask("GET", f"/clusters/0{view}")
@@ -25,17 +27,20 @@ def test_a_cluster_shows_nodes_connections_and_services(ask, view):
     assert answer.json["connections"]["localhost:8004"]["localhost:8002"] == 1
 
 
+@pytest.mark.slow
 def test_the_state_adds_the_last_call(ask, clusters):
     ask("GET", "/clusters/0/state")
 
     assert clusters.asked[-1][2] == "state"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["/clusters", "/clusters/0", "/clusters/0/stats", "/clusters/0/nodes"])
 def test_a_trailing_slash_never_matters(ask, path):
     assert ask("GET", path + "/").json == ask("GET", path).json
 
 
+@pytest.mark.slow
 def test_head_answers_as_get_without_a_body(ask):
     answer = ask("HEAD", "/clusters/0")
 
@@ -74,16 +79,19 @@ def test_put_replaces_a_cluster(ask):
     assert len(ask("GET", "/clusters/0").json["nodes"]) == 2
 
 
+@pytest.mark.slow
 def test_put_does_not_rename_a_cluster(ask):
     assert ask("PUT", "/clusters/0", {"id": "0", "nodes": 2}).status_code == 200
     assert ask("PUT", "/clusters/0", {"id": "1", "nodes": 2}).status_code == 422
 
 
+@pytest.mark.slow
 def test_delete_removes_a_cluster(ask):
     assert ask("DELETE", "/clusters/0").json["status"] == "ok"
     assert ask("GET", "/clusters/0").status_code == 404
 
 
+@pytest.mark.slow
 def test_an_unknown_cluster_is_not_found_on_every_path(ask):
     wanted = [
         ("GET", "", None),
@@ -105,6 +113,7 @@ def test_an_unknown_cluster_is_not_found_on_every_path(ask):
     assert all("known clusters: 0" in answer.json["hint"] for answer in answers.values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "path", "said"),
     [
@@ -127,6 +136,7 @@ def test_a_wrong_body_says_where_it_is_wrong(ask, body, path, said):
     assert said in answer.json["detail"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "path", "hint"),
     [
@@ -143,16 +153,19 @@ def test_an_unknown_field_is_named_with_the_nearest_right_one(ask, body, path, h
     assert answer.json["hint"] == hint
 
 
+@pytest.mark.slow
 def test_a_whole_number_may_be_written_as_a_float(ask):
     assert len(ask("POST", "/clusters", body=json.dumps({"nodes": 3.0}), headers=JSON).json["nodes"]) == 3
 
 
+@pytest.mark.slow
 def test_long_lists_come_in_pages(ask, clusters):
     assert len(ask("GET", "/clusters/0/nodes?limit=2&offset=4").json["results"]) == 1
     assert ask("GET", "/clusters/0?limit=2").json["nodes"][1:][0]["address"] == "localhost:8002"
     assert ask("GET", "/clusters?offset=1").json == {"metadata": {"count": 1}, "results": []}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("query", ["limit=0", "limit=1001", "limit=x", "offset=-1", "limt=5"])
 def test_a_page_that_makes_no_sense_is_refused(ask, query):
     assert ask("GET", f"/clusters/0/nodes?{query}").status_code == 400

@@ -58,6 +58,7 @@ def test_a_body_that_is_no_object_is_refused(ask, body):
     assert answer.json["errors"][0]["path"] == "$"
 
 
+@pytest.mark.slow
 def test_a_partial_matrix_sets_just_what_it_names(ask):
     before = ask("GET", "/clusters/0/connections").json
     body = {"127.0.0.1:8001": {"127.0.0.1:8002": 0}, "localhost:8003": {"localhost:8001": 0}}
@@ -68,6 +69,7 @@ def test_a_partial_matrix_sets_just_what_it_names(ask):
     assert after == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "path"),
     [
@@ -82,6 +84,7 @@ def test_a_matrix_of_the_wrong_shape_is_refused(ask, body, path):
     assert answer.json["errors"][0]["path"] == path
 
 
+@pytest.mark.slow
 def test_an_unknown_sender_is_refused(ask):
     body = {"localhost:9999": {"localhost:8001": 0}}
 

@@ -114,6 +114,7 @@ def test_what_only_looks_like_tls_ends_the_connection(port: int) -> None:
 # -- whose certificate it is ------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("token", [None, "another token"])
 def test_a_client_without_the_token_of_the_server_sends_nothing_to_it(port: int, token: str | None) -> None:
     with pytest.raises(Untrusted) as refused:

@@ -141,6 +141,7 @@ def test_each_voter_shows_its_role_and_its_log(server: Server) -> None:
     assert found[f"raft_applied_index {of_leader}"] == found[f"raft_commit_index {of_leader}"] > 0
 
 
+@pytest.mark.slow
 def test_without_a_leader_nothing_is_said_about_services(server: Server) -> None:
     server.clusters.ask("0", ChangeService(service="web", body={"replicas": 3}))
     server.clusters.ask("0", SetConnections(matrix={"*": {"*": 0}}))

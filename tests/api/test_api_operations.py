@@ -58,6 +58,7 @@ def test_a_message_without_an_operation_has_no_http_request(message):
     assert request_for(CLIENT_ROWS, "0", message) is None
 
 
+@pytest.mark.slow
 def test_an_operation_is_added_as_the_guide_for_contributors_says(monkeypatch):
     example = re.search(r"## Adding an operation.*?```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
     names = {"__name__": "guide"}

@@ -74,6 +74,7 @@ def test_curl_and_our_own_page_may_write(ask, headers):
     assert ask("POST", "/clusters", {"nodes": 3}, headers=headers).status_code == 201
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("headers", [{"Origin": "https://evil.test"}, {"Sec-Fetch-Site": "cross-site"}])
 def test_another_page_cannot_read_what_it_fetched(ask, headers):
     answer = ask("GET", "/clusters", headers=headers)
@@ -98,6 +99,7 @@ def test_every_answer_carries_the_security_headers(ask, path):
     assert headers["referrer-policy"] == "no-referrer"
 
 
+@pytest.mark.slow
 def test_an_allowed_name_and_an_allowed_page_are_let_in():
     guard = Guard(allowed_hosts=["raftyard.example"], allowed_origins=["https://raftyard.example/"])
     client = TestClient(create_app(FakeClusters(), guard))
@@ -122,6 +124,7 @@ def with_token(path="/clusters", host="192.168.1.5:8000", **headers):
     return client.simulate_get(path, headers={"Host": host, **headers})
 
 
+@pytest.mark.slow
 def test_with_the_token_another_machine_is_served():
     assert with_token(Authorization="Bearer s3cret").status_code == 200
 

@@ -332,6 +332,7 @@ def test_stop_lets_a_slow_reader_have_the_whole_answer():
     assert answer.endswith(BIG)
 
 
+@pytest.mark.slow
 def test_stop_waits_no_longer_than_its_grace(gate):
     server = Server(gate)
     server.start()
@@ -442,6 +443,7 @@ def ask(port: int, method: str, path: str, body: str | None = None, headers: dic
         connection.close()
 
 
+@pytest.mark.slow
 def test_the_port_decides_who_answers(live):
     _, server = live
     orchestrator, node = server.open(0), server.open(0, NodePort("0", "localhost:8004"))
@@ -453,6 +455,7 @@ def test_the_port_decides_who_answers(live):
     assert b'"port":8004' in ask(node, "GET", "/stats")[2]
 
 
+@pytest.mark.slow
 def test_a_service_call_in_flight_is_answered_when_the_server_stops(live):
     clusters, server = live
     port = server.open(0)
@@ -486,6 +489,7 @@ def test_requests_refused_by_the_server_itself_are_answered_with_problem_json(li
     assert b'"hint"' in answer[2]
 
 
+@pytest.mark.slow
 def test_the_server_does_not_say_what_it_is(live):
     _, server = live
 

@@ -64,6 +64,7 @@ def test_waiting_is_five_seconds_unless_said(ask, clusters):
     assert clusters.asked[-1][1].wait_s == 5.0
 
 
+@pytest.mark.slow
 def test_a_call_that_is_not_executed_in_time_is_a_504_that_says_where_to_ask(ask, clusters):
     clusters.settle = "spreading"
     answer = ask("POST", "/clusters/0/service?wait=executed&timeout=2s", BODY)
@@ -100,12 +101,14 @@ def test_a_wait_that_makes_no_sense_is_refused_before_the_call_is_queued(ask, cl
     assert clusters.calls["0"] == []
 
 
+@pytest.mark.slow
 def test_the_idempotency_key_is_passed_on(ask, clusters):
     ask("POST", "/clusters/0/service", BODY, headers={"Idempotency-Key": "abc-1"})
 
     assert clusters.asked[-1][1].idempotency_key == "abc-1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", ["", "with space", "x" * 256])
 def test_an_idempotency_key_that_cannot_be_used_is_refused(ask, key):
     assert ask("POST", "/clusters/0/service", BODY, headers={"Idempotency-Key": key}).status_code == 400
@@ -121,6 +124,7 @@ def test_negative_replicas_are_refused_with_their_path(ask):
     ]
 
 
+@pytest.mark.slow
 def test_no_leader_is_a_503_that_says_when_to_retry(ask, clusters):
     clusters.has_leader = False
     answer = ask("POST", "/clusters/0/service", BODY)
@@ -130,6 +134,7 @@ def test_no_leader_is_a_503_that_says_when_to_retry(ask, clusters):
     assert answer.json["title"] == "Unavailable"
 
 
+@pytest.mark.slow
 def test_an_empty_body_is_no_service_call(ask, clusters):
     assert ask("POST", "/clusters/0/service").status_code == 400
     assert ask("POST", "/clusters/0/service", headers={"Content-Type": "application/json"}).status_code == 400

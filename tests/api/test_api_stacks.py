@@ -22,6 +22,7 @@ def test_a_stack_is_deployed_shown_listed_and_removed(ask, clusters):
     assert ask("GET", SHOP).status_code == 404
 
 
+@pytest.mark.slow
 def test_a_compose_file_is_sent_as_it_is(ask, clusters):
     text = "services: {web: {image: nginx}}"
 
@@ -33,6 +34,7 @@ def test_a_compose_file_is_sent_as_it_is(ask, clusters):
     assert other.status_code == 415
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("query", ["version=x", "vers=1"])
 def test_a_version_that_is_no_number_is_refused(ask, query):
     assert ask("PUT", f"{SHOP}?{query}", DOCUMENT).status_code == 400

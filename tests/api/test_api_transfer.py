@@ -9,6 +9,7 @@ from raftyard.actors.requests import TransferRequest
 TRANSFER = "/clusters/0/transfer"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "target"),
     [
@@ -26,6 +27,7 @@ def test_the_leadership_goes_to_whom_the_body_names_or_to_anybody(ask, clusters,
     assert clusters.asked[-1] == ("0", TransferRequest(target=target))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "hint"), [({"to": "node_2"}, "target"), ({"target": 2}, ""), ({"target": ""}, "")]
 )

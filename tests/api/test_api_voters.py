@@ -7,6 +7,7 @@ import pytest
 from raftyard.actors.requests import DescribeVoters
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("query", "wanted"),
     [
@@ -22,6 +23,7 @@ def test_every_voter_is_asked_for_the_same_entries(ask, clusters, query, wanted)
     assert clusters.asked == [("0", wanted)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("query", "detail"),
     [

@@ -17,6 +17,7 @@ def run(*arguments: str) -> click.testing.Result:
     return click.testing.CliRunner().invoke(main, arguments)
 
 
+@pytest.mark.slow
 def test_help_says_what_it_is_and_names_the_commands() -> None:
     shown = run("--help")
     assert shown.exit_code == 0

@@ -225,6 +225,7 @@ def test_the_project_directory_has_the_variables_and_relative_paths(tmp_path, mo
     assert (spec.image, spec.volumes[0].source) == ("a:project", str(tmp_path / "www"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_us", [False, True])
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 def test_the_last_of_several_variable_files_takes_precedence(tmp_path, monkeypatch, encoding, by_us):
@@ -256,6 +257,7 @@ def test_a_profile_brings_its_services(tmp_path):
     assert spec_of(file, "debug", profiles=("debug",)).image == "busybox"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-8-sig", "utf-16-le", "utf-16-be"])
 @pytest.mark.parametrize("by_us", [False, True])
 def test_files_are_read_as_windows_saves_them(tmp_path, monkeypatch, encoding, by_us):
@@ -338,6 +340,7 @@ def test_a_directory_without_a_compose_file_is_reported(tmp_path, monkeypatch, b
         load(Sources(), "shop")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_us", [False, True])
 def test_variables_that_are_not_set_are_told_in_one_line(tmp_path, monkeypatch, by_us):
     if by_us:

@@ -73,6 +73,7 @@ def test_the_past_comes_back_with_what_was_changed_until_then(time, client):
     assert stats["started_at"] != start
 
 
+@pytest.mark.slow
 def test_time_passes_by_itself_at_the_speed_that_was_set(time, client):
     assert client.simulate_patch("/clock", json={"speed": 1000}).json["speed"] == 1000
 
@@ -87,6 +88,7 @@ def test_a_wrong_order_is_refused(client, order):
     assert client.simulate_patch("/clock", json=order).status_code == 422
 
 
+@pytest.mark.slow
 def test_the_future_cannot_be_turned_back_to_and_real_time_not_at_all(client):
     assert client.simulate_patch("/clock", json={"now_ns": 99 * SECOND_NS}).status_code == 409
     real = TestClient(create_app(None), headers={"Host": "localhost"})

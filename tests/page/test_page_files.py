@@ -47,6 +47,7 @@ def test_programs_get_an_index_as_json():
     assert answer.headers["content-security-policy"] == "default-src 'none'; frame-ancestors 'none'"
 
 
+@pytest.mark.slow
 def test_every_file_that_the_page_names_is_served():
     served = client()
     queue, found = [*re.findall(r'"page/([^"]+)"', get(served, "/", BROWSER).text)], set()
@@ -81,6 +82,7 @@ def test_the_page_says_what_it_may_do():
     assert 'data-mode="read-only"' in get(client(page="read-only"), "/", BROWSER).text
 
 
+@pytest.mark.slow
 def test_a_page_that_is_off_leaves_the_index():
     served = client(page="off")
 

@@ -78,6 +78,7 @@ def test_a_node_takes_its_cuts_with_it_and_its_successor_finds_whole_links():
         yard.settle()
 
 
+@pytest.mark.slow
 def test_a_retry_of_an_executed_call_is_answered_at_once():
     with Yard(seed=6) as yard:
         body = {"containers": [{"name": "web", "replicas": 5}]}

@@ -31,6 +31,7 @@ def test_an_isolated_leader_shows_how_old_its_load_is():
         assert shown["data_age_s"] == 0
 
 
+@pytest.mark.slow
 def test_a_worker_without_a_leader_shows_how_old_its_load_is():
     with Yard(nodes=7) as yard:
         yard.begin()

@@ -93,6 +93,7 @@ def test_a_cluster_whose_home_is_lost_keeps_its_nodes_files_and_says_what_to_do(
     assert sorted(home.parent.iterdir()) == kept and len(kept) >= 3
 
 
+@pytest.mark.slow
 def test_a_crash_while_a_cluster_is_removed_leaves_no_cluster_behind(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,5 +1,7 @@
 """People are told of what lasts, and a few times of what comes and goes."""
 
+import pytest
+
 from raftyard.actors.problems.kinds import problem
 from raftyard.actors.problems.lasting import LastingProblems
 from raftyard.actors.problems.told import told_problem
@@ -66,6 +68,7 @@ def test_short_problems_are_not_told() -> None:
         assert watch.see(CRASHING, for_s=50) == watch.see(for_s=30) == []
 
 
+@pytest.mark.slow
 def test_what_comes_and_goes_all_night_is_told_a_few_times() -> None:
     watch = Watch()
     for _ in range(200):

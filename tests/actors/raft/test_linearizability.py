@@ -155,6 +155,7 @@ def test_small_random_histories_are_judged_as_by_trying_every_order() -> None:
     assert 50 < refused < 350, "the draw is one-sided"
 
 
+@pytest.mark.slow
 def test_a_long_history_of_many_clients_is_checked_fast() -> None:
     """Thousands of operations, ten at a time, with unknown outcomes among them: no more than a few tries each."""
     draw = random.Random(5)
@@ -178,6 +179,7 @@ def test_a_long_history_of_many_clients_is_checked_fast() -> None:
     check(history)
 
 
+@pytest.mark.slow
 def test_many_writes_at_the_same_time_do_not_cost_all_their_orders() -> None:
     """A cluster without a leader: writes of which nobody hears pile up, and some are read much later. The story `chaos`
     with seed 3019617286 was such a history, and was searched for longer than anybody waits."""

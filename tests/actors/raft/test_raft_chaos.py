@@ -25,6 +25,7 @@ def test_every_invariant_holds_and_peace_comes_whatever_happened() -> None:
         run(seed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seed",
     [

@@ -61,6 +61,7 @@ def one_bad_sync(whose: Callable[[DiskYard], str]) -> str:
     return node
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_p23_a_node_whose_sync_failed_once_ends_this_life_and_reads_what_is_left(role: str) -> None:
     one_bad_sync(
@@ -72,6 +73,7 @@ def test_p23_a_node_whose_sync_failed_once_ends_this_life_and_reads_what_is_left
     )
 
 
+@pytest.mark.slow
 def test_p23_after_a_failed_sync_a_disk_writes_nothing_until_it_is_read_again() -> None:
     """What comes meanwhile for the old life is not written, and nobody hears that it was."""
     with DiskYard(seed=4) as yard:

@@ -133,6 +133,7 @@ def test_a_change_to_a_set_that_makes_no_sense_is_refused_with_the_reason() -> N
     assert reason(simulation.step(leader, TransferLeadership(target=outgoing))) == "not a voter"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(5))
 def test_quorums_and_commit_indexes_agree_with_a_slow_oracle(seed: int) -> None:
     """Every index is tried, and every voter of either half counted by hand."""

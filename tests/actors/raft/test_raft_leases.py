@@ -59,6 +59,7 @@ def test_a_lease_ends_before_anybody_else_can_lead() -> None:
         assert answered * 10 < simulation.config.election_min_ms, "the lease outlived the voters' patience"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 def test_reads_are_never_stale_while_clocks_keep_to_the_bound(seed: int) -> None:
     simulation, leader = leased(seed, drift=0.3)

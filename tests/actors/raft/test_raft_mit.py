@@ -57,6 +57,7 @@ def test_without_a_quorum_nobody_leads_and_with_one_somebody_does() -> None:
     assert len(simulation.leaders()) == 1
 
 
+@pytest.mark.slow
 def test_seven_members_elect_again_and_again_while_three_are_away() -> None:
     simulation = Simulation(voters=7, seed=3)
     draw = random.Random(3)
@@ -370,6 +371,7 @@ def test_figure_8_on_a_bad_network_ends_in_agreement() -> None:
     simulation.agree(b"end", simulation.names)
 
 
+@pytest.mark.slow
 def test_agreement_on_a_lossy_network() -> None:
     """Of what is given to the leader nothing is lost: all 250 are applied, once and everywhere."""
     simulation = Simulation(voters=5, seed=2, delay_ms=(1, 27), in_order=False)

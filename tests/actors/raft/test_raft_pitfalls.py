@@ -398,6 +398,7 @@ def test_p35_a_member_that_was_isolated_for_long_comes_back_without_disturbance(
     assert simulation.applied(away) == simulation.applied(leader) and not simulation.refused
 
 
+@pytest.mark.slow
 def test_p35_without_pre_vote_the_term_would_have_grown() -> None:
     simulation = Simulation(voters=3, config=RaftConfig(pre_vote=False))
     leader = simulation.elect()

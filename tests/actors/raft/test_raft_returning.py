@@ -1,5 +1,6 @@
 """A node that returns with an empty disk is a new member: nobody counts it, hears it or asks it as its predecessor."""
 
+import pytest
 from raft_simulation import Simulation
 
 from raftyard.actors.raft.config import RaftConfig
@@ -38,6 +39,7 @@ def return_among_former_members() -> Simulation:
     return simulation
 
 
+@pytest.mark.slow
 def test_a_returning_node_does_not_vote_with_members_that_were_replaced_before() -> None:
     simulation = return_among_former_members()
     assert len(simulation.leaders()) == 1

@@ -23,6 +23,7 @@ def test_a_container_is_reached_through_its_bridge_network(tmp_path: Path, drive
         assert [seen.address for seen in runtime.look()] == ["172.18.0.2"]
 
 
+@pytest.mark.slow
 def test_a_container_in_the_network_of_another_is_checked_at_its_address(tmp_path: Path) -> None:
     with FakeEngine(tmp_path) as engine:
         runtime = engine.runtime()

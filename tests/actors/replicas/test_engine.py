@@ -239,6 +239,7 @@ def test_a_replica_that_becomes_unhealthy_has_failed_with_the_checks_words(bench
     assert "increase start_period" in bench.why()[1]
 
 
+@pytest.mark.slow
 def test_a_check_that_is_due_for_a_replica_that_is_wanted_no_more_is_left_out(bench: Bench) -> None:
     check = Healthcheck(test=("CMD", "true"), interval_s=0.1)
     bench.want(*range(1, 9), healthcheck=check)

@@ -108,6 +108,7 @@ def test_a_domain_answers_over_both_address_families(server: Server, hosts: tupl
             assert connection.recv(12) == b"HTTP/1.1 308"
 
 
+@pytest.mark.slow
 def test_http_leads_to_https_and_other_domains_to_nothing(server: Server) -> None:
     server.program.serve((Upstream("web").at("a.test"),), {"a.test": A})
     answers = []
@@ -122,6 +123,7 @@ def test_http_leads_to_https_and_other_domains_to_nothing(server: Server) -> Non
         server.browser("b.test")
 
 
+@pytest.mark.slow
 def test_open_connections_survive_new_domains_and_certificates(server: Server) -> None:
     web, other = Upstream("web"), Upstream("other")
     server.program.serve((web.at("a.test"),), {"a.test": A})
@@ -179,6 +181,7 @@ def test_without_the_program_users_learn_what_to_install(server: Server, monkeyp
     assert away.value.lacks == "haproxy"
 
 
+@pytest.mark.slow
 def test_it_ends_with_its_folder(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(haproxy, "_KEEPER", haproxy._KEEPER.replace("sleep 5", "sleep 0.1"))
     server.program.serve((Upstream("web").at("a.test"),), {"a.test": A})

@@ -54,6 +54,7 @@ def test_what_podman_would_ignore_is_refused(
         assert not engine.asked("POST /containers/create")
 
 
+@pytest.mark.slow
 def test_podman_gets_settings_in_its_own_form(tmp_path: Path) -> None:
     options = EngineOptions(domainname="lan", runtime="runc", unset_env=("HTTP_PROXY",))
     with FakeEngine(tmp_path, podman="4.3.1") as engine:
@@ -68,6 +69,7 @@ def test_podman_gets_settings_in_its_own_form(tmp_path: Path) -> None:
     assert others == ["no-new-privileges", "label=type:web_t"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "reason"),
     [
@@ -115,6 +117,7 @@ def test_credentials_are_only_sent_if_there_are_some(
     assert ("x-registry-auth" in pull.headers) == ("private.example" in auths)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("podman", "removals"), [("4.3.1", 1), ("", 0)])
 def test_a_removal_that_podman_does_not_resume_after_a_crash_is_repeated(
     tmp_path: Path, podman: str, removals: int

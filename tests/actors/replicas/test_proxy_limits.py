@@ -38,6 +38,7 @@ def yard() -> Iterator[Yard]:
     made.port.close()
 
 
+@pytest.mark.slow
 def test_clients_beyond_the_limit_wait_until_others_have_left(
     yard: Yard, capsys: pytest.CaptureFixture[str]
 ) -> None:

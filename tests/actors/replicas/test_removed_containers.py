@@ -19,6 +19,7 @@ def test_a_container_that_ends_while_podman_removes_it_is_removed_by_the_next_ca
     assert not answers
 
 
+@pytest.mark.slow
 def test_other_failures_are_told(tmp_path: Path) -> None:
     with FakeEngine(tmp_path) as engine:
         runtime = engine.runtime()

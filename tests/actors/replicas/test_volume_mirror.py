@@ -171,6 +171,7 @@ def test_what_takes_the_name_of_something_else_replaces_it(pair: Pair, change: C
 
 
 
+@pytest.mark.slow
 def test_of_large_files_only_the_parts_that_have_changed_are_sent_again(pair: Pair) -> None:
     file = pair.original / "database"
     file.write_bytes(random.Random(1).randbytes(3 * LARGE))
@@ -242,6 +243,7 @@ def change_something(root: Path, random_: random.Random) -> None:
                 file.write(b"changed")
 
 
+@pytest.mark.slow
 def test_files_that_have_not_changed_are_not_sent_again(tmp_path: Path) -> None:
     pair = Pair(tmp_path, later_s=10)
     for number in range(100):

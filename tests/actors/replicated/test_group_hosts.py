@@ -154,6 +154,7 @@ def test_a_group_grows_to_five_members_and_shrinks_to_three_while_it_works(monke
         assert hosts.groups["e:1"].members == ("c:1", "d:1", "e:1")
 
 
+@pytest.mark.slow
 def test_the_first_command_of_a_group_can_add_a_member(monkeypatch: pytest.MonkeyPatch) -> None:
     with closing(Hosts(monkeypatch, count=4)) as hosts:
         hosts.start(*hosts.names[:3], peers=hosts.names[:3])
@@ -181,6 +182,7 @@ def test_a_member_that_returns_hears_from_a_snapshot_who_has_joined(monkeypatch:
         assert hosts.groups[away].members == hosts.names
 
 
+@pytest.mark.slow
 def test_a_lease_ends_although_nobody_asks_the_new_leader(monkeypatch: pytest.MonkeyPatch) -> None:
     with closing(Hosts(monkeypatch, machine=SharedState)) as hosts:
         hosts.start()

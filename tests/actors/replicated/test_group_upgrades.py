@@ -53,6 +53,7 @@ def test_the_group_works_while_its_processes_are_upgraded(hosts: Hosts) -> None:
     assert hosts.call("b:1", "word") == count + 1
 
 
+@pytest.mark.slow
 def test_a_leader_with_a_newer_version_does_not_lock_out_an_older_process(hosts: Hosts) -> None:
     hosts.start()
     hosts.call("a:1", "word")

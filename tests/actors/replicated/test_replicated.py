@@ -116,12 +116,14 @@ def group(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Replicated
         yield started
 
 
+@pytest.mark.slow
 def test_a_command_is_applied_and_every_member_reads_it(group: Replicated) -> None:
     assert [group.call(text) for text in ("a", "b", "c")] == [1, 2, 3]
     assert group.read() == ["a", "b", "c"]
     assert [group.read(member=name) for name in group.members] == [["a", "b", "c"]] * 3
 
 
+@pytest.mark.slow
 def test_an_exception_of_the_state_machine_is_the_answer_to_its_caller_alone(group: Replicated) -> None:
     assert group.call("a") == 1
     with pytest.raises(MachineRaised, match="ValueError: not this") as raised:
@@ -137,6 +139,7 @@ def test_an_exception_of_the_state_machine_is_the_answer_to_its_caller_alone(gro
     assert [group.read(member=name) for name in group.members] == [["a", "odd answer", "b"]] * 3
 
 
+@pytest.mark.slow
 def test_a_session_s_command_that_is_repeated_is_applied_once(group: Replicated) -> None:
     session = group.session("me")
     assert session.call("a") == 1
@@ -157,6 +160,7 @@ def test_a_crashed_member_comes_back_with_everything(group: Replicated) -> None:
     assert [group.read(member=name, timeout_s=20) for name in group.members] == [["a", "b"]] * 3
 
 
+@pytest.mark.slow
 def test_asyncio_callers_get_an_awaitable(group: Replicated) -> None:
     async def both() -> list[Any]:
         session = group.session("me")
@@ -167,6 +171,7 @@ def test_asyncio_callers_get_an_awaitable(group: Replicated) -> None:
     assert asyncio.run(both()) == [1, 2, 2, ["a", "b"]]
 
 
+@pytest.mark.slow
 def test_another_actor_is_answered_by_a_message(group: Replicated) -> None:
     probe = Probe(group.system)
     probe.send(group.actor, ApplyCommand.of("a", reply_to=probe.name, ref=7))
@@ -190,6 +195,7 @@ def test_invalid_calls_are_refused_at_once(group: Replicated) -> None:
         Replicated(group.system, "other", Diary, members=9)
 
 
+@pytest.mark.slow
 def test_a_caller_may_wait_without_a_limit(group: Replicated) -> None:
     assert group.call("a", timeout_s=math.inf) == 1
     assert group.read(timeout_s=math.inf) == ["a"]

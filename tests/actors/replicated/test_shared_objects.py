@@ -94,6 +94,7 @@ def test_a_lock_is_free_after_its_lease_if_its_process_is_gone(group: Replicated
     assert second.is_held()
 
 
+@pytest.mark.slow
 def test_a_job_belongs_to_its_process_until_that_is_gone(group: Replicated) -> None:
     jobs = SharedQueue(group, "jobs", lease_s=5)
     for name in "abc":

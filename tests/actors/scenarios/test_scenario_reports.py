@@ -167,6 +167,7 @@ def test_a_recorded_log_is_read_back_and_a_wrong_line_is_named(outcome: Outcome,
         read_events(log)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", ["virtual", "live"])
 def test_the_log_of_a_simulation_has_everything_that_happened(clock: str, tmp_path):
     log = tmp_path / "log.jsonl"

@@ -144,6 +144,7 @@ def test_never_is_watched_after_every_event_for_its_time_only():
     assert played("- never: leader is not None\n  for: 100ms\n- wait: 5s").passed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("modifier", ["", "\n  for: 2s"])
 def test_a_never_that_could_not_be_told_once_has_watched_nothing_and_fails(modifier: str):
     failure = played(f"- never: leader < 1{modifier}\n- wait: 5s").failure

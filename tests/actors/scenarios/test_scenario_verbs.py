@@ -119,6 +119,7 @@ def policy(sim: Simulation, source: str, target: str):
     return sim.system.ask(link_actor("0", source, target), DescribeLink()).policy
 
 
+@pytest.mark.slow
 def test_links_become_slow_and_lossy_in_layers_and_calm_again(sim: Simulation):
     slow = sim.delay("50ms", jitter="5ms", links="node_0-node_1")
     sim.loss("20%")
@@ -190,6 +191,7 @@ def test_nodes_join_leave_and_are_replaced(sim: Simulation):
         sim.isolate("node_1")
 
 
+@pytest.mark.slow
 def test_the_leadership_is_handed_over(sim: Simulation):
     target = next(name for name in sim.names() if name != sim.leader())
     sim.transfer(target)
@@ -682,6 +684,7 @@ def test_labels_are_changed_one_by_one_also_those_of_a_node_that_is_down(sim: Si
         sim.label({"node_9": {"a": "b"}})
 
 
+@pytest.mark.slow
 def test_settings_are_answered_and_a_stack_that_is_not_there_is_said(sim: Simulation):
     assert sim.settings(preemption=True)["preemption"] is True
     assert sim.settings()["preemption"] is True
@@ -881,6 +884,7 @@ def test_a_stack_that_does_not_fit_says_how_much_waits(sim):
         sim.deploy(huge, within="1s")
 
 
+@pytest.mark.slow
 def test_a_stack_stands_in_a_file_too():
     scenario = read_scenario(
         """
@@ -933,6 +937,7 @@ def drained(sim: Simulation) -> list[str]:
     return [node.name for node in state.nodes() if node.availability != "active"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("verb", ["drain", "begin_drain"])
 def test_a_drain_that_ends_while_nobody_leads_ends_when_somebody_does(verb: str):
     with Simulation(nodes=3, seed=1) as sim:

@@ -61,6 +61,7 @@ def test_replicas_wait_for_the_end_of_a_restore():
     assert nodes(loop) == ["n2"]
 
 
+@pytest.mark.slow
 def test_after_a_failed_restore_replicas_return_to_their_data():
     loop = with_backups()
     assert loop.do(c.RestoreVolume(volume="shop_data", node="n2", snapshot="4bb")).ok
@@ -144,6 +145,7 @@ def test_only_a_certain_backup_is_restored(wanted, why):
     assert with_backups().do(c.RestoreVolume(**({"volume": "shop_data"} | wanted))).code == why
 
 
+@pytest.mark.slow
 def test_a_restored_cluster_does_not_start_services_without_their_data():
     loop = with_backups()
     found_again(loop)

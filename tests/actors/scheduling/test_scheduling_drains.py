@@ -95,6 +95,7 @@ def test_a_node_that_takes_load_again_keeps_its_replicas():
     assert (running(loop), loop.state.desired_tasks("web").slots.size) == (3, 3)
 
 
+@pytest.mark.slow
 def test_agents_leave_last():
     loop = loop_with(replicas=3)
     loop.put("agent", mode="global")

@@ -77,6 +77,7 @@ def test_a_lost_node_is_replaced_as_if_each_service_were_planned_alone(monkeypat
     assert one.next_command() is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [

@@ -314,6 +314,7 @@ def test_a_plan_predicts_what_happens(seed, small_tables):
     holds(seed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEED, SEED + 15))
 def test_a_plan_predicts_what_happens_with_preemption(seed, small_tables):
     holds(seed, Ranked)

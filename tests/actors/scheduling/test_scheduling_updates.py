@@ -119,6 +119,7 @@ def test_an_update_is_complete_when_the_last_replica_was_watched_for_long_enough
     assert loop.how == "completed"
 
 
+@pytest.mark.slow
 def test_start_first_never_has_fewer_than_were_asked_for():
     loop = Loop(update={"order": "start-first", "parallelism": 2})
     loop.update()
@@ -170,6 +171,7 @@ def test_a_bad_version_is_paused_and_goes_no_further(order):
     assert (loop.how, loop.of("c")) == ("completed", 10)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["stop-first", "start-first"])
 def test_a_bad_version_is_rolled_back_and_what_was_not_touched_stays(order):
     loop = Loop(update={"failure_action": "rollback", "order": order})
@@ -310,6 +312,7 @@ def test_a_user_rolls_back_to_the_spec_before_and_to_any_that_is_kept():
     assert (loop.state.service("web").spec.image, loop.of("a")) == ("a", 10)
 
 
+@pytest.mark.slow
 def test_a_rollback_to_a_spec_of_the_same_image_keeps_the_way_back():
     loop = Loop(update={"parallelism": 0})
     loop.update()
@@ -339,6 +342,7 @@ def test_an_update_goes_on_with_a_new_leader_a_member_made_anew_and_a_lost_node(
     assert (loop.how, loop.of("b"), loop.state.service("web").placed) == ("completed", 10, 10)
 
 
+@pytest.mark.slow
 def test_a_service_on_a_host_port_is_updated_where_it_is():
     loop = Loop(replicas=3, ports=[{"published": 80, "mode": "host"}])
     loop.update()
@@ -346,6 +350,7 @@ def test_a_service_on_a_host_port_is_updated_where_it_is():
     assert (loop.how, loop.of("b")) == ("completed", 3)
 
 
+@pytest.mark.slow
 def test_a_global_service_is_updated_node_by_node():
     loop = ControlLoop(nodes=3)
     loop.put("logs", mode="global", image="a", update={"monitor_s": 1})
@@ -756,6 +761,7 @@ def test_a_constraint_that_no_node_satisfies_does_not_stop_a_global_service():
     assert loop.state.load_distribution("web") == {"n0": 1}
 
 
+@pytest.mark.slow
 def test_a_node_can_be_drained_while_a_start_first_update_is_paused():
     loop = Loop(replicas=3, restart={"delay_s": 1}, update={"order": "start-first", "monitor_s": 1})
     loop.update()

@@ -60,6 +60,7 @@ def test_a_database_continues_on_the_other_host(loop):
     assert nodes(loop) == ["n1"]
 
 
+@pytest.mark.slow
 def test_the_old_copy_is_deleted_once_a_replica_runs_with_the_new_one(loop):
     found(loop, "n0", "shop_data")
     move(loop)
@@ -127,6 +128,7 @@ def test_services_that_share_volumes_move_together(loop):
     assert nodes(loop) == nodes(loop, "shop_backup") == ["n1"]
 
 
+@pytest.mark.slow
 def test_the_volume_of_one_replica_moves_alone():
     loop = on_hosts()
     deploy(loop, {"name": "data-{{.Task.Slot}}"}, db=DB | {"deploy": {"replicas": 2}})
@@ -162,6 +164,7 @@ def test_a_service_is_scaled_and_updated_while_its_data_moves(loop):
     assert loop.state.load_distribution("shop_db") == {"n1": 3}
 
 
+@pytest.mark.slow
 def test_an_unsuitable_target_is_refused(loop):
     def why(node="n1", volume="shop_data"):
         return move(loop, node, volume).reason
@@ -212,6 +215,7 @@ def test_an_outdated_report_continues_nothing(loop):
     assert [one.phase for one in moving(loop).under_way()] == ["copying"]
 
 
+@pytest.mark.slow
 def test_a_snapshot_contains_the_moves(loop):
     move(loop)
     other = ClusterState()
@@ -298,6 +302,7 @@ def test_a_volume_that_a_user_keeps_on_a_draining_node_stays_there(loop):
     assert drained(loop) is not None
 
 
+@pytest.mark.slow
 def test_a_leader_examines_one_volume_at_a_time(loop):
     """With many that cannot leave, it would otherwise be silent for seconds."""
     stays = {"image": "x", "volumes": ["/own"], "deploy": {"placement": {"constraints": ["node.name == n0"]}}}

@@ -63,6 +63,7 @@ def test_a_rule_that_lacks_a_bracket_and_was_agreed_on_earlier_still_counts():
     assert parse("node.labels.zone in (a, b").values == ("a", "b")
 
 
+@pytest.mark.slow
 def test_many_spaces_in_a_rule_are_looked_through_once():
     gap = " " * 300_000  # which took hours
     assert parse(f" node.labels.zone == a{gap}b{gap}").values == (f"a{gap}b",)

@@ -70,6 +70,7 @@ def test_writes_of_a_killed_process_are_found_again(tmp_path: Path) -> None:
     assert loaded(tmp_path / "copy" / "a.sqlite") == contents[-1]
 
 
+@pytest.mark.slow
 def test_a_torn_tail_costs_only_the_last_write(tmp_path: Path) -> None:
     copy = tmp_path / "copy" / "a.sqlite"
     contents = killed(tmp_path / "a.sqlite", copy)

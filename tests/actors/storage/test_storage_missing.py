@@ -65,6 +65,7 @@ def test_a_folder_of_a_cluster_that_is_gone_is_missed_until_it_is_destroyed(tmp_
     assert list(tmp_path.iterdir()) == [] and not DataFolder(tmp_path).cluster("c").exists()
 
 
+@pytest.mark.slow
 def test_an_older_copy_of_a_members_file_is_refused_and_the_newest_one_is_not(tmp_path: Path) -> None:
     folder, file = tmp_path / "data", tmp_path / "data/diary/member_0.sqlite"
     note(folder, "a")

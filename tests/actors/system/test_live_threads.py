@@ -60,6 +60,7 @@ def test_a_blocked_handler_does_not_hold_up_the_other_actors(gates: Any) -> None
         gates[1].set()
 
 
+@pytest.mark.slow
 def test_if_all_shared_threads_are_blocked_another_one_starts_and_the_class_is_logged(
     gates: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -74,6 +75,7 @@ def test_if_all_shared_threads_are_blocked_another_one_starts_and_the_class_is_l
     assert "set dedicated_thread = True" in warning and "class=Blocking name=blocked" in warning
 
 
+@pytest.mark.slow
 def test_a_class_that_may_block_is_not_blamed(gates: Any, caplog: pytest.LogCaptureFixture) -> None:
     with Live(threads=1) as system:
         system.spawn(RarelyBlocking, "blocked", *gates)
@@ -164,6 +166,7 @@ def test_many_actors_share_few_threads() -> None:
     assert threading.active_count() == before
 
 
+@pytest.mark.slow
 def test_closing_names_an_actor_that_does_not_end_and_stops_the_others(
     gates: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -341,6 +344,7 @@ def test_intake_waits_while_a_message_from_pykka_is_handled() -> None:
         assert system.ref("link").ask(0) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("hectic")
 def test_nothing_is_lost_or_reordered_among_many_senders() -> None:
     with Live(threads=3) as system:
