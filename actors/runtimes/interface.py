@@ -294,6 +294,9 @@ class Runtime(Protocol):
     health: Mapping[str, bool | None]
     """Set by the caller: the replicas by ID that no name should lead to because they are unhealthy or about to end
     (False), or only if there is no other, because no check has passed yet (None)."""
+    ranks: Mapping[str, str]
+    """Set by the caller: the members of services with standbys by ID. A member that does not serve has "", and a later
+    primary has a text that sorts higher. A member that is missing keeps its previous rank, if it had one."""
 
     @property
     def images(self) -> RuntimeImages: ...

@@ -101,14 +101,21 @@ class ConnectorHost(Namespace):
         self._program.kill()
         self._program.wait()
 
-    def start(self, service: str, network: int = 0) -> Replica:
-        """A healthy replica."""
+    def start(self, service: str, network: int = 0, rank: str | None = None) -> Replica:
+        """A healthy replica. With a `rank`, its service has standbys."""
         replica = Replica(self, str(self.places[network].subnet[self._number * 512 + 256 + self._ports]), network)
         self._stack.callback(replica.close)
         at = {str(network): [replica.address, replica.mac, service, f"shop_{service}"]}
         self.replicas[replica] = {"at": at, "healthy": True, "links": {}, "dns": [], "internal": True}
+        if rank is not None:
+            self.replicas[replica] |= {"id": replica.address, "rank": rank}
         self.tell()
         return replica
+
+    def set_rank(self, member: Replica, rank: str | None) -> None:
+        """Of a replica of a service with standbys."""
+        self.replicas[member] |= {"id": member.address, "rank": rank}
+        self.tell()
 
     def tell(self) -> None:
         networks = {

@@ -114,6 +114,69 @@ def test_clients_wait_for_the_successor_of_the_only_replica_but_not_forever(host
         late.connect((address, PORT))
 
 
+def wait_for_report(host: ConnectorHost, client: Replica, name: str) -> Replica:
+    """Return a new replica of this name once the client's connector knows it, and so all other changes on its host."""
+    new = host.start(name)
+    address_of(name, client)
+    return new
+
+
+def connect_once(client: Replica, address: str) -> socket.socket:
+    """A connection whose SYN is not repeated."""
+    early = client.socket()
+    early.setblocking(False)
+    early.connect_ex((address, PORT))
+    drop = f"tcp sport {early.getsockname()[1]} tcp flags == syn drop"
+    client.run("nft", f"table ip once {{ chain out {{ type filter hook output priority 0; {drop}; }}; }}")
+    early.settimeout(30)
+    return early
+
+
+def test_clients_follow_the_primary_when_its_host_is_cut_off_and_when_it_is_handed_over(
+    hosts: list[ConnectorHost],
+) -> None:
+    here, there, third = hosts
+    client = here.start("front")
+    near, first, second = members = here.start("db", rank=""), there.start("db", rank="1"), third.start("db", rank="")
+    until(lambda: client.resolve("tasks.db") == [first.address])
+    address = address_of("db", client)
+    with ExitStack() as stack:
+        ends = [stack.enter_context(end) for _ in range(3) for end in connect(client, address, first)[1:]]
+        waiting, sending, finished = ends[::2]
+        finished.shutdown(socket.SHUT_WR)
+        there.replicas[first]["silent"] = True
+        wait_for_report(there, client, "paused")
+        ends[1].sendall(b"late")
+        assert waiting.recv(9) == b"late"
+
+        ip(there, "link set lan down")
+        sending.sendall(b"commit")
+        early = stack.enter_context(connect_once(client, address))
+        third.set_rank(second, "2")
+        for one in (waiting, sending, finished):
+            with pytest.raises(ConnectionResetError):
+                one.recv(1)
+        stack.enter_context(second.listener.accept()[0]).sendall(b"second")
+        assert early.recv(9) == b"second"
+
+        ip(there, "link set lan up")
+        del there.replicas[first]["silent"]
+        behind = wait_for_report(there, client, "behind")
+        until(lambda: behind.resolve("tasks.db") == [second.address])
+        assert [who_accepts(one, address, *members) for one in (client, behind)] == [second, second]
+        assert who_accepts(second, first.address, *members) is first
+
+        there.set_rank(first, "")
+        wait_for_report(there, client, "sealed")
+        third.set_rank(second, "")
+        with pytest.raises(ConnectionResetError):
+            early.recv(1)
+        early = stack.enter_context(connect_once(client, address))
+        here.set_rank(near, "3")
+        stack.enter_context(near.listener.accept()[0]).sendall(b"third")
+        assert early.recv(9) == b"third"
+
+
 def test_the_connector_forwards_nothing_from_one_network_to_another(hosts: list[ConnectorHost]) -> None:
     here = hosts[0]
     client, db, stranger = here.start("front"), here.start("db"), here.start("blog", network=1)

@@ -16,9 +16,11 @@ tell each other about these replicas, in a network of their own.
 #   others.py              what the connectors of other hosts report
 #   probes.py              which replicas on this host answer
 #   replicas.py            which replicas get traffic
+#   ranks.py               remembers which replica here is a primary
 #   service_addresses.py   which address each service has
 #   balancer.py            the rules that forward these addresses to replicas
 #   flows.py               ends the connections to replicas that are gone
+#   waiting_clients.py     connects the clients that wait for a primary as soon as there is one
 #   names.py               the addresses to which names lead
 #   dns.py                 requests and responses of DNS
 #   commands.py            runs the network tools of the machine

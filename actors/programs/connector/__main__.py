@@ -16,6 +16,7 @@ from .links import Links, own_mac
 from .names import Names, engine_resolvers
 from .others import Heard, Others, addresses_in, replicas_in
 from .probes import PROBE_S, Probes
+from .ranks import Ranks
 from .replicas import Replica, members
 from .service_addresses import Addresses
 from .wireguard import KEY_VARIABLE, WireGuard
@@ -91,7 +92,7 @@ class Connector:
 
     def _balance(self, wanted: dict[str, Any], elsewhere: list[Replica], others: Addresses) -> None:
         """Services that get no address are found at those of their replicas."""
-        found = list(members(self._here, elsewhere))
+        found = members(self._here, elsewhere)
         try:
             self._balancer.serve(wanted["networks"].values(), found, others)
         except OSError as error:
@@ -115,6 +116,7 @@ def main(file: Path, addresses: Path) -> None:
     connector, requests, changed_ns = Connector(addresses), listen_udp(), 0
     wanted: dict[str, Any] = {}
     said: object = None
+    ranks = Ranks(addresses.parent)
     while True:
         if (report := connector.report()) != said:
             said = report
@@ -123,7 +125,7 @@ def main(file: Path, addresses: Path) -> None:
             if not wanted:
                 Thread(target=serve_udp, args=(connector.names, requests), daemon=True).start()
                 Thread(target=serve_tcp, args=(connector.names,), daemon=True).start()
-            changed_ns, wanted = news
+            changed_ns, wanted = news[0], ranks.fill_in(news[1])
         if wanted:
             connector.follow(wanted)
         connector.others.news.wait(_LOOK_S)

@@ -18,6 +18,7 @@ from .commands import ip, run
 from .links import OWN, own_link
 from .replicas import Member, Service, fittest, nearest
 from .service_addresses import Addresses, assign, load, store
+from .waiting_clients import WaitingClients
 
 HOLD_S = 5.0
 """How long the clients of a service without replicas wait for a successor. After that, they are refused."""
@@ -40,11 +41,13 @@ answer them with a reset. It should do just that for packets of connections that
 
 class Targets(NamedTuple):
     """The addresses of a service's replicas. `chosen` get new connections, `fit` also keep their UDP clients, and
-    `alive` their TCP connections."""
+    `alive` their TCP connections. `lacks_primary`: the service has standbys, but no primary that answers."""
 
     chosen: list[str]
     fit: list[str]
     alive: list[str]
+    has_standbys: bool = False
+    lacks_primary: bool = False
 
 
 class Balancer:
@@ -59,6 +62,7 @@ class Balancer:
         self._routes: set[tuple[str, str, int]] = set()
         self._targets: dict[str, Targets] = {}
         self._empty_since_s: dict[str, float] = {}
+        self._waiting = WaitingClients()
 
     def serve(self, networks: Iterable[Mapping[str, str]], found: list[Member], others: Addresses) -> None:
         """Forward to these replicas. `others` are the addresses on other hosts. Raises OSError."""
@@ -74,12 +78,19 @@ class Balancer:
         own = {number: one["address"] for number, one in by_number.items() if own_link(number) in links}
         served = {service: address for service, address in addresses.items() if service.network in own}
         targets = _targets(served, found)
-        rules = _rules(own, served, targets, self._held(targets))
+        held = self._held(targets)
+        waiting = [at for at, one in targets.items() if one.lacks_primary and (one.chosen or at in held)]
+        self._waiting.watch({at: own_link(service.network) for service, at in served.items() if at in waiting})
+        rules = _rules(own, served, targets, held)
         if rules != self._rules:
             run("nft", "-f", "-", text=rules)
             self._rules = rules
         self._route({(at, link, links[link]) for one, at in served.items() for link in [own_link(one.network)]})
+        moved = [at for at, one in targets.items() if one.chosen not in ([], self._targets.get(at, one).chosen)]
         self._end_flows(targets)
+        for at in moved:
+            self._waiting.connect(at)
+        self._waiting.keep(waiting)
 
     def _held(self, targets: Mapping[str, Targets]) -> list[str]:
         """The addresses of services that have only just lost their replicas."""
@@ -113,7 +124,9 @@ class Balancer:
                 replicas = targets.get(flow.service, nobody)
                 if flow.can_move and flow.replica not in replicas.fit:
                     flows.forget(flow)
-                elif flow.is_established and flow.replica not in replicas.alive:
+                elif flow.replica not in replicas.alive and (
+                    flow.is_established or (flow.is_half_open and replicas.has_standbys)
+                ):
                     flows.reset(flow)
         self._targets = targets
 
@@ -123,10 +136,19 @@ def _targets(addresses: Addresses, found: list[Member]) -> dict[str, Targets]:
     by_service: dict[Service, list[Member]] = {service: [] for service in addresses}
     for one in found:
         by_service.get(one.service, []).append(one)
-    return {
-        addresses[service]: Targets(_addresses(nearest(own)), _addresses(fittest(own)), _addresses(own))
-        for service, own in by_service.items()
-    }
+    return {addresses[service]: targets_among(own) for service, own in by_service.items()}
+
+
+def targets_among(replicas: list[Member]) -> Targets:
+    """Those of one service."""
+    chosen, has_standbys = nearest(replicas), any(one.rank is not None for one in replicas)
+    return Targets(
+        chosen=_addresses(chosen),
+        fit=_addresses(fittest(replicas)),
+        alive=_addresses([one for one in replicas if not one.is_standby]),
+        has_standbys=has_standbys,
+        lacks_primary=has_standbys and all(one.replica.get("silent") for one in chosen),
+    )
 
 
 def _addresses(found: list[Member]) -> list[str]:

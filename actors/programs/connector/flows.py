@@ -17,7 +17,7 @@ _ADDRESSES, _PROTOCOL = 1, 2
 _SOURCE, _DESTINATION = 1, 2
 _SOURCE_PORT, _DESTINATION_PORT = 2, 3
 _TCP, _TCP_STATE = 1, 1
-_SYN_SENT, _ESTABLISHED = 1, 3
+_SYN_SENT, _SYN_RECEIVED, _ESTABLISHED, _FIN_WAIT, _CLOSE_WAIT = 1, 2, 3, 4, 5
 _SYN_ACK = 0x12
 
 
@@ -38,6 +38,11 @@ class Flow(NamedTuple):
     @property
     def is_established(self) -> bool:
         return self.state == _ESTABLISHED
+
+    @property
+    def is_half_open(self) -> bool:
+        """Whether only one side has finished opening it, or has closed it."""
+        return self.state in (_SYN_RECEIVED, _FIN_WAIT, _CLOSE_WAIT)
 
 
 def forwarded() -> list[Flow]:
@@ -69,16 +74,17 @@ def reset(flow: Flow) -> None:
     client, ports = _address(flow.key, _SOURCE), attributes(attributes(flow.key)[_PROTOCOL])
     begin = ports[_DESTINATION_PORT] + ports[_SOURCE_PORT] + struct.pack(">2I2BH", 0, 0, 5 << 4, _SYN_ACK, 0)
     ends = socket.inet_aton(flow.service) + socket.inet_aton(client)
-    checksum = _checksum(ends + struct.pack(">2H", socket.IPPROTO_TCP, 20) + begin)
     with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP) as raw:
         raw.bind((flow.service, 0))
-        raw.sendto(begin + struct.pack(">2H", checksum, 0), (client, 0))
+        raw.sendto(with_checksum(ends, begin + bytes(4)), (client, 0))
 
 
 def _address(direction: bytes, end: int) -> str:
     return socket.inet_ntoa(attributes(attributes(direction)[_ADDRESSES])[end])
 
 
-def _checksum(data: bytes) -> int:
-    """As in RFC 1071."""
-    return -int.from_bytes(data, "big") % 0xFFFF
+def with_checksum(ends: bytes, segment: bytes) -> bytes:
+    """A segment of TCP with its checksum (RFC 1071). `ends` are the addresses of its source and its destination."""
+    before, after = segment[:16], segment[18:]
+    summed = ends + struct.pack(">2H", socket.IPPROTO_TCP, len(segment)) + before + after + bytes(len(segment) % 2)
+    return before + struct.pack(">H", -int.from_bytes(summed, "big") % 0xFFFF) + after

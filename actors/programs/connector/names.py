@@ -74,7 +74,7 @@ class Names:
             known = [(one.service.network, name) for one in self._members for name in one.names]
             recent = {key: at for key, at in self._left_s.items() if now_s - at < _REPLACED_S}
             self._left_s = recent | dict.fromkeys(known, now_s)
-            self._members = list(members(here, elsewhere))
+            self._members = members(here, elsewhere)
             self._addresses, self._is_complete = addresses, is_complete
             self._changed.notify_all()
 
@@ -92,6 +92,8 @@ class Names:
             if found is None:
                 if not self._has_just_left(meant[0], asking):
                     return None, asking.dns
+                found = self._successors(meant, asking)
+            elif not found and self._has_standbys(meant, asking):
                 found = self._successors(meant, asking)
         return random.sample(found, len(found)), ()
 
@@ -111,7 +113,7 @@ class Names:
         """Where the name of these replicas leads. Several services can have the same alias."""
         wanted = usable(found)
         # The only replica of a service may want to listen at its name, which it cannot do at the service's address.
-        if all(one.address in asking.addresses for one in wanted or found):
+        if all(one.address in asking.addresses and not one.is_standby for one in wanted or found):
             return _addresses_of(wanted or found)
         if any(one.is_direct for one in wanted or found):
             return _addresses_of(wanted)
@@ -123,8 +125,13 @@ class Names:
         since_s = time.monotonic() - _REPLACED_S
         return any(self._left_s.get((network, name), since_s) > since_s for network in asking.networks)
 
+    def _has_standbys(self, meant: list[str], asking: _Client) -> bool:
+        standbys = [one for one in self._members if one.is_standby and one.service.network in asking.networks]
+        return any(name.removeprefix(_TASKS) in one.names for name in meant for one in standbys)
+
     def _successors(self, meant: list[str], asking: _Client) -> list[str]:
-        """Their addresses, once there are any: the only replica is just being moved or replaced."""
+        """Their addresses, once there are any: the only replica is just being moved or replaced, or the primary
+        changes."""
         if self._waiting.acquire(blocking=False):
             try:
                 self._changed.wait_for(lambda: self._found(meant, asking), _NEW_S)

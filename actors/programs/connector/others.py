@@ -27,7 +27,7 @@ _GONE_S = 10.0
 """After this time, their connections are reset."""
 _PATIENCE_S = 15.0
 """After this time, it is a problem."""
-_SHOWN = ("at", "own", "direct", "healthy", "silent")
+_SHOWN = ("at", "own", "direct", "healthy", "silent", "rank")
 
 
 class _Report(NamedTuple):

@@ -6,11 +6,14 @@ A replica is a mapping:
     direct     whether the names of its service lead to the addresses of replicas, and not to one of the service
     healthy    whether it should get traffic. None: only if there is no other, because no check has passed yet
     silent     whether it is paused, or it or its host has stopped answering
+    rank       only in a service with standbys: empty if it does not serve, and higher for a later primary.
+               Raftyard writes None if it does not know
+    id         of its container, if it has a rank
     links      names that mean another one for this replica
     dns        its own DNS servers
     internal   whether all its networks are internal, so that its requests must not leave them
 
-Only its own host knows the last three. Older versions omit `own`, `direct` and `silent`.
+Only its own host knows the last four. Older versions omit `own`, `direct`, `silent` and `rank`.
 """
 
 from __future__ import annotations
@@ -41,9 +44,34 @@ class Member(NamedTuple):
     def is_direct(self) -> bool:
         return bool(self.replica.get("direct"))
 
+    @property
+    def rank(self) -> str | None:
+        """None in a service without standbys."""
+        return self.replica.get("rank")
 
-def members(here: Iterable[Replica], elsewhere: Iterable[Replica]) -> Iterator[Member]:
-    """Of all networks. Connectors report themselves like replicas without names, and are left out."""
+    @property
+    def is_standby(self) -> bool:
+        """This includes former primaries."""
+        return self.rank == ""
+
+
+def with_rank(replica: Replica, rank: str) -> Replica:
+    """A standby counts as unhealthy, so that connectors of older versions avoid it, too."""
+    return replica | {"rank": rank, "healthy": replica["healthy"] if rank else False}
+
+
+def members(here: Iterable[Replica], elsewhere: Iterable[Replica]) -> list[Member]:
+    """Of all networks. In a service with a primary, all other replicas count as standbys, whatever they report."""
+    found = list(_reported(here, elsewhere))
+    highest = dict(sorted((one.service, one.rank) for one in found if one.rank))
+    return [
+        one._replace(replica=with_rank(one.replica, "")) if one.rank != highest.get(one.service, one.rank) else one
+        for one in found
+    ]
+
+
+def _reported(here: Iterable[Replica], elsewhere: Iterable[Replica]) -> Iterator[Member]:
+    """Connectors report themselves like replicas without names, and are left out."""
     for is_here, replicas in ((True, here), (False, elsewhere)):
         for one in replicas:
             for network, (address, _, *given) in one["at"].items():

@@ -127,6 +127,15 @@ class DockerRuntime:
     def health(self, health: Mapping[str, bool | None]) -> None:
         self.networks.health = health
 
+    @property
+    def ranks(self) -> Mapping[str, str]:
+        """See `Runtime`."""
+        return self.networks.ranks
+
+    @ranks.setter
+    def ranks(self, ranks: Mapping[str, str]) -> None:
+        self.networks.ranks = ranks
+
     def describe(self) -> str:
         with refusing(self._api):
             return f" on {self._api.version} at {self._api.url}"

@@ -117,6 +117,7 @@ class ProcessRuntime:
         self, folder: Path, home: str, host: str = "127.0.0.1", output: OutputStore | None = None
     ) -> None:
         self.health: Mapping[str, bool | None] = {}
+        self.ranks: Mapping[str, str] = {}
         self.images = NoImages()
         self._home = home
         self._host = host

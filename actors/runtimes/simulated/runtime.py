@@ -100,6 +100,7 @@ class SimulatedEngine:
     def __init__(self, random: RandomStream, faults: EngineFaults = EngineFaults()) -> None:  # noqa: B008 (frozen)
         self.address = ""
         self.health: Mapping[str, bool | None] = {}
+        self.ranks: Mapping[str, str] = {}
         self.faults = faults
         self.good = faults
         """The behaviour without faults."""

@@ -11,8 +11,10 @@ from typing import Any
 import pytest
 
 from raftyard.actors.programs.connector import others
+from raftyard.actors.programs.connector.balancer import targets_among
 from raftyard.actors.programs.connector.links import control_address
-from raftyard.actors.programs.connector.replicas import Member, Service, members, nearest
+from raftyard.actors.programs.connector.ranks import Ranks
+from raftyard.actors.programs.connector.replicas import Member, Service, members, nearest, with_rank
 from raftyard.actors.programs.connector.service_addresses import Addresses, assign, load, store
 from raftyard.actors.runtimes.containers.networks.shared_addresses import NetworkPlace
 
@@ -87,6 +89,44 @@ def test_the_next_connector_finds_the_addresses(tmp_path: Path) -> None:
 def test_traffic_goes_to_the_best_replicas(here: dict[str, Any], there: dict[str, Any], chosen: list[str]) -> None:
     found = members([replica("web", "here", **here)], [replica("web", "there", **there)])
     assert [one.address for one in nearest(found)] == chosen
+
+
+@pytest.mark.parametrize(
+    ("here", "there", "chosen", "alive", "lacks_primary"),
+    [
+        ({"rank": ""}, {"rank": "1"}, ["there"], ["there"], False),
+        ({"rank": "1"}, {"rank": "2", "healthy": None}, ["there"], ["there"], False),
+        ({"rank": "2"}, {"rank": "1", "silent": True}, ["here"], ["here"], False),
+        ({"rank": "1"}, {"rank": "2", "silent": True}, ["there"], ["there"], True),
+        ({"rank": "1"}, {"rank": "2", "healthy": False}, [], ["there"], True),
+        ({"rank": ""}, {"rank": ""}, [], [], True),
+        ({}, {"rank": "1"}, ["there"], ["there"], False),
+        ({}, {"rank": ""}, ["here"], ["here"], False),
+        ({"healthy": False}, {"healthy": False}, [], ["here", "there"], False),
+    ],
+)
+def test_only_the_latest_primary_gets_and_keeps_connections(
+    here: dict[str, Any], there: dict[str, Any], chosen: list[str], alive: list[str], lacks_primary: bool
+) -> None:
+    both = replica("db", "here", **here), replica("db", "there", **there)
+    near, far = (with_rank(one, one["rank"]) if "rank" in one else one for one in both)
+    found = members([near], [far, replica("web", rank="9")])
+    targets = targets_among([one for one in found if one.service.name == "db"])
+    assert (targets.chosen, targets.alive, targets.lacks_primary) == (chosen, alive, lacks_primary)
+
+
+def test_a_member_keeps_its_rank_while_raftyard_does_not_know_it(tmp_path: Path) -> None:
+    def filled_in(ranks: Ranks, **told: str | None) -> list[tuple[str, bool]]:
+        replicas = [replica("db", id=id, rank=rank) for id, rank in told.items()]
+        web, *found = ranks.fill_in({"replicas": [replica("web"), *replicas]})["replicas"]
+        assert web == replica("web")
+        return [(one["rank"], one["healthy"]) for one in found]
+
+    first = Ranks(tmp_path)
+    assert filled_in(first, a="1", b=None) == filled_in(first, a=None, b="") == [("1", True), ("", False)]
+    successor = Ranks(tmp_path)
+    assert filled_in(successor, a=None) == [("1", True)]
+    assert filled_in(successor, a="") == filled_in(successor, a=None) == [("", False)]
 
 
 @pytest.mark.parametrize(("version", "late_s"), [({"every_s": 0.5}, 1.7), ({}, 2.2)], ids=["current", "older"])

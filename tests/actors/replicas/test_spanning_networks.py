@@ -19,12 +19,12 @@ from yard_process import until
 from raftyard.actors.programs.connector import dns, names as connector_names
 from raftyard.actors.programs.connector.dns import answer
 from raftyard.actors.programs.connector.names import Names, engine_resolvers
-from raftyard.actors.programs.connector.replicas import Service
+from raftyard.actors.programs.connector.replicas import Service, with_rank
 from raftyard.actors.runtimes.containers.networks.connector_container import (
     ConnectorContainer,
     ConnectorReport,
 )
-from raftyard.actors.runtimes.containers.networks.local_replicas import NAMES, ReplicaNames
+from raftyard.actors.runtimes.containers.networks.local_replicas import MEMBER, NAMES, ReplicaNames
 from raftyard.actors.runtimes.containers.networks.network_places import NetworkPlaces
 from raftyard.actors.runtimes.containers.networks.podman_networks import RANGE
 from raftyard.actors.runtimes.containers.networks.shared_addresses import (
@@ -258,6 +258,18 @@ def test_a_replica_only_gets_traffic_between_its_first_judgement_and_its_stop(
     states = [(one["healthy"], one["silent"]) for wanted in told for one in wanted["replicas"]]
     assert states == [(None, False), (True, False), (True, True), (False, True)]
     assert len(waits) == 1
+
+
+def test_the_connector_is_told_the_ranks_of_members_and_which_are_unknown(told: list[Any]) -> None:
+    networks = SpanningNetworks(Engine(), "home")  # type: ignore[arg-type]
+    networks.addresses = ThreeHosts()
+    for networks.ranks in ({}, {"a": "1"}, {"a": ""}):
+        networks.tell([WEB | {"Labels": WEB["Labels"] | {MEMBER: "1"}}])
+    assert [(one["id"], one["rank"]) for wanted in told for one in wanted["replicas"]] == [
+        ("a", rank) for rank in (None, "1", "")
+    ]
+    networks.tell([WEB])
+    assert "rank" not in told[-1]["replicas"][0]
 
 
 def test_the_engine_knows_new_replicas_while_older_ones_do_not_ask_the_connector(
@@ -507,6 +519,39 @@ def test_a_request_waits_for_the_successor_of_the_only_replica(monkeypatch: pyte
     assert ask("10.64.3.0", "db", names=names) == []
     monkeypatch.setattr(connector_names, "_REPLACED_S", 0.0)
     assert ask("10.64.3.0", "db", names=names) == ("127.0.0.11",)
+
+
+def database(*ranks: str, direct: bool = False) -> list[dict[str, Any]]:
+    """Its members, at 10.64.9.1 and the next addresses."""
+    return [
+        with_rank(replica(n0=(f"10.64.9.{slot}", "db", "shop_db", "sql")), rank)
+        | {"own": [f"db-{slot}"], "direct": direct}
+        for slot, rank in enumerate(ranks, 1)
+    ]
+
+
+@pytest.mark.parametrize("direct", [False, True], ids=["without-address", "dnsrr"])
+def test_all_names_of_a_service_with_standbys_lead_to_its_latest_primary(direct: bool) -> None:
+    former, *others = database("1", "", "2", direct=direct)
+    names = names_with([*HERE, former], others)
+    for client in ("10.64.3.0", "10.64.9.1"):
+        for name in ("db", "shop_db", "sql", "tasks.db"):
+            assert ask(client, name, names=names) == ["10.64.9.3"]
+        assert [ask(client, f"db-{slot}", names=names) for slot in (1, 2)] == [["10.64.9.1"], ["10.64.9.2"]]
+
+
+@pytest.mark.parametrize("name", ["db", "tasks.db"])
+def test_a_request_waits_for_the_next_primary(monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+    [standby] = database("")
+    names = names_with([standby], [])
+    wait = names._successors
+
+    def elect_and_wait(*arguments: Any) -> list[str]:
+        names_with([standby], database("", "2")[1:], names)
+        return wait(*arguments)
+
+    monkeypatch.setattr(names, "_successors", elect_and_wait)
+    assert ask("10.64.9.1", name, names=names) == ["10.64.9.2"]
 
 
 def test_a_new_connector_denies_no_name_before_it_has_heard_the_other_hosts(monkeypatch: pytest.MonkeyPatch) -> None:

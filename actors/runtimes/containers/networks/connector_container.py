@@ -29,7 +29,7 @@ from ...oom_scores import protection
 from ..client.api import EngineApi, EngineFailure
 from ..helper_containers import HelperContainers, ensure_image
 from . import connector_request
-from .connector_request import ADDRESSES, FOLDER, LABEL, program_of
+from .connector_request import ADDRESSES, FOLDER, LABEL, RANKS, program_of
 from .shared_addresses import NetworkPlace, SharedAddresses
 
 PROGRAM = f"{LABEL}.program"
@@ -171,11 +171,11 @@ class ConnectorContainer:
                 client.create_network(self._dual_way_out, driver="bridge", ipam=ipam, enable_ipv6=True, labels=labels)
             client.connect_container_to_network(self._name, self._dual_way_out)
 
-    def _stored_addresses(self) -> bytes:
-        """An archive with the addresses that the previous connector has given to services. Empty if there is none."""
+    def _stored(self, file: str) -> bytes:
+        """An archive with this file of the previous connector. Empty if there is none."""
         try:
             with self._api.client() as client:
-                return b"".join(client.get_archive(self._name, ADDRESSES)[0])
+                return b"".join(client.get_archive(self._name, file)[0])
         except EngineFailure:
             return b""
 
@@ -209,8 +209,9 @@ class ConnectorContainer:
                 client.create_network(self._way_out, driver="bridge", labels={LABEL: self._home})
             id = str(client.create_container_from_config(body, f"{self._name}-next")["Id"])
             self._write(id, {f"connector/{file.name}": file.read_bytes() for file in _SOURCE.glob("*.py")})
-            if stored := self._stored_addresses():
-                client.put_archive(id, dirname(ADDRESSES), stored)
+            for kept in (ADDRESSES, RANKS):
+                if stored := self._stored(kept):
+                    client.put_archive(id, dirname(kept), stored)
         return id
 
     def _start(self, addresses: SharedAddresses) -> str:

@@ -14,6 +14,7 @@ from posixpath import dirname
 from typing import Any
 
 from ....programs.connector.links import tunnel_name
+from ....programs.connector.ranks import RANKS_FILE
 from ....programs.connector.wireguard import KEY_VARIABLE, VXLAN_PORT
 from ..attached_program import PYTHON
 from ..client.api import version_numbers
@@ -28,6 +29,8 @@ FOLDER = "/raftyard"
 """Contains the program and what it is told."""
 ADDRESSES = "/data/addresses.json"
 """Where the connector stores the addresses of services, in a volume."""
+RANKS = f"{dirname(ADDRESSES)}/{RANKS_FILE}"
+"""Where it stores the ranks of the members on its host."""
 _TUN = "/dev/net/tun"
 _FILTERS = "net.bridge.bridge-nf-call-iptables"
 

@@ -11,6 +11,8 @@ from ..request_body import LABEL, slot_names
 
 NAMES = "raftyard.names"
 """On replicas, with a `ReplicaNames`."""
+MEMBER = f"{LABEL}member"
+"""On the replicas of a service with standbys."""
 Row = Mapping[str, Any]
 """A container, as the engine lists it."""
 
@@ -44,11 +46,12 @@ def told_by(row: Row) -> ReplicaNames:
 
 
 def describe(row: Row, told: ReplicaNames, at: dict[str, list[str]]) -> dict[str, Any]:
-    """In the format of `programs/connector/replicas.py`, except for its health."""
+    """In the format of `programs/connector/replicas.py`, except for its health and its rank."""
     service, stack, slot = (row["Labels"][LABEL + name] for name in ("service", "stack", "slot"))
     own = [name.lower() for name in (*slot_names(service, stack, int(slot)), told.hostname) if name]
     asking = {"links": told.links, "dns": told.dns, "internal": told.is_internal}
-    return {"at": at, "own": own, "direct": told.is_direct, "silent": row["State"] != "running"} | asking
+    member = {"id": row["Id"]} if MEMBER in row["Labels"] else {}
+    return {"at": at, "own": own, "direct": told.is_direct, "silent": row["State"] != "running"} | asking | member
 
 
 class EngineNames:

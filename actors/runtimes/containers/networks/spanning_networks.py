@@ -50,6 +50,8 @@ class SpanningNetworks:
         self.addresses: SharedAddresses | None = None
         self.health: Mapping[str, bool | None] = {}
         """See `Runtime.health`."""
+        self.ranks: Mapping[str, str] = {}
+        """See `Runtime.ranks`."""
         self.is_second = False
         """Whether another engine on its machine has the addresses of this host."""
         self.api = api
@@ -211,9 +213,12 @@ class SpanningNetworks:
             self._write()
 
     def _set_replicas(self, replicas: Mapping[str, dict[str, Any]]) -> None:
-        """With their current health."""
-        before, health = self._replicas, self.health
-        self._replicas = {id: one | {"healthy": health.get(id, one["healthy"])} for id, one in replicas.items()}
+        """With their current health and ranks."""
+        before, health, ranks = self._replicas, self.health, self.ranks
+        self._replicas = {
+            id: one | {"healthy": health.get(id, one["healthy"])} | ({"rank": ranks.get(id)} if "id" in one else {})
+            for id, one in replicas.items()
+        }
         if any(one["healthy"] and health.get(id) is False for id, one in before.items()):
             self._withdrawn_s = time.monotonic()
 
