@@ -52,6 +52,7 @@ from .services.autoscaler import Autoscaler
 from .services.cron import Cron
 from .services.image_preparation import ImagePreparation
 from .services.spreader import Spreader
+from .services.standbys import Standbys
 from .services.usage_rounds import UsageRounds
 from .volumes.backups import VolumeBackups
 from .volumes.directories import DirectorySearch
@@ -130,6 +131,7 @@ class ControlLoop:
         self.cron = Cron(leader, term)
         self._directories = DirectorySearch()
         self.backups = VolumeBackups(leader)
+        self.standbys = Standbys(leader, term)
         self._is_watching = False
         """Whether any service is measured, autoscaled or scheduled. Most clusters have none."""
         self._ticks = 0
@@ -299,6 +301,7 @@ class ControlLoop:
             self._rules = leader.state.rules
             for node in leader.state.node_table().among(leader.state.node_table().is_real):
                 self._assign_again(node.name)  # Its report may contain what the earlier rules did not allow.
+        self.standbys.look()
         if self._is_free():
             missing = [one for one in self._missing() if commands.rules_for(one) <= leader.state.rules]
             if missing:
@@ -348,6 +351,7 @@ class ControlLoop:
                     )
                 )
             )
+        missing += self.standbys.missing()
         missing += self._directories.missing(state)
         missing += self.volumes.missing(state, self._leader.context.now_ns())
         now_ms = self.clock_ms()
@@ -394,7 +398,11 @@ class ControlLoop:
         state = self._leader.state
         grace = self.grace
         restraint = Restraint(
-            silent=tuple(grace.silent), in_doubt=grace.in_doubt, awaited=grace.awaited, moving=self.spreader.moving
+            silent=tuple(grace.silent),
+            in_doubt=grace.in_doubt,
+            awaited=grace.awaited,
+            moving=self.spreader.moving,
+            needed=self.standbys.needed(),
         )
         if restraint != self._restraint:
             self._restraint, self._repairs = restraint, RepairQueue()

@@ -98,6 +98,7 @@ from .specs import (
     node_actor,
     parent_node,
 )
+from .standbys import MembersReport, OrderMembers
 
 __all__ = [
     "AskClusters",
@@ -147,6 +148,8 @@ __all__ = [
     "LinkStatus",
     "LinksCut",
     "MeasureUsage",
+    "MembersReport",
+    "OrderMembers",
     "Message",
     "NestedClusters",
     "NestedNodesRun",

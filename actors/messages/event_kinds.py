@@ -24,6 +24,7 @@ EVENT_KINDS = {
     "volume-missing": "volume: it has backups, and its engine no longer has it",
     "volume-restore-failed": "volume, name (of the node), reason",
     "volume-backup-failed": "volume, reason; also if the newest backup cannot be restored",
+    "primary-elected": "service, slot, name (of the node); this member of a database with standbys takes writes next",
     "node-runtimes": "name, runtimes (besides simulated replicas)",
     "image-pinned": "service, version, image (the digest that all replicas of this version run)",
     "node-moved": "name, host, port; the server was started on another port",

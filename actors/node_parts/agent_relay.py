@@ -14,6 +14,8 @@ from ..messages import (
     Beat,
     BeatReply,
     MeasureUsage,
+    MembersReport,
+    OrderMembers,
     Report,
     ReportAcknowledged,
     RunTasks,
@@ -45,6 +47,8 @@ class AgentRelay:
             Beat: self._answer_beat,
             ReportAcknowledged: self._forward,
             MeasureUsage: self._forward,
+            OrderMembers: self._forward,
+            MembersReport: self._members_reported,
             UsageReport: self._usage_reported,
             BeatReply: self._beat_answered,
             Report: self._reported,
@@ -74,7 +78,7 @@ class AgentRelay:
             reply = BeatReply(node=self._node.node, term=message.term, member=self._node.raft.member)
             self._node.send_to_node(message.leader, reply)
 
-    def _forward(self, message: ReportAcknowledged | MeasureUsage) -> None:
+    def _forward(self, message: ReportAcknowledged | MeasureUsage | OrderMembers) -> None:
         if self._follows(message.leader, message.term):
             self._node.context.send(self._agent, message)
 
@@ -87,6 +91,15 @@ class AgentRelay:
                 self._node.send_to_node(leader, msgspec.structs.replace(message, node=self._node.node))
         elif self._node.loop is not None and message.term == self._node.loop.term:
             self._node.loop.usage.reported(message)
+
+    def _members_reported(self, message: MembersReport) -> None:
+        """The same for the members of databases with standbys."""
+        if not message.term:
+            leader, term = self.assigner
+            if leader:
+                self._node.send_to_node(leader, msgspec.structs.replace(message, term=term))
+        elif self._node.loop is not None and message.term == self._node.loop.term:
+            self._node.loop.standbys.reported(message)
 
     def _follows(self, leader: str, term: int) -> bool:
         """Whether a leader's message is valid. A leader with an older term than the highest known one has been

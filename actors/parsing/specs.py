@@ -32,6 +32,7 @@ from .cron import cron_faults
 from .domains import domain_faults, spelled_out, with_guards, with_ports
 from .errors import InvalidCall, unknown
 from .expansion import SizeLimit
+from .standbys import standby_faults
 from .wrong_types import converted
 
 EXAMPLE = '{"image": "nginx:1.27", "replicas": 3}'
@@ -164,6 +165,7 @@ def _faults(spec: ServiceSpec, body: Mapping[str, Any]) -> Iterator[InvalidCall]
     yield from autoscale_faults(spec)
     yield from cron_faults(spec)
     yield from backup_faults(spec)
+    yield from standby_faults(spec)
 
 
 def _gpu_faults(kept: Reservations) -> Iterator[InvalidCall]:

@@ -17,8 +17,10 @@ from ..messages import (
     ORCHESTRATOR,
     AgentReport,
     MeasureUsage,
+    MembersReport,
     Message,
     NestedNodesRun,
+    OrderMembers,
     ReportAcknowledged,
     RunNestedNodes,
     RunTasks,
@@ -33,7 +35,7 @@ from ..state.values.task_states import TaskState
 from ..system import Actor
 from . import NestedRuntime
 from .desired_replicas import RuntimeOffer
-from .engine_messages import MeasureReplicas, ReplicaStates, ReplicasUse, engine_actor
+from .engine_messages import MeasureReplicas, OrderReplicas, ReplicaStates, ReplicasUse, engine_actor
 from .engine_replicas import EngineReplicas
 from .usage import UsageCollector
 
@@ -150,6 +152,11 @@ class Agent(Actor):
                 self._advance(message)
             case MeasureUsage():
                 self._measure(message)
+            case OrderMembers() if "container" in self._offer.kinds:
+                orders = OrderReplicas(cluster=self._offer.cluster, node=self._hosted.node, orders=message.orders)
+                self.context.send(engine_actor("container"), orders)
+            case MembersReport():
+                self.context.send(self._node, message)
             case ReplicasUse() if self._measuring is not None and self._measuring.add(message):
                 self.context.send(self._node, self._measuring.report())
             case ReportAcknowledged() if message.incarnation == self._incarnation():

@@ -8,6 +8,7 @@ import msgspec
 
 from ..messages import ImageStatus, Message, ServiceUsage, VolumeJob, VolumeJobStatus
 from ..runtimes.interface import DesiredReplica, Kind, PullProgress
+from ..standbys.driver import MemberOrder
 from ..state.specs.service import ServiceSpec
 from ..state.values.commands import Ended, Notice
 from ..state.values.records import ImageLookup
@@ -84,6 +85,14 @@ class MeasureReplicas(Message, frozen=True, kw_only=True, gc=False):
     cluster: str
     node: str
     round: int
+
+
+class OrderReplicas(Message, frozen=True, kw_only=True, gc=False):
+    """From an agent to the engine: the orders of `OrderMembers`."""
+
+    cluster: str
+    node: str
+    orders: tuple[tuple[int, MemberOrder | None], ...]
 
 
 class ReplicasUse(Message, frozen=True, kw_only=True, gc=False):

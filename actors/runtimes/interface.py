@@ -113,6 +113,9 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     """The networks of its stack that it has joined, and why it only reaches replicas on its own host there, if so."""
     no_addresses: str = ""
     """Why the names of services lead it to the addresses of replicas, although they should not."""
+    is_member: bool = False
+    """Whether it belongs to a database with standbys. The other members reach it at `member_address`."""
+    member_address: str = ""
 
 
 class PortCheck(msgspec.Struct, frozen=True, kw_only=True):

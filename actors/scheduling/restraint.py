@@ -17,6 +17,8 @@ class Restraint(msgspec.Struct, frozen=True, kw_only=True):
     """(service, node) where the node is down, but the lost replicas of the service are not replaced yet."""
     moving: tuple[str, ...] = ()
     """Services with an additional replica, which replaces another one as soon as it runs."""
+    needed: tuple[tuple[str, int], ...] = ()
+    """(service, slot) of the members of databases with standbys that no update replaces now, if they are running."""
 
 
 NO_RESTRAINT = Restraint()

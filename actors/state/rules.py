@@ -100,3 +100,6 @@ class Rules(IntEnum):
     """An update records whether the version that it replaces was running, so that a rollback to it would help."""
     DOMAINS_HAVE_SETTINGS = 9
     """Domains can be wildcards, and have guards and other settings, which older hosts would not apply."""
+
+    DATABASES_HAVE_STANDBYS = 10
+    """A service can be a database with standbys (`services/standbys.py`)."""

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PURE = ("raft", "state", "scheduling", "parsing", "problems")
+PURE = ("raft", "state", "scheduling", "parsing", "problems", "standbys")
 # What is in actors/, from top to bottom. Each uses only what is on the lines below its own.
 LAYERS = """
     scenarios
@@ -23,7 +23,7 @@ LAYERS = """
     requests  problems
     link  storage  responses
     messages  parsing
-    scheduling
+    scheduling  standbys
     raft  state  system
     errors  units  programs
 """

@@ -42,6 +42,7 @@ from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 from ..volumes.engine_volumes import EngineVolumes
 from .cleanup import Cleanup
+from .members import EngineMembers
 from .monitor import ReplicaMonitor
 from .ports import EnginePorts
 from .predecessors import Predecessors, newest
@@ -102,14 +103,15 @@ class Engine(Actor):
         self._last_output = LastOutput()
         self._images = EngineImages(self)
         self._volumes = EngineVolumes(self)
+        self._members = EngineMembers(self)
         self._ports = EnginePorts(self)
-        self._monitor = ReplicaMonitor(self, self._volumes.pauses)
+        self._monitor = ReplicaMonitor(self, self._volumes.pauses, self._members.has_served)
         self._channels = EngineChannels(self)
         self._cleanup = Cleanup(self, self._images, self._volumes.storage)
         checks = self._monitor.checks
         self._reports = AgentReports(self, self._images, self._volumes, checks, self._predecessors)
         questions = EngineQuestions(self, self._images, self._volumes, self._ports, checks, self._last_output)
-        self._parts = self._monitor, questions, self._volumes, self._images, self._cleanup
+        self._parts = self._monitor, questions, self._volumes, self._images, self._cleanup, self._members
 
     def on_start(self) -> None:
         """Start the workers, and read the list."""
@@ -150,6 +152,9 @@ class Engine(Actor):
                         break
         for worker, call in self.calls.start():
             self.context.send(worker, call)
+
+    def on_stop(self) -> None:
+        self._members.stop()
 
     def report(self) -> None:
         """Send the agents what has changed."""
@@ -267,6 +272,7 @@ class Engine(Actor):
         known = self._ports.listening.redirected(filter(self._knows_node_of, replicas))
         self._predecessors.see(replicas)
         self.table.observe(known)
+        self._members.watch(replicas)
         self._monitor.watch(known)
         unpinned = {key: None for key, one in wanted.items() if not self._images.keeper.is_pinned(one)}
         has_run = {key: None for key, tracked in self.table.tracked.items() if tracked.has_run}

@@ -23,9 +23,13 @@ class _Check(Message, frozen=True, kw_only=True, gc=False):
 
 
 class ReplicaMonitor:
-    """Part of an Engine. `pauses` says how often backups have paused a replica."""
+    """Part of an Engine. `pauses` says how often backups have paused a replica. `has_served` takes the place of health
+    checks for the members of databases with standbys."""
 
-    def __init__(self, engine: EngineCore, pauses: Callable[[ReplicaKey], Pauses]) -> None:
+    def __init__(
+        self, engine: EngineCore, pauses: Callable[[ReplicaKey], Pauses], has_served: Callable[[str], bool]
+    ) -> None:
+        self._has_served = has_served
         self._engine = engine
         self._pauses = pauses
         self._table = engine.table
@@ -47,6 +51,7 @@ class ReplicaMonitor:
         checks = [
             (id, self._slow_starts.check_of(wanted, wanted.spec.healthcheck or one.healthcheck))
             for id, one in running.items()
+            if not one.is_member
             for wanted in (self._table.wanted[one.key],)
         ]
         self.checks.watch(checks, self._engine.context.now_ns())
@@ -90,6 +95,8 @@ class ReplicaMonitor:
         if tracked.end is not None and state == TaskState.RUNNING:
             return TaskState.FAILED  # It was unhealthy before.
         if state == TaskState.RUNNING and tracked.current is not None:
+            if tracked.current.is_member:
+                return state if self._has_served(tracked.current.id) else TaskState.STARTING
             is_healthy = self.checks.is_healthy(tracked.current.id)
             if is_healthy is False:
                 tracked.has_ended, tracked.end = True, self._unhealthy(tracked.current)

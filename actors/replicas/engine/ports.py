@@ -74,6 +74,8 @@ class EnginePorts:
         tracked = self._table.tracked[one.key]
         state = self._table.states.get((one.key.cluster, one.node), {}).get(one.key.task)
         is_ready = state == TaskState.RUNNING or (state == TaskState.STARTING and tracked.was_healthy)
+        if tracked.current is not None and tracked.current.is_member:
+            is_ready = bool(self._engine.runtime.ranks.get(tracked.current.id))
         is_running = tracked.current is not None and tracked.current.state == "running"
         return tracked.current if is_ready and is_running and not self._table.is_lost else None
 

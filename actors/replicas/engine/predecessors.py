@@ -31,17 +31,23 @@ class Predecessors:
 
     def __init__(self) -> None:
         self._running: dict[Slot, list[ReplicaKey]] = {}
+        self._members: list[Slot] = []
 
     def see(self, replicas: Iterable[ObservedReplica]) -> None:
         """This is everything that the engine has."""
-        self._running = {}
+        self._running, self._members = {}, []
         for one in replicas:
             if one.state == "running":
                 self._running.setdefault((one.key.cluster, one.service, one.slot), []).append(one.key)
+                self._members += [(one.key.cluster, one.service, one.slot)] if one.is_member else []
 
     def are_writing(self, wanted: DesiredReplica) -> bool:
-        """Whether another replica in the slot of this one still writes to its data."""
-        return _writes_alone(wanted) and any(key != wanted.key for key in self._running.get(_slot_of(wanted), ()))
+        """Whether another replica in the slot of this one still writes to its data. For the members of a database with
+        standbys, this includes all slots, because their volumes have the same name."""
+        own = _slot_of(wanted)
+        others = self._running if wanted.spec.standbys else self._members
+        slots = [own, *[one for one in others if one[:2] == own[:2]]]
+        return _writes_alone(wanted) and any(key != wanted.key for one in slots for key in self._running.get(one, ()))
 
 
 def _slot_of(wanted: DesiredReplica) -> Slot:

@@ -27,7 +27,7 @@ from ...messages import (
 )
 from ...system import Actor
 from ..desired_replicas import place_of
-from ..engine_messages import CheckAccess, CheckLogin, MeasureReplicas, NodesHere, RunReplicas
+from ..engine_messages import CheckAccess, CheckLogin, MeasureReplicas, NodesHere, OrderReplicas, RunReplicas
 
 PATIENCE_S = 4.0
 """Output that an engine has not returned by then is omitted. The front door waits slightly longer."""
@@ -63,7 +63,7 @@ class EngineSwitch(Actor):
     def on_receive(self, message: Any) -> None:
         """Forward a message, or collect the answers to a question."""
         match message:
-            case RunReplicas() | MeasureReplicas() | RemoveEngineVolume() | ReceiveVolume():
+            case RunReplicas() | MeasureReplicas() | OrderReplicas() | RemoveEngineVolume() | ReceiveVolume():
                 self.context.send(self._engine_of(message.cluster, message.node), message)
             case CheckAccess() | CheckLogin():
                 self.context.send(self._shared, message)

@@ -54,6 +54,8 @@ from .images.store import Images
 from .listening import check_ports
 from .logs.frames import read_logs
 from .logs.podman import PodmanLogs
+from .members import as_member, member_address
+from .networks.local_replicas import MEMBER
 from .networks.spanning_networks import SpanningNetworks
 from .podman import for_podman
 from .request_body import (
@@ -215,6 +217,8 @@ class DockerRuntime:
             outdated_volumes=tuple(labels.get("outdated-volumes", "").split()),
             networks=self.networks.problems_of(row, labels["stack"]),
             no_addresses=self.networks.without_addresses(row),
+            is_member=MEMBER in row["Labels"],
+            member_address=member_address(row) if MEMBER in row["Labels"] else "",
         )
 
     def _inspect_state(self, id: str) -> dict[str, Any] | None:
@@ -269,6 +273,8 @@ class DockerRuntime:
         wanted = msgspec.structs.replace(wanted, spec=self._permitted(wanted.spec))
         wanted = self._sharing(wanted)
         with refusing(self._api) as client:
+            if wanted.spec.standbys:
+                wanted = as_member(wanted, self.images.config(image_of(wanted)))
             check = None if wanted.spec.healthcheck else self.images.healthcheck(image_of(wanted))
             wanted = self.volumes.slots.provided(wanted, self.images.volumes(image_of(wanted)))
             with self._shared.ensured(wanted) as (wanted, outdated):

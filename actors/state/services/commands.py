@@ -25,6 +25,7 @@ from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from . import image_lookups, nested, stay_simulated as simulation, updates
 from .dependencies import find_circle, in_words
+from .standby_checks import check_standbys
 
 TEMPLATES_UNUSED = 10
 """From this number of templates on, unused ones are removed by examining all tasks of the service. The end of an
@@ -37,7 +38,9 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
     check_spec(tables, command)
     check_circles(tables, named)
     check_ports(tables, named)
-    if (service := tables.services.find(command.name)) is not None:
+    service = tables.services.find(command.name)
+    check_standbys(tables, "" if service is None else service.stack, named)
+    if service is not None:
         owners.check_free(tables, service.stack, (command.spec,))
         owners.record(tables, service.stack, (command.spec,))
     return put_accepted(tables, change, command)
@@ -150,6 +153,8 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
         if service.previous is None:
             raise Refused("no-earlier", f"{command.name} has no previous spec")
         check_ports(tables, {command.name: service.previous[1]})
+        if not service.spec.standbys:
+            check_standbys(tables, service.stack, {command.name: service.previous[1]})
     else:
         spec = dict(service.earlier).get(command.to_version)
         if spec is None:
@@ -160,6 +165,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
         if keeps_count:
             spec = with_count_of(spec, service)
         check_ports(tables, {command.name: spec})
+        check_standbys(tables, service.stack, {command.name: spec})
         is_same = is_same_template(service.spec, spec) and not _had_other_image(service, command.to_version)
         if spec.is_cron or is_same:
             set_spec(tables, change, service, spec)

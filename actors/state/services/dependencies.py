@@ -112,6 +112,8 @@ def _is_met(other: Service | None, condition: str, tables: ClusterTables) -> boo
     if condition == "started":
         has_notices = tables.rules >= Rules.NODES_REPORT_NOTICES
         return running > 0 or other.completed > 0 or (has_notices and _has_started(other, tables))
+    if other.spec.standbys:
+        return running > 0  # No member runs before there is a primary.
     return running + other.completed >= other.replicas > 0
 
 

@@ -11,6 +11,7 @@ from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from . import commands as service_commands
+from .standby_checks import check_standbys
 
 
 def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Outcome:
@@ -78,6 +79,7 @@ def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutSta
     leaving = {service.name for service in before}.difference(names)
     owners.check_free(tables, command.name, [spec for _, spec in command.services])
     check_ports(tables, dict(command.services), leaving)
+    check_standbys(tables, command.name, dict(command.services), leaving)
     service_commands.check_circles(tables, dict(command.services), leaving)
 
 

@@ -17,7 +17,7 @@ LONGEST_S = 86_400
 _OWN = (
     *("command", "entrypoint", "tty", "stdin_open", "healthcheck", "stop_signal", "stop_grace_period_s"),
     *("ports", "hostname", "container_name", "container_labels", "networks"),
-    *("engine_options", "force_update", "cluster"),
+    *("engine_options", "force_update", "cluster", "standbys"),
 )
 """The parts of the template that it does not copy from the other service: those about its program, and those by which
 clients or other programs would find it."""

@@ -352,6 +352,8 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     """The name of the container for other programs, such as `docker exec`. Of several replicas, one has it."""
     backups: tuple[VolumeBackup, ...] = ()
     """Those of the volumes that it mounts."""
+    standbys: Annotated[int, between(0, 9)] = 0
+    """2: the service is a PostgreSQL database whose replica has two standbys on other hosts (`actors/standbys`)."""
     cluster: NestedCluster | None = None
     """The replicas are the nodes of a cluster (`state/services/nested.py`). This cannot be changed for an existing
     service."""
@@ -389,6 +391,7 @@ TEMPLATE = (
     *("devices", "group_add", "security_opt", "sysctls", "ulimits", "shm_size_mib", "pull_policy", "logging"),
     "engine_options",
     "container_name",
+    "standbys",
 )
 """The fields from which a replica is created. Changing them replaces the replicas, changing others does not."""
 LOADS = ("simulate.usage", "simulate.demand")
@@ -413,6 +416,7 @@ NEWER_IN_SPECS = {
     "ServiceSpec.replace_after_s": 9,
     "ServiceSpec.restarts_with": 9,
     "EngineOptions.endpoint_mode": 9,
+    "ServiceSpec.standbys": 10,
 }
 """The `commands.RULES` that newer parts of a spec need. A spec with one of them waits until all hosts know it."""
 
@@ -469,12 +473,16 @@ def wanted_runtime(spec: ServiceSpec) -> str:
 
 
 _QUICKLY = RestartPolicy(delay_s=0.1, max_delay_s=60.0, reset_s=10.0)
+_MEMBERS = RestartPolicy(delay_s=0.1, max_delay_s=10.0, reset_s=10.0)
+"""A member of a database with standbys always restarts, because the others need it."""
 
 
 def restart_of(spec: ServiceSpec, *, is_real: bool) -> RestartPolicy:
     """When a replica that has ended is restarted. Without a delay in the spec, containers and processes restart as with
     Docker: almost immediately at first, and with increasing delays if they keep ending. `parsing/specs.py` ensures
     that a spec with the default delay differs from one without a delay."""
+    if spec.standbys:
+        return _MEMBERS
     said, default = spec.restart, RestartPolicy()
     is_said = (said.delay_s, said.max_delay_s, said.reset_s) != (
         default.delay_s,

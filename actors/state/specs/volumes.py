@@ -81,7 +81,7 @@ def volumes_of(spec: ServiceSpec, owner: Owner) -> tuple[str, ...]:
     if not (spec.volumes or owner.has_volumes) or spec.is_global:
         return ()
     names = [name_of(mount, owner.stack) for mount in staying_mounts(_counted(spec, owner))]
-    if not spec.is_cron and (owner.has_volumes or any(map(_has_no_name, spec.volumes))):
+    if not (spec.is_cron or spec.standbys) and (owner.has_volumes or any(map(_has_no_name, spec.volumes))):
         names.append(anonymous(owner.service))
     return tuple(dict.fromkeys(names))
 
@@ -112,7 +112,7 @@ def _has_no_name(mount: Mount) -> bool:
 
 def is_exclusive(spec: ServiceSpec, owner: Owner, volumes: tuple[str, ...]) -> bool:
     """Whether a replica must end before its successor starts. With start-first, that would get another slot."""
-    if any(SLOT in name for name in volumes):
+    if spec.standbys or any(SLOT in name for name in volumes):
         return True
     return spec.replicas == 1 and any(map(is_written_alone, _counted(spec, owner)))
 

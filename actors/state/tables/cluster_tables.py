@@ -196,6 +196,8 @@ class ClusterTables:
         waits for a job, it is that of the existing replicas, or None if there are none. Also None if that version has
         other volumes, because replicas are placed by those of the current one."""
         version = self._version_to_start(service)
+        if version is not None and service.template_at(version).standbys != service.spec.standbys:
+            return service.template  # Members and other replicas never run side by side.
         if version is None or self.rules < Rules.VOLUMES_ARE_RECORDED:
             return version
         return version if volume_places.volumes_at(service, version) == service.volumes else None

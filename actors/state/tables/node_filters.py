@@ -31,9 +31,14 @@ NO_RUNTIME = {"container": "no container engine", "process": "no processes enabl
 def places_left(nodes: NodeTable, spec: ServiceSpec, fits: Ints, held: Callable[[], Ints]) -> Ints:
     """int64[nodes]: how many more replicas of a service each node may take, of as many as fit. `held` counts those that
     each has, and is only called where their number is limited."""
-    volumes = volumes_in(spec.placement)
+    volumes = _held_volumes(spec)
     may = nodes.suitable(spec) & nodes.with_all(volumes) if volumes else nodes.suitable(spec)
     return within_limit(spec.placement, np.where(may, fits, 0), held)
+
+
+def _held_volumes(spec: ServiceSpec) -> tuple[str, ...]:
+    """The volumes at whose place all replicas run. Members of a database have places of their own."""
+    return () if spec.standbys else volumes_in(spec.placement)
 
 
 def within_limit(placement: Placement, most: Ints, held: Callable[[], Ints]) -> Ints:
@@ -112,7 +117,7 @@ def _filters(nodes: NodeTable, room: Room, spec: ServiceSpec, held: Ints) -> Ite
     yield "paused", nodes.open | stays
     if nodes.minds_runtime(spec):
         yield NO_RUNTIME[wanted_runtime(spec)], nodes.running(spec)
-    for volume in volumes_in(placement):
+    for volume in _held_volumes(spec):
         yield f"{NO_VOLUME} {volume}", nodes.holding(volume)
     yield TOO_FEW_SLOTS, room.free(SLOTS) >= needs.slots
     ports = [name for name, _ in needs.more if name.startswith(PORT)]

@@ -15,6 +15,7 @@ from ..specs.volumes import LOST, Volume, is_among, is_anonymous
 from ..values.needs import SLOTS, Needs, where_unset
 from ..values.number_runs import Ints, Mask
 from ..values.records import NodeRecord, Refused
+from ..values.standbys import Database
 from . import gpus
 from .volume_moves import MovingVolumes
 
@@ -151,6 +152,8 @@ class NodeTable:
         self.without_data: tuple[str, ...] = ()
         """The volumes that wait for a restore (`state/volumes/missing_data.py`)."""
         self.moving = MovingVolumes()
+        self.databases: dict[str, Database] = {}
+        """Services with standbys, by name. Their volumes are also on the engines of their standbys."""
         for name in resources:
             self._resource(name)
         for record in records:
@@ -521,6 +524,10 @@ class NodeTable:
         around = [volume for volume in self.volumes.values() if overlap(path, volume.name)]
         return sorted([engine for volume in around for engine in volume.engines if engine != LOST])
 
+    def database_with(self, volume: str) -> Database | None:
+        """The database with standbys whose data is in this volume."""
+        return next((one for one in self.databases.values() if one.volume == volume), None)
+
     def is_undecided(self, volume: str) -> bool:
         """Whether several engines have data of a volume, and nobody knows which one is up to date."""
         if volume in self.volumes or len(self.copies(volume)) < 2:
@@ -604,6 +611,8 @@ class NodeTable:
                 there = self.holding(name)
                 if not (there & self.open).any():
                     stays |= there
+        for database in filter(None, map(self.database_with, volumes)):
+            stays |= self.using(*[one for one in database.engines if one is not None]) & ~self.with_open_neighbour()
         stays &= self.ready & self.draining
         return stays
 

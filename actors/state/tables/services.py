@@ -333,7 +333,7 @@ def desired(spec: ServiceSpec, before: ServiceSpec | None, present: int, *, scal
     if spec.is_cron:
         return present
     if spec.autoscale is None:
-        return spec.replicas
+        return min(spec.replicas, 1) * (spec.standbys + 1) if spec.standbys else spec.replicas
     keeps = (
         before is not None
         and before.autoscale is not None
@@ -476,7 +476,7 @@ class ServiceTable:
 
     @property
     def is_watched(self) -> bool:
-        """Whether there is any of the following four kinds."""
+        """Whether there is any of the following five kinds."""
         return bool(self._watched)
 
     def loaded(self) -> list[Service]:
@@ -495,6 +495,10 @@ class ServiceTable:
         """Services with settings for backups, in the order of creation."""
         return [service for service in self._watching() if service.spec.backups]
 
+    def with_standbys(self) -> list[Service]:
+        """Databases with standbys, in the order of creation."""
+        return [service for service in self._watching() if service.spec.standbys]
+
     def limited(self) -> list[Service]:
         """Running jobs with a time limit, and all services for a single command, in the order of creation."""
         return [self.all[number] for number in sorted(self._limited)] if self._limited else []
@@ -512,7 +516,7 @@ class ServiceTable:
         if spec.cluster is not None:
             self._nested[service.number] = None
         is_watched = spec.autoscale is not None or spec.is_cron or spec.simulate.has_load or bool(spec.backups)
-        if is_watched and not service.is_removed:
+        if (is_watched or spec.standbys) and not service.is_removed:
             self._watched[service.number] = None
         elif self._watched:
             self._watched.pop(service.number, None)

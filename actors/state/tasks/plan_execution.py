@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ..rules import Rules
-from ..services import updates
+from ..services import standbys, updates
 from ..specs.service import UpdatePolicy
 from ..specs.volumes import starts_first
 from ..tables import exit_history, gpus, restarts, volume_places
@@ -142,7 +142,8 @@ def _start(
         kept[kept] = gpus.accepted(tables.nodes.room().gpu_free(), needs, nodes[kept], masks[fits][kept])
     if service.volumes and tables.rules >= Rules.VOLUMES_ARE_RECORDED:
         places = zip(slots[kept].tolist(), nodes[kept].tolist(), strict=True)
-        kept[kept] = [volume_places.claim(tables, service, slot, node) for slot, node in places]
+        claim = standbys.claim if service.spec.standbys else volume_places.claim
+        kept[kept] = [claim(tables, service, slot, node) for slot, node in places]
     slots, nodes = slots[kept], nodes[kept]
     updated = _updated(tables, service, lost)
     replaced = lost.in_slots(slots)

@@ -22,6 +22,7 @@ from ..specs.service import NEWER_IN_SPECS, NestedCluster, ServiceSpec
 from .certificates import CertificateRecord
 from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
+from .standbys import Decision
 from .volume_backups import BackupJobKind, Snapshot, SshKey
 
 MAX_QUEUED_CALLS = 10_000
@@ -71,6 +72,7 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("AddReceiver.is_heartbeat", "ToldProblem.has_others"), 9),
     **dict.fromkeys(("Observe.machine", "Machine"), 9),
     **dict.fromkeys(("AddReplica", "AnnounceRestart", "ChangeSettings.replace_after_s"), 9),
+    **dict.fromkeys(("DecideStandbys", "Decision", "Position", "UseVolume.accepts_loss"), 10),
 }
 """The rules needed by commands that are newer than rules 1, and by newer fields of commands and specs: `Class` or
 `Class.field`. The default value of a field needs nothing. Commands wait until all hosts know their rules.
@@ -534,10 +536,21 @@ class ChangeSettings(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 class UseVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="use-volume"):
     """Continue with the data that this node's engine has of a volume, whether it is a copy, an earlier state, or
-    nothing. Refused while a replica uses the volume elsewhere."""
+    nothing. Refused while a replica uses the volume elsewhere, and for a database with standbys, unless `accepts_loss`.
+    """
 
     name: str
     node: str
+    accepts_loss: bool = False
+
+
+class DecideStandbys(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="decide-standbys"):
+    """A step of the leader of this term for the group of a service that began with the entry `number`."""
+
+    service: str
+    number: int
+    term: int
+    decision: Decision
 
 
 class ForgetVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="forget-volume"):
@@ -895,6 +908,7 @@ Command = (
     | RemoveReceiver
     | TellProblems
     | ReportDelivery
+    | DecideStandbys
 )
 
 

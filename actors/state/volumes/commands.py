@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from ..rules import Rules
+from ..services import standbys
 from ..specs.directories import is_directory
 from ..specs.volumes import Volume
 from ..tables.cluster_tables import ClusterTables, Handlers
@@ -23,7 +24,11 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
     if not nodes.copies(name) and not is_missing:
         raise Refused("unknown-volume", f"there is no volume {name}")
     nodes.moving.check_deleted(engine, name, command.node)
-    if known is not None and known.engines == (engine,) and known.is_chosen and not is_missing:
+    database = nodes.database_with(name)
+    if database is not None and not command.accepts_loss:
+        why = f"the other hosts of {database.service} may have commits that {command.node} lacks"
+        raise Refused("only-copy", f"{why}; wait until one of them is back, or add --accept-loss to do without these")
+    if known is not None and known.engines == (engine,) and known.is_chosen and not is_missing and database is None:
         return Outcome(duplicate=True)
     elsewhere = tasks_with(tables, name).on(~nodes.using(engine))
     for task in elsewhere.on(nodes.ready):
@@ -34,6 +39,7 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
     if name in tables.backups:
         tables.backups[name] = tables.backups[name].with_other_data()
     tables.lose(change, elsewhere.desired())
+    standbys.begin_again(tables, change, name)
     change.emit("volume-used", volume=name, name=command.node)
     return Outcome(services=True)
 

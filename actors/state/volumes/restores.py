@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from ..rules import Rules
+from ..services import standbys
 from ..specs.directories import is_directory
 from ..specs.volumes import Volume
 from ..tables.volume_backups import BackupJob, BackupRecord, restoring
@@ -50,7 +51,9 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
     engine = nodes.engine_of(nodes.known(node).number)
     if not nodes.is_reachable(engine):
         raise Refused("unreachable", f"{node} is down; choose another node")
-    if engine in nodes.copies(name) and engine not in nodes.engines_with(name):
+    database = nodes.database_with(name)
+    is_member = database is not None and engine in database.engines
+    if engine in nodes.copies(name) and engine not in nodes.engines_with(name) and not is_member:
         raise other_copy_refusal(name, node)
     nodes.moving.check_deleted(engine, name, node)
     if record.job is not None:
@@ -137,6 +140,7 @@ def end_restore(
         nodes.volumes[name] = Volume(name=name, engines=(job.engine,), is_used=True, is_chosen=is_chosen)
         restored = record.find(job.snapshot) or Snapshot(id=job.snapshot, time_ms=0)
         record = msgspec.structs.replace(record.with_other_data(), restored=restored, restored_ms=command.now_ms)
+        standbys.begin_again(tables, change, name)
         change.emit("volume-restored", volume=name, name=node)
     _keep(tables, change, msgspec.structs.replace(record, job=None, ended_ms=command.now_ms), job.engine)
     return Outcome(services=True)

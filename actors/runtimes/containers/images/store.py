@@ -217,6 +217,10 @@ class Images:
             self._volumes, reference, lambda image: tuple(sorted((image.get("Config") or {}).get("Volumes") or ()))
         )
 
+    def config(self, reference: str) -> dict[str, Any]:
+        """The configuration of the image. Raises EngineRefused with `is_gone` if it is not here."""
+        return self._known({}, reference, lambda image: dict(image.get("Config") or {}))
+
     def healthcheck(self, reference: str) -> Healthcheck | None:
         """The health check of the image. Raises EngineRefused with `is_gone` if the image is not here."""
 

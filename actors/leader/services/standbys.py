@@ -1,0 +1,115 @@
+"""Asks the members of databases with standbys how they are, proposes what follows, and sends them their orders."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ...messages import MembersReport, OrderMembers
+from ...standbys.driver import MemberOrder
+from ...standbys.leaving import leaving_members, next_to_move
+from ...standbys.watch import SILENT_MS, Watch
+from ...state.tables.tasks import Task
+from ...state.values.commands import Command, DecideStandbys
+from ...state.values.standbys import MEMBERS, Decision
+from ...units import NS_PER_MS
+
+if TYPE_CHECKING:
+    from ..leading_node import LeadingNode
+
+ASK_MS = 500
+"""The interval at which orders are repeated. The answers show which hosts are alive."""
+
+_Orders = tuple[tuple[int, MemberOrder | None], ...]
+
+
+class Standbys:
+    """All databases with standbys, for a leader in one term."""
+
+    def __init__(self, leader: LeadingNode, term: int) -> None:
+        self._leader = leader
+        self._term = term
+        self.watches: dict[str, Watch] = {}
+        """By service."""
+        self._tasks: dict[str, dict[int, Task]] = {}
+        """Those that should run, by service and member."""
+        self._sent: dict[str, tuple[_Orders, int]] = {}
+        """What each node was sent last, and when."""
+        self._looked_ms = self.now_ms()
+
+    def now_ms(self) -> int:
+        return self._leader.context.now_ns() // NS_PER_MS
+
+    def look(self) -> None:
+        """Follow the state, and send the orders that have changed or are due."""
+        state, before = self._leader.state, self.watches
+        databases = state.node_table().databases
+        if not databases and not before:
+            return
+        now_ms = self.now_ms()
+        was_busy, self._looked_ms = now_ms - self._looked_ms >= SILENT_MS // 2, now_ms
+        self.watches, self._tasks = {}, {}
+        for name, database in databases.items():
+            is_known = name in before and before[name].database.number == database.number
+            watch = self.watches[name] = before[name] if is_known else Watch(database, now_ms)
+            tasks = self._tasks[name] = {task.slot - 1: task for task in state.desired_tasks(name)}
+            watch.database = database
+            watch.keep_only([task.id for task in tasks.values()])
+            if was_busy:
+                watch.since_ms = now_ms
+        self._send_orders(now_ms)
+
+    def _send_orders(self, now_ms: int) -> None:
+        table, by_node = self._leader.state.node_table(), dict[str, _Orders]()
+        for name, watch in self.watches.items():
+            orders = watch.orders(now_ms)
+            for member, task in self._tasks[name].items():
+                node = table.records[task.node].name
+                by_node[node] = (*by_node.get(node, ()), (task.id, orders.get(member)))
+        self._sent = {node: sent for node, sent in self._sent.items() if node in by_node}
+        for node, given in by_node.items():
+            sent = self._sent.get(node)
+            if sent is None or sent[0] != given or now_ms - sent[1] >= ASK_MS:
+                self._sent[node] = given, now_ms
+                self._leader.send_to_node(node, OrderMembers(leader=self._leader.node, term=self._term, orders=given))
+
+    def reported(self, report: MembersReport) -> None:
+        """A node can only speak for its own tasks."""
+        number = self._leader.state.node_table().number(report.node)
+        for status in report.members:
+            for member, task in self._tasks.get(status.service, {}).items():
+                if (task.id, task.node) == (status.task, number):
+                    self.watches[status.service].hear(member, status, self.now_ms())
+        self._leader.look_again()
+
+    def missing(self) -> list[Command]:
+        """The next step of each database."""
+        decisions = {name: self._decision(watch) for name, watch in self.watches.items()}
+        return [
+            DecideStandbys(service=name, number=self.watches[name].database.number, term=self._term, decision=decision)
+            for name, decision in decisions.items()
+            if decision is not None
+        ]
+
+    def _decision(self, watch: Watch) -> Decision | None:
+        state, database, now_ms = self._leader.state, watch.database, self.now_ms()
+        if not self._tasks[database.service] or database.volume in state.node_table().moving.restoring:
+            return None
+        backups = state.volumes.backups().get(database.volume)
+        is_backed_up = backups is not None and backups.job is not None and backups.job.kind == "backup"
+        decision = watch.decision(now_ms, leaving_members(state, database), is_backed_up=is_backed_up)
+        if decision is None and watch.is_complete(now_ms) and (member := next_to_move(state, database)) is not None:
+            return Decision("release", database.group.epoch, member)
+        return decision
+
+    def needed(self) -> tuple[tuple[str, int], ...]:
+        """(service, slot) of the members that an update has to leave alone: the primary, and both standbys unless both
+        stream."""
+        now_ms = self.now_ms()
+        return tuple(
+            [
+                (name, member + 1)
+                for name, watch in self.watches.items()
+                for member in range(MEMBERS)
+                if member == watch.database.group.primary or not watch.is_complete(now_ms)
+            ]
+        )

@@ -1,0 +1,25 @@
+"""Messages about the members of databases with standbys, between a leader and engines."""
+
+from __future__ import annotations
+
+from ..standbys.driver import MemberOrder
+from ..standbys.watch import MemberStatus
+from .specs import Message
+
+
+class OrderMembers(Message, frozen=True, kw_only=True, gc=False):
+    """From the leader to a node, and through its agent to its engine: the tasks of its members, each with its order,
+    or None if the last one stays in force. This is repeated, and answered with a `MembersReport`."""
+
+    leader: str
+    term: int
+    orders: tuple[tuple[int, MemberOrder | None], ...]
+
+
+class MembersReport(Message, frozen=True, kw_only=True, gc=False):
+    """The same way back, also after each change: all members that should run on a node."""
+
+    node: str
+    members: tuple[MemberStatus, ...]
+    term: int = 0
+    """0 until the node forwards it."""

@@ -1,0 +1,52 @@
+"""Which services can have standbys."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ..state.specs.service import ServiceSpec, wanted_runtime
+from ..state.specs.volumes import SLOT, staying_mounts
+from ..state.values.standbys import MEMBERS
+from .errors import InvalidCall
+
+_OMIT = "omit it, or `standbys`"
+
+
+def standby_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
+    if not spec.standbys:
+        return
+    if spec.standbys != MEMBERS - 1:
+        why = f"with {spec.standbys} standbys, a commit could be lost or the database stop with one host"
+        yield InvalidCall("$.standbys", why if spec.standbys == 1 else f"{spec.standbys} standbys", "use 2")
+    if wanted_runtime(spec) != "container":
+        yield InvalidCall("$.standbys", "only containers have standbys", "use an image such as postgres:17")
+    if spec.mode != "replicated":
+        yield InvalidCall("$.mode", f"a database with standbys cannot be {spec.mode}", _OMIT)
+    if spec.replicas > 1:
+        yield InvalidCall("$.replicas", "a database with standbys has one primary", "use 1, or 0 to stop it")
+    for field in ("autoscale", "network_mode"):
+        if getattr(spec, field):
+            yield InvalidCall(f"$.{field}", f"a database with standbys has no {field}", _OMIT)
+    for name, network in spec.networks.items():
+        if network.ipv4_address or network.ipv6_address:
+            yield InvalidCall(f"$.networks.{name}", "a primary and its standbys cannot share an address", _OMIT)
+    if spec.env.get("POSTGRES_INITDB_WALDIR"):
+        yield InvalidCall("$.env.POSTGRES_INITDB_WALDIR", "standbys need the WAL in the data directory", _OMIT)
+    yield from _volume_faults(spec)
+
+
+def _volume_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
+    """Anything else that the database writes would differ between its hosts."""
+    mounts = staying_mounts(spec.volumes)
+    example = "such as data:/var/lib/postgresql/data"
+    for mount in mounts:
+        if mount.type == "bind":
+            why = f"standbys cannot use {mount.source}, a directory of one host"
+            yield InvalidCall("$.volumes", why, f"keep the data in a named volume, {example}, or mount it read-only")
+    if not mounts:
+        yield InvalidCall("$.volumes", "standbys need a local named volume for the data", f"add one, {example}")
+    elif len(mounts) > 1:
+        why = f"standbys copy one volume, not {' and '.join([mount.source for mount in mounts])}"
+        yield InvalidCall("$.volumes", why, "keep the one with the data, and remove the others or mark them `anywhere`")
+    elif SLOT in mounts[0].source or mounts[0].read_only:
+        yield InvalidCall("$.volumes", "standbys need a writable volume with a fixed name", f"use one {example}")

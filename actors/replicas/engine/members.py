@@ -1,0 +1,186 @@
+"""Talks to the drivers in the members of databases with standbys: passes orders on, and reports how they are.
+
+A member is asked as soon as it runs, even before its node has assignments. The name of a database therefore leads to
+its primary again after a restart of this program, whether or not the cluster has a leader.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...messages import ChannelTarget, MembersReport, Message
+from ...runtimes.channel_buffers import ChannelBuffers
+from ...runtimes.interface import EngineAway, EngineRefused, ObservedReplica, OpenEnd
+from ...standbys.driver import TALK, DriverReport, MemberOrder, order_line, read_report
+from ...standbys.watch import MemberStatus
+from ...units import NS_PER_MS
+from ..engine_messages import OrderReplicas
+from ..engine_part import EngineCore
+from ..replica_table import Place
+
+AGAIN_MS = 500
+"""The shortest time between two attempts to reach a driver."""
+LONGEST_LINE = 1 << 20
+
+
+class _News(Message, frozen=True, kw_only=True, gc=False):
+    """To the Engine itself: the driver in this container has written something, or the connection has ended."""
+
+    id: str
+
+
+class _Driver:
+    """The connection to the driver of one member."""
+
+    def __init__(self, engine: EngineCore, replica: ObservedReplica) -> None:
+        self._engine = engine
+        self.replica = replica
+        self.report: DriverReport | None = None
+        self.has_served = False
+        """Whether it has been the primary, or a standby that streams."""
+        self.heard_ns = engine.context.now_ns()
+        self._order: MemberOrder | None = None
+        self._end: OpenEnd | None = None
+        self._connect()
+
+    def _connect(self) -> None:
+        context, news = self._engine.context, _News(id=self.replica.id)
+        name, system = context.name, context.system
+        # The other end has a thread of its own, which only systems accept messages from.
+        self._buffers = ChannelBuffers(lambda: system.send(name, news))
+        self._connected_ns, self._read, self._rest = context.now_ns(), 0, b""
+        try:
+            self._end = self._engine.runtime.open_channel(
+                self.replica, ChannelTarget(command=TALK, stdin=True), self._buffers
+            )
+        except (EngineAway, EngineRefused) as error:
+            self._buffers.end(1, str(error))
+        self._send()
+
+    def stay_connected(self) -> None:
+        is_due = self._engine.context.now_ns() - self._connected_ns >= AGAIN_MS * NS_PER_MS
+        if self._buffers.exit_code is not None and is_due:
+            self.close()
+            self._connect()
+
+    def close(self) -> None:
+        if self._end is not None:
+            self._end.close()
+            self._end = None
+
+    def order(self, order: MemberOrder) -> None:
+        if order != self._order:
+            self._order = order
+            self._send()
+
+    def _send(self) -> None:
+        if self._order is not None:
+            self._buffers.put(self._buffers.taken, order_line(self._order))
+
+    def read(self) -> None:
+        """Only the last report counts."""
+        while parts := self._buffers.read(self._read):
+            self._read += sum(len(data) for data, _ in parts)
+            *lines, rest = b"".join([self._rest, *[data for data, is_error in parts if not is_error]]).split(b"\n")
+            self._rest = rest[:LONGEST_LINE]
+            if report := next(filter(None, map(read_report, reversed(lines))), None):
+                self.report, self.heard_ns = report, self._engine.context.now_ns()
+                self.has_served |= bool(report.rank) or report.streams
+
+
+class EngineMembers:
+    """Part of an Engine."""
+
+    def __init__(self, engine: EngineCore) -> None:
+        self._engine = engine
+        self._table = engine.table
+        self._drivers: dict[str, _Driver] = {}
+        """By the engine's ID of the replica."""
+
+    def receive(self, message: object) -> bool:
+        """Handle orders, and news from drivers. Returns False for all other messages."""
+        match message:
+            case OrderReplicas():
+                self._order(message)
+            case _News(id=id) if id in self._drivers:
+                self._hear(self._drivers[id])
+        return isinstance(message, OrderReplicas | _News)
+
+    def watch(self, replicas: Iterable[ObservedReplica]) -> None:
+        """This is everything that the engine has."""
+        running = {one.id: one for one in replicas if one.is_member and one.state == "running"}
+        gone = [self._drivers.pop(id) for id in list(self._drivers) if id not in running]
+        for driver in gone:
+            driver.close()
+            self._report(_place_of(driver.replica))
+        for id, one in running.items():
+            if id not in self._drivers:
+                self._drivers[id] = _Driver(self._engine, one)
+            self._drivers[id].replica = one
+            self._drivers[id].stay_connected()
+        if gone:
+            self._tell_ranks()
+
+    def stop(self) -> None:
+        """The databases continue."""
+        for driver in self._drivers.values():
+            driver.close()
+
+    def has_served(self, id: str) -> bool:
+        """Whether a member counts as running."""
+        return id in self._drivers and self._drivers[id].has_served
+
+    def _order(self, message: OrderReplicas) -> None:
+        orders = dict(message.orders)
+        for driver in self._drivers.values():
+            key = driver.replica.key
+            if key.cluster == message.cluster and (order := orders.get(key.task)) is not None:
+                driver.order(order)
+        self._report((message.cluster, message.node))
+
+    def _hear(self, driver: _Driver) -> None:
+        before, had_served = driver.report, driver.has_served
+        driver.read()
+        if driver.report is None or driver.report == before:
+            return
+        if before is None or before.said != driver.report.said or before.streams != driver.report.streams:
+            self._report(_place_of(driver.replica))
+        if self._tell_ranks() or driver.has_served != had_served:
+            self._engine.refresh()
+
+    def _tell_ranks(self) -> bool:
+        """Returns whether they have changed."""
+        runtime = self._engine.runtime
+        before = runtime.ranks
+        runtime.ranks = {id: one.report.rank for id, one in self._drivers.items() if one.report is not None}
+        return runtime.ranks != before
+
+    def _report(self, place: Place) -> None:
+        """Without a list of the engine, nothing is known."""
+        assigned = self._table.assignments.get(place)
+        if assigned is None or place not in self._table.states or self._table.away:
+            return
+        now_ns, drivers = self._engine.context.now_ns(), {one.replica.key: one for one in self._drivers.values()}
+        members = [
+            _status(one.service, one.key.task, drivers.get(one.key), now_ns)
+            for one in assigned.wanted
+            if one.spec.standbys
+        ]
+        self._engine.context.send(assigned.agent, MembersReport(node=assigned.node, members=tuple(members)))
+
+
+def _place_of(replica: ObservedReplica) -> Place:
+    return replica.key.cluster, replica.node
+
+
+def _status(service: str, task: int, driver: _Driver | None, now_ns: int) -> MemberStatus:
+    if driver is None:
+        return MemberStatus(service=service, task=task)
+    return MemberStatus(
+        service=service,
+        task=task,
+        is_running=True,
+        report=driver.report,
+        silent_ms=(now_ns - driver.heard_ns) // NS_PER_MS,
+        address=driver.replica.member_address,
+    )

@@ -1,0 +1,49 @@
+"""Makes a container a member of a database with standbys: the driver starts the program of the image."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from importlib.resources import files
+from typing import Any
+
+from msgspec.structs import replace
+
+from ... import standbys
+from ...standbys.driver import DRIVER
+from ...state.specs.containers import Healthcheck, MountedFile
+from ..interface import DesiredReplica
+from .networks.local_replicas import MEMBER
+
+STOP_S = 30.0
+"""The shortest time that a member gets to stop. A primary that is killed needs a new copy of the data."""
+
+
+def as_member(wanted: DesiredReplica, image: Mapping[str, Any]) -> DesiredReplica:
+    """`image` is its configuration. As for any container, an entrypoint of the spec also replaces the command of the
+    image."""
+    spec = wanted.spec
+    entrypoint = _words(image.get("Entrypoint")) if spec.entrypoint is None else spec.entrypoint
+    command = spec.command or (_words(image.get("Cmd")) if spec.entrypoint is None else ())
+    driver = MountedFile(target=DRIVER, content=files(standbys).joinpath("postgres.sh").read_text("utf-8"))
+    member = replace(
+        spec,
+        entrypoint=("sh", DRIVER, "run", *entrypoint),
+        command=command,
+        configs=(*spec.configs, driver),
+        container_labels={**spec.container_labels, MEMBER: "1"},
+        healthcheck=Healthcheck(disable=True),
+        stop_signal="SIGTERM",
+        stop_grace_period_s=max(spec.stop_grace_period_s, STOP_S),
+    )
+    return replace(wanted, spec=member)
+
+
+def _words(given: str | list[str] | None) -> tuple[str, ...]:
+    """Podman reports a single word as a text."""
+    return (given,) if isinstance(given, str) else tuple(given or ())
+
+
+def member_address(row: Mapping[str, Any]) -> str:
+    """Where the other members reach this container, which are in the same networks."""
+    networks = (row.get("NetworkSettings") or {}).get("Networks") or {}
+    return next((networks[name]["IPAddress"] for name in sorted(networks) if networks[name]["IPAddress"]), "")

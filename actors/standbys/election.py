@@ -1,0 +1,85 @@
+"""What a leader tells the members of a group, and what it decides from their reports. Knows nothing of PostgreSQL."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Literal
+
+import msgspec
+
+from ..state.values.standbys import FIRST, MEMBERS, Decision, Group, Line, Position
+
+State = Literal["empty", "stopping", "busy", "sealed", "following", "leading", "serving"]
+"""A primary is `leading` until a standby has confirmed its first commit."""
+
+
+class MemberState(msgspec.Struct, frozen=True, array_like=True):
+    """What a member says about itself. Only a sealed one has a `position`."""
+
+    disk: str
+    epoch: int
+    state: State
+    position: Position | None = None
+
+
+class Order(msgspec.Struct, frozen=True, array_like=True):
+    """What a member should be. It ignores orders for another disk, or for an epoch below the highest it has stored.
+
+    found: create or adopt the data, and then serve alone in epoch 0, or be sealed in a later one.
+    """
+
+    disk: str
+    epoch: int
+    verb: Literal["found", "seal", "lead", "follow"]
+    line: Line = ()
+
+
+def order(group: Group, member: int) -> Order:
+    disk = group.disks[member]
+    if member == group.founder and group.line == FIRST:
+        return Order(disk, group.epoch, "found", FIRST)
+    if group.primary is None:
+        return Order(disk, group.epoch, "seal")
+    return Order(disk, group.epoch, "lead" if member == group.primary else "follow", group.line)
+
+
+def decide(group: Group, reports: Mapping[int, MemberState], unwanted: Collection[int] = ()) -> Decision | None:
+    """The leader's next entry. `unwanted` members are silent or should leave; a mistake there is never unsafe."""
+    for member, report in sorted(reports.items()):
+        if report.disk != group.disks[member]:
+            return Decision("register", group.epoch, member, report.disk)
+    seen = max([report.epoch for report in reports.values()], default=0)
+    if seen > group.epoch:
+        return Decision("begin", group.epoch, seen=seen)
+    current = {member: report for member, report in reports.items() if report.epoch == group.epoch}
+    if group.primary is None:
+        return _election(group, current, unwanted)
+    said = current.get(group.primary)
+    is_copied = group.epoch == 0 and any(report.state == "following" for report in current.values())
+    if (said is not None and _has_ended(group, said)) or is_copied or group.primary in unwanted:
+        return Decision("begin", group.epoch)
+    if said is not None and said.state == "serving" and group.epoch and group.founder is not None:
+        return Decision("protect", group.epoch)
+    return None
+
+
+def _has_ended(group: Group, primary: MemberState) -> bool:
+    """Whether it has restarted, and so cannot lead in this epoch again. A founder is empty until it has begun."""
+    if primary.state == "empty":
+        return group.line != FIRST
+    return primary.position is not None and primary.position.line == group.line
+
+
+def _election(group: Group, reports: Mapping[int, MemberState], unwanted: Collection[int]) -> Decision | None:
+    sealed = {member: report.position for member, report in reports.items() if report.position is not None}
+    if group.founder is not None:
+        sealed = {member: at for member, at in sealed.items() if member == group.founder}
+    if len(sealed) < needed(group):
+        return None
+    best = max(sealed, key=lambda member: (sealed[member].rank(), member not in unwanted, -member))
+    return Decision("elect", group.epoch, best, position=sealed[best])
+
+
+def needed(group: Group) -> int:
+    """How many members have to be sealed for an election."""
+    return MEMBERS // 2 + 1 if group.founder is None else 1

@@ -1,0 +1,167 @@
+"""What a leader makes of the members of one database over time: when to replace the primary, and who is told first.
+
+Nothing here is needed for safety. A wrong suspicion costs a pause, never data.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from ..state.values.standbys import MEMBERS, Database, Decision
+from .driver import DriverReport, MemberOrder
+from .election import MemberState, decide, order
+
+SILENT_MS = 2_000
+"""A primary is replaced if its host has not answered for this long, and no standby hears from it either."""
+HANGS_MS = 30_000
+"""The same if its container runs, but its driver says nothing."""
+STOPS_MS = 20_000
+"""For how long standbys keep receiving from a primary that is stopping."""
+HAND_OVER_AGAIN_MS = 30_000
+"""The pause after a handover that has ended with the same primary."""
+
+
+class MemberStatus(msgspec.Struct, frozen=True, kw_only=True):
+    """What an engine knows about the member with this task. `report` is None if its container does not run, or has not
+    said anything yet. silent_ms: since its driver last did. address: that of its container."""
+
+    service: str
+    task: int
+    is_running: bool = False
+    report: DriverReport | None = None
+    silent_ms: int = 0
+    address: str = ""
+
+
+class _Heard(NamedTuple):
+    status: MemberStatus
+    at_ms: int
+
+
+class Watch:
+    """The members of one group, since `now_ms` on the leader's clock. `database` is kept up to date by the caller."""
+
+    def __init__(self, database: Database, now_ms: int) -> None:
+        self.database = database
+        self.since_ms = now_ms
+        """Silence before this time does not count."""
+        self._heard: dict[int, _Heard] = {}
+        self._election = (-1, now_ms)
+        """The last epoch that was seen without a primary, and since when."""
+        self._handed_over: tuple[int | None, int] = (None, now_ms)
+        self._avoided: int | None = None
+        """The primary that the current election should replace."""
+
+    def hear(self, member: int, status: MemberStatus, now_ms: int) -> None:
+        self._heard[member] = _Heard(status, now_ms)
+
+    def keep_only(self, tasks: Collection[int]) -> None:
+        """Forget what members have said that were replaced since."""
+        self._heard = {member: heard for member, heard in self._heard.items() if heard.status.task in tasks}
+
+    # -- what is known
+
+    def status(self, member: int, now_ms: int) -> MemberStatus | None:
+        """None if its host does not answer."""
+        heard = self._heard.get(member)
+        return heard.status if heard is not None and now_ms - heard.at_ms < SILENT_MS else None
+
+    def report(self, member: int, now_ms: int, within_ms: int = HANGS_MS) -> DriverReport | None:
+        """What a member of this group has said last, if that can still be true."""
+        status = self.status(member, now_ms)
+        report = None if status is None or status.silent_ms >= within_ms else status.report
+        return report if report is not None and report.group == self.database.id else None
+
+    def streaming(self, now_ms: int) -> list[int]:
+        """The standbys that hear from the current primary."""
+        reports = {member: self.report(member, now_ms, 2 * SILENT_MS) for member in range(MEMBERS)}
+        epoch = self.database.group.epoch
+        return [member for member, one in reports.items() if one and one.streams and one.said.epoch == epoch]
+
+    def is_complete(self, now_ms: int) -> bool:
+        """Whether the primary serves, and both standbys can confirm its commits."""
+        group = self.database.group
+        primary = None if group.primary is None else self.report(group.primary, now_ms)
+        if primary is None or group.founder is not None or primary.said.epoch != group.epoch:
+            return False
+        return bool(primary.rank) and len(primary.lags) == len(self.streaming(now_ms)) == MEMBERS - 1
+
+    # -- what follows from it
+
+    def decision(self, now_ms: int, leaving: Collection[int], *, is_backed_up: bool) -> Decision | None:
+        """The next entry for the log. `leaving` members should not be the primary. is_backed_up: a backup is reading
+        the volume, for which the primary may be paused."""
+        group, primary = self.database.group, self.database.group.primary
+        unwanted = [*leaving, *([] if self._avoided is None else [self._avoided])]
+        if primary is not None:
+            is_failed = self._has_failed(primary, now_ms, is_paused=is_backed_up)
+            hands_over = not is_backed_up and self._hands_over(primary, leaving, now_ms)
+            self._avoided = primary if is_failed else None
+            # Nobody could take the place of a founder.
+            unwanted = [primary] if (is_failed or hands_over) and group.founder is None else []
+        found = decide(group, self._states(now_ms), unwanted)
+        if found is not None and found.verb == "begin" and primary is not None and primary in leaving:
+            self._handed_over = primary, now_ms
+        if found is not None:
+            return replace(found, address=self._address(found.member)) if found.verb == "elect" else found
+        if primary is not None and self._address(primary) not in ("", self.database.address):
+            return Decision("locate", group.epoch, primary, address=self._address(primary))
+        return None
+
+    def _address(self, member: int) -> str:
+        return self._heard[member].status.address if member in self._heard else ""
+
+    def _states(self, now_ms: int) -> dict[int, MemberState]:
+        """Members of other groups count as empty."""
+        states = {}
+        for member in range(MEMBERS):
+            status = self.status(member, now_ms)
+            if status is not None and status.report is not None and status.silent_ms < HANGS_MS:
+                said = status.report.said
+                states[member] = said if status.report.group == self.database.id else MemberState(said.disk, 0, "empty")
+        return states
+
+    def _has_failed(self, primary: int, now_ms: int, *, is_paused: bool) -> bool:
+        status = self.status(primary, now_ms)
+        if status is not None and status.is_running:
+            return status.silent_ms >= HANGS_MS and not is_paused
+        has_waited = status is not None or now_ms - self.since_ms >= SILENT_MS
+        return has_waited and not self.streaming(now_ms)
+
+    def _hands_over(self, primary: int, leaving: Collection[int], now_ms: int) -> bool:
+        member, at_ms = self._handed_over
+        has_just_tried = member == primary and now_ms - at_ms < HAND_OVER_AGAIN_MS
+        return primary in leaving and len(leaving) < MEMBERS and not has_just_tried and self.is_complete(now_ms)
+
+    def orders(self, now_ms: int) -> dict[int, MemberOrder]:
+        """By member. One that is missing keeps its last order."""
+        database, first = self.database, self._stops_first(now_ms)
+        address = "" if database.group.primary is None else database.address
+        return {
+            member: MemberOrder(
+                group=database.id,
+                member=member,
+                order=order(database.group, member),
+                address=address,
+                password=database.password,
+            )
+            for member, disk in enumerate(database.group.disks)
+            if disk and first in (None, member)
+        }
+
+    def _stops_first(self, now_ms: int) -> int | None:
+        """A former primary that still answers. If the standbys receive everything from it, it needs no new copy."""
+        group = self.database.group
+        if group.primary is not None:
+            return None
+        if self._election[0] != group.epoch:
+            self._election = group.epoch, now_ms
+        for member in range(MEMBERS) if now_ms - self._election[1] < STOPS_MS else ():
+            report = self.report(member, now_ms)
+            if report and member != self._avoided and report.said.state in ("leading", "serving", "stopping"):
+                return member
+        return None

@@ -1,0 +1,147 @@
+"""Keeps a group for each service with standbys, gives its members their hosts, and applies what leaders decide.
+
+A group ends with its service or with the setting. The volume then stays where the last primary was, which has every
+acknowledged commit, so the next group or a single replica continues with that.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ..specs.volumes import Volume
+from ..tables.cluster_tables import ClusterTables, Handlers
+from ..tables.nodes import NodeTable
+from ..tables.services import Service
+from ..tables.volume_places import places_changed
+from ..values.changes import Change
+from ..values.commands import DecideStandbys
+from ..values.number_runs import Mask
+from ..values.records import Outcome
+from ..values.standbys import ADOPTED, MEMBERS, Database, Group, apply, with_item
+
+
+def review(tables: ClusterTables, change: Change) -> None:
+    """Follow what a command has changed about services and nodes."""
+    databases = tables.nodes.databases
+    if not databases and not tables.services.is_watched:
+        return
+    for database in list(databases.values()):
+        service = tables.services.find(database.service)
+        if service is None or not service.spec.standbys or service.volumes != (database.volume,):
+            del databases[database.service]
+            _stop_replicas(tables, change, service)
+        else:
+            _forget_removed_hosts(tables, change, database)
+    for service in tables.services.with_standbys():
+        if service.name not in databases:
+            begin(tables, change, service)
+
+
+def begin(tables: ClusterTables, change: Change, service: Service) -> None:
+    """Start a new group with the data that the volume has now. Standbys stay on their hosts, and copy it."""
+    nodes, [volume] = tables.nodes, service.volumes
+    before = nodes.databases.get(service.name)
+    former = [one for one in before.engines if one is not None] if before else []
+    kept = [one for one in former if one not in nodes.engines_with(volume) and nodes.with_engine(one)]
+    engines = (None, *sorted(kept, key=lambda one: not nodes.is_reachable(one)), None, None)[:MEMBERS]
+    database = Database(service=service.name, volume=volume, number=change.index, group=Group(), engines=engines)
+    nodes.databases[service.name] = database
+    _stop_replicas(tables, change, service)
+
+
+def begin_again(tables: ClusterTables, change: Change, volume: str) -> None:
+    """A user has chosen other data for a volume, which may be that of a database."""
+    if (database := tables.nodes.database_with(volume)) is not None:
+        begin(tables, change, tables.services.known(database.service))
+
+
+def _stop_replicas(tables: ClusterTables, change: Change, service: Service | None) -> None:
+    """Members and other replicas never run side by side, because both would take writes."""
+    if service is not None:
+        replicas = tables.replicas_of(service)
+        running, lost = replicas.on(tables.nodes.ready), replicas.on(~tables.nodes.ready)
+        tables.release(change, running, "tasks-stopped")
+        tables.lose(change, lost)
+    places_changed(tables, change)
+
+
+def _forget_removed_hosts(tables: ClusterTables, change: Change, database: Database) -> None:
+    engines = tuple([one if one is not None and tables.nodes.with_engine(one) else None for one in database.engines])
+    if engines != database.engines:
+        tables.nodes.databases[database.service] = replace(database, engines=engines)
+        places_changed(tables, change)
+
+
+def places_of(nodes: NodeTable, database: Database, member: int) -> Mask:
+    """The nodes on which a member can start: on its host, or else on one without a member. The founder is first."""
+    volume, engine, founder = database.volume, database.engines[member], database.group.founder
+    if member == founder:
+        return nodes.holding(volume)
+    if volume in nodes.moving.restoring or (founder is not None and database.engines[founder] is None):
+        return nodes.only([])
+    if engine is not None:
+        return nodes.using(engine)
+    return free_places(nodes, database)
+
+
+def free_places(nodes: NodeTable, database: Database) -> Mask:
+    """The nodes of hosts that could get a member."""
+    taken = [one for one in database.engines if one is not None]
+    return ~nodes.using(*taken, *nodes.moving.engines_with_leftovers(database.volume))
+
+
+def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool:
+    """A member is about to start in this slot on this node. Returns whether it may. If so, it stays on that engine."""
+    nodes, member = tables.nodes, slot - 1
+    database = nodes.databases.get(service.name)
+    if database is None or not 0 <= member < MEMBERS or not places_of(nodes, database, member)[node]:
+        return False
+    engine = nodes.engine_of(node)
+    if database.engines[member] is None and member == database.group.founder:
+        if nodes.copies(database.volume):
+            database = replace(database, group=ADOPTED)
+        _place_volume(nodes, database, engine)
+    nodes.databases[service.name] = replace(database, engines=with_item(database.engines, member, engine))
+    return True
+
+
+def _place_volume(nodes: NodeTable, database: Database, engine: str) -> None:
+    nodes.volumes[database.volume] = Volume(name=database.volume, engines=(engine,), is_used=True, is_chosen=True)
+
+
+def decide(tables: ClusterTables, change: Change, command: DecideStandbys) -> Outcome:
+    """Apply a step of the protocol."""
+    nodes, decision = tables.nodes, command.decision
+    before = nodes.databases.get(command.service)
+    is_current = before is not None and (before.number, before.group.epoch) == (command.number, decision.epoch)
+    if before is None or not is_current or before.volume in nodes.moving.restoring:
+        return Outcome(duplicate=True)
+    engine = before.engines[decision.member]
+    if decision.verb == "release":
+        return _release(tables, change, before, decision.member)
+    if decision.verb == "elect" and engine is None:
+        return Outcome(duplicate=True)  # Its host has been removed.
+    database = replace(before, group=apply(before.group, decision), secret=before.secret or decision.disk)
+    if decision.address and database.group.primary == decision.member:
+        database = replace(database, address=decision.address)
+    nodes.databases[command.service] = database
+    if before.group.primary is None and database.group.primary is not None and engine is not None:
+        _place_volume(nodes, database, engine)
+        places_changed(tables, change)
+        node = nodes.with_engine(engine)[0].name
+        change.emit("primary-elected", service=command.service, slot=decision.member + 1, name=node)
+    return Outcome(services=True)
+
+
+def _release(tables: ClusterTables, change: Change, database: Database, member: int) -> Outcome:
+    """A standby gives up its host. Its copy of the volume stays there."""
+    if database.group.founder is not None or database.group.primary in (None, member):
+        return Outcome(duplicate=True)
+    tables.nodes.databases[database.service] = replace(database, engines=with_item(database.engines, member, None))
+    replicas = tables.replicas_of(tables.services.known(database.service))
+    tables.release(change, replicas.in_slots([member + 1]), "tasks-stopped")
+    places_changed(tables, change)
+    return Outcome(services=True)
+
+
+HANDLERS: Handlers = {DecideStandbys: decide}

@@ -1,0 +1,121 @@
+"""What the log knows about a database with standbys: which of its three members may take writes.
+
+A commit is acknowledged once the primary and one standby have it on their disks. The log begins an epoch; members that
+hear of it are *sealed*, and say how much they have; the longest of two sealed members leads. Any two members include
+one that has each acknowledged commit, and leave the former primary nobody to confirm its commits. No clock is involved
+in that: timeouts only decide when to try. docs/decisions/standbys.md has the reasons.
+"""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from typing import Literal, TypeVar
+
+import msgspec
+from msgspec.structs import replace
+
+MEMBERS = 3
+"""They are numbered from 0. Member 0 runs in slot 1 of its service."""
+Line = tuple[tuple[int, int], ...]
+"""The ancestry of a history: its epochs, each with the offset at which it began."""
+FIRST: Line = ((0, 0),)
+EPOCHS_SKIPPED = 1_000
+"""The distance to the epochs of members that are ahead of a restored log. Those not heard yet may be further ahead."""
+
+_Item = TypeVar("_Item")
+
+
+class Position(msgspec.Struct, frozen=True, array_like=True):
+    """How much a member has. `line` ends with the epoch of its last record."""
+
+    line: Line
+    offset: int
+
+    def rank(self) -> tuple[int, int]:
+        return self.line[-1][0], self.offset
+
+
+class Group(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """The state of the protocol. `disks` are random IDs, which are new whenever a member finds its volume empty.
+    `founder` has the only copy until a standby has confirmed a commit for the first time."""
+
+    epoch: int = 1
+    primary: int | None = None
+    line: Line = FIRST
+    disks: tuple[str, ...] = ("",) * MEMBERS
+    founder: int | None = 0
+
+
+ADOPTED = Group(epoch=0, primary=0)
+"""A database that existed before. In epoch 0 it serves alone, as it always has, while the others copy it."""
+
+
+class Decision(msgspec.Struct, frozen=True, array_like=True):
+    """A step of a leader. Those of another epoch have no effect, so they may be late or repeated.
+
+    register: the `member` has this `disk`. begin: the next epoch, or one far above `seen`. elect: the `member` leads
+    from this `position`. protect: a standby has confirmed a commit. locate: the primary has this `address`. release:
+    the `member` starts again on another host.
+    """
+
+    verb: Literal["register", "begin", "elect", "protect", "locate", "release"]
+    epoch: int
+    member: int = 0
+    disk: str = ""
+    position: Position | None = None
+    address: str = ""
+    seen: int = 0
+
+
+def apply(group: Group, decision: Decision) -> Group:
+    """The group after a decision. Addresses and hosts are no part of the protocol."""
+    epoch, member, at = decision.epoch, decision.member, decision.position
+    if epoch != group.epoch:
+        return group
+    if decision.verb == "register":
+        known = replace(group, disks=with_item(group.disks, member, decision.disk))
+        # The former disk may still confirm commits somewhere. With it, there would be four members.
+        is_successor = epoch > 0 and group.disks[member] not in ("", decision.disk)
+        return apply(known, Decision("begin", epoch)) if is_successor else known
+    if decision.verb == "begin":
+        return replace(group, epoch=decision.seen + EPOCHS_SKIPPED if decision.seen else epoch + 1, primary=None)
+    if decision.verb == "elect" and group.primary is None and at is not None:
+        return replace(group, primary=member, line=(*at.line, (epoch, at.offset)))
+    if decision.verb == "protect":
+        return replace(group, founder=None)
+    return group
+
+
+def with_item(items: tuple[_Item, ...], member: int, item: _Item) -> tuple[_Item, ...]:
+    return *items[:member], item, *items[member + 1 :]
+
+
+class Database(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """A service with standbys. Its `volume` has the same name on the `engines` of all members. That of a member
+    without a host is None. The place of the volume is the engine of the last primary.
+
+    number: the log entry with which the group began. address: that of the primary's container. secret: from the first
+    disk ID, which only the kernel of a member knew.
+    """
+
+    service: str
+    volume: str
+    number: int
+    group: Group
+    engines: tuple[str | None, ...]
+    address: str = ""
+    secret: str = ""
+
+    @property
+    def id(self) -> str:
+        """Members recognise a new group by this. Later groups have higher ones."""
+        return f"{self.number:012x}{_derived('id', self.secret)[:8]}"
+
+    @property
+    def password(self) -> str:
+        """For replication."""
+        return _derived("password", self.secret)[:32]
+
+
+def _derived(purpose: str, secret: str) -> str:
+    return sha256(f"{purpose} {secret}".encode()).hexdigest()
