@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 import msgspec
 
@@ -28,6 +28,7 @@ def offer_of(reply_to: str, ports: tuple[PublishedPort, ...], state: ProxyState)
             port=port.port,
             is_served=bool(port.backends),
             number=numbers.get(port_key(port), 0),
+            rank=port.rank,
         )
         for port in ports
     ]
@@ -61,7 +62,7 @@ class PortsElsewhere:
     ) -> tuple[PublishedPort, ...]:
         """All ports to listen on: those with replicas on this host, followed by those of the other `hosts`. Each lists
         the other hosts that have healthy replicas. `own` is what this host reports. Ports without a fixed number wait
-        for the one that their hosts choose.
+        for the one that their hosts choose. Only its latest primary serves a service with standbys.
         """
         offers = self.offers(hosts, now_ns)
         silent = [host for host in offers if now_ns - self._heard[host][0] > ns_from_s(SILENT_S)]
@@ -79,9 +80,17 @@ class PortsElsewhere:
         joined: dict[PortKey, PublishedPort] = {port_key(one): one for one in ports}
         for port in listed:
             joined.setdefault(port_key(port), PublishedPort(cluster=port.cluster, service=port.service, port=port.port))
-        gates, numbers = _gates(offers.values()), agreed_numbers([own, *offers.values()])
+        # A silent host may still report the primary of a service that was removed, and whose successor has lower ranks.
+        ranks = _highest_ranks(_ports_of(*offers.values())) | _highest_ranks(awake)
+        gates, numbers = _gates(offers.values(), ranks), agreed_numbers([own, *offers.values()])
         return tuple(
-            msgspec.structs.replace(one, elsewhere=tuple(gates.get(key, ())), number=numbers.get(key, 0))
+            msgspec.structs.replace(
+                one,
+                backends=one.backends if one.rank == ranks.get(key, "") else (),
+                elsewhere=tuple(gates.get(key, ())),
+                number=numbers.get(key, 0),
+                rank=ranks.get(key, ""),
+            )
             for key, one in joined.items()
             if one.port.published or key in numbers or one in ports
         )
@@ -91,11 +100,16 @@ def _ports_of(*offers: OfferPorts) -> list[OfferedPort]:
     return [port for offer in offers for port in (*offer.ports, *offer.more)]
 
 
-def _gates(offers: Iterable[OfferPorts]) -> dict[PortKey, list[Gate]]:
-    """The hosts with healthy replicas behind each port."""
+def _highest_ranks(ports: Iterable[OfferedPort]) -> dict[PortKey, str]:
+    """Of the ports that are served. The rank is empty without standbys."""
+    return {port_key(port): port.rank for port in sorted(ports, key=lambda one: one.rank) if port.is_served}
+
+
+def _gates(offers: Iterable[OfferPorts], ranks: Mapping[PortKey, str]) -> dict[PortKey, list[Gate]]:
+    """The hosts with healthy replicas of these ranks behind each port."""
     found: dict[PortKey, list[Gate]] = {}
     for offer in offers:
         for port in _ports_of(offer):
-            if port.is_served and offer.gate is not None:
+            if port.is_served and port.rank == ranks[port_key(port)] and offer.gate is not None:
                 found.setdefault(port_key(port), []).append(offer.gate)
     return found

@@ -47,6 +47,8 @@ class PublishedPort(Message, frozen=True, kw_only=True, gc=False):
     """Other hosts with such replicas, which get the clients while none answers here."""
     number: int = 0
     """For a port without a fixed number: the one that it has on other hosts. 0: choose one."""
+    rank: str = ""
+    """For a service with standbys: the rank of the primary that serves it, see `Runtime.ranks`."""
 
 
 class PortStatus(Message, frozen=True, kw_only=True, gc=False):

@@ -238,6 +238,7 @@ class ProxyProcess:
             "protocol": port.port.protocol,
             "replicas": [(backend.host, backend.port, backend.proxy_protocol) for backend in port.backends],
             "name": _full_name(port),
+            "rank": port.rank,
             "elsewhere": [
                 (gate.host, gate.port, gate.key, *([gate.certificate] if self._encrypts() else []))
                 for gate in port.elsewhere

@@ -357,7 +357,8 @@ def _joined(said: list[ServePorts]) -> tuple[PublishedPort, ...]:
     for port in (port for serve in said for port in serve.ports):
         before = joined.get(port_key(port))
         backends = port.backends if before is None else before.backends + port.backends
-        joined[port_key(port)] = msgspec.structs.replace(port, backends=backends)
+        rank = port.rank if before is None else max(before.rank, port.rank)
+        joined[port_key(port)] = msgspec.structs.replace(port, backends=backends, rank=rank)
     return tuple(joined.values())
 
 

@@ -6,7 +6,7 @@ has removed it and it has answered its requests, so updates lose no request.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from ...runtimes.interface import DesiredReplica, ObservedReplica
 from ...state.specs.domains import address_of
@@ -23,12 +23,15 @@ _Address = tuple[str, int]
 
 
 def published_ports(
-    replicas: Iterable[tuple[DesiredReplica, ObservedReplica | None]],
+    replicas: Iterable[tuple[DesiredReplica, ObservedReplica | None]], ranks: Mapping[str, str]
 ) -> tuple[PublishedPort, ...]:
     """The ports with mode `ingress` of these replicas. A replica that is not healthy (None) has its port, but does
-    not serve it."""
+    not serve it. `ranks`: see `Runtime.ranks`."""
     found: dict[tuple[str, str, HostPort], list[Backend]] = {}
+    primaries: dict[tuple[str, str], str] = {}
     for wanted, seen in replicas:
+        if seen is not None and (rank := ranks.get(seen.id)):
+            primaries[wanted.key.cluster, wanted.service] = rank
         for port in wanted.spec.ports:
             if port.mode != "ingress":
                 continue
@@ -38,7 +41,13 @@ def published_ports(
             if seen is not None and seen.address and outside:
                 backends.append(Backend(host=seen.address, port=outside, proxy_protocol=port.proxy_protocol))
     return tuple(
-        PublishedPort(cluster=cluster, service=service, port=port, backends=tuple(sorted(backends)))
+        PublishedPort(
+            cluster=cluster,
+            service=service,
+            port=port,
+            backends=tuple(sorted(backends)),
+            rank=primaries.get((cluster, service), ""),
+        )
         for (cluster, service, port), backends in sorted(found.items(), key=lambda item: item[0][:2])
     )
 

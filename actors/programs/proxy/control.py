@@ -2,7 +2,7 @@
 
 {"ask": "serve", "is_complete": true, "ports": [
     {"hosts": ["127.0.0.1"], "port": 8080, "protocol": "tcp", "replicas": [["172.17.0.2", 80, false]],
-     "name": "0/web/8080", "elsewhere": [["10.0.0.2", 7998, "KEY", "PEM"]], "preferred": 0}],
+     "name": "0/web/8080", "elsewhere": [["10.0.0.2", 7998, "KEY", "PEM"]], "preferred": 0, "rank": ""}],
  "gate": {"host": "10.0.0.1", "port": 7998, "key": "KEY", "certificate": "PEM", "private_key": "PEM"}, "memo": "..."}
 {"ports": [{"port": 8080, "problem": ""}], "leaving": [], "gate": ["10.0.0.1", 7998]}      in the order of the request
 
@@ -14,7 +14,8 @@
 Port 0 selects a free port: if possible, the preferred one. A replica is a host, a port, and whether it expects the
 PROXY protocol. While none answers, clients are forwarded to other hosts (`elsewhere`), which know the port by its
 name. `gate` is where this host accepts theirs, for TCP and UDP; null changes nothing. Hosts with earlier
-versions are listed without a certificate.
+versions are listed without a certificate. When the `rank` of a port rises, its service has a new primary, and the
+clients of all other replicas are reset; older versions ignore or omit it.
 """
 
 from __future__ import annotations
@@ -168,6 +169,8 @@ class OpenPorts:
             for host, at, key, *certificate in wanted["elsewhere"]
         ]
         port.serve(_replicas(wanted) + elsewhere)
+        if isinstance(port, StreamPort) and (rank := wanted.get("rank")):
+            port.follow_primary(rank)
         return {"port": number, "problem": ""}
 
     def probe(self) -> None:

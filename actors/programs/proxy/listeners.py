@@ -130,6 +130,7 @@ class StreamPort:
         self.connect = self._dialer.connect
         self.replicas = self._dialer.replicas
         self._shared = shared
+        self._rank = ""
         self._acceptors = [Acceptor(shared, self._accepted, one) for one in sockets]
 
     def _accepted(self, client: socket.socket) -> None:
@@ -148,6 +149,14 @@ class StreamPort:
                     # Browsers open connections in advance. These will use a replica that still exists.
                     connection.move()
         self.reroute()
+
+    def follow_primary(self, rank: str) -> None:
+        """The current replica is the primary with this rank. Earlier ones will not answer their clients."""
+        if rank > self._rank:
+            for replica in self.replicas.leaving:
+                for connection in tuple(replica.sessions):
+                    connection.abort()
+        self._rank = rank
 
     def reroute(self) -> None:
         """Take clients away from silent replicas, and from other hosts if there are replicas here."""

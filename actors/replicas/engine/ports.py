@@ -46,7 +46,7 @@ class EnginePorts:
             return
         unknown = self._table.incomplete_clusters() if context.now_ns() < self._waits_until_ns else []
         wanted = [one for one in self._table.wanted.values() if one.spec.ports and one.key.cluster not in unknown]
-        ports = published_ports([(one, self._server(one)) for one in wanted])
+        ports = published_ports([(one, self._server(one)) for one in wanted], self._engine.runtime.ranks)
         # Nothing is known until the first cluster has reported which of its nodes run here.
         is_complete = bool(self._table.here) and not unknown
         ref = self._serving.tell(ports, is_complete)

@@ -50,6 +50,21 @@ def test_a_silent_host_keeps_its_clients_as_long_as_the_service_exists() -> None
     assert join(elsewhere, "bc", silent_ns) == (), "the service was removed after its replicas had moved"
 
 
+def test_only_the_latest_primary_gets_clients() -> None:
+    def served(now_ns: int, *own: PublishedPort) -> tuple[object, ...]:
+        (port,) = join(elsewhere, "bc", now_ns, *own)
+        return port.backends, port.elsewhere, port.rank
+
+    first, second, third = (msgspec.structs.replace(SERVED, rank=rank) for rank in "123")
+    elsewhere, silent_ns = PortsElsewhere(), ns_from_s(SILENT_S) + 1
+    elsewhere.hear("b", offer(B, first), 0)
+    elsewhere.hear("c", offer(C, second), 0)
+    assert served(0) == served(0, first) == served(silent_ns, EMPTY) == ((), (C,), "2")
+    assert served(0, third) == ((REPLICA,), (), "3")
+    elsewhere.hear("b", offer(B, first), silent_ns)
+    assert served(silent_ns) == ((), (B,), "1"), "the service may have been created again"
+
+
 def test_a_silent_host_does_not_keep_a_port_from_the_next_service() -> None:
     elsewhere, successor = PortsElsewhere(), published(REPLICA, published=8080, service="other")
     elsewhere.hear("b", offer(B, SERVED), 0)

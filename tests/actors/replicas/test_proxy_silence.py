@@ -35,9 +35,11 @@ class Host:
         self.number = 0
         self.gate: list[Any] = []
 
-    def serve(self, *replicas: tuple[str, int], to: tuple[Host, ...] = (), protocol: str = "tcp") -> None:
+    def serve(
+        self, *replicas: tuple[str, int], to: tuple[Host, ...] = (), protocol: str = "tcp", rank: str = ""
+    ) -> None:
         port = {"hosts": ["127.0.0.1"], "port": self.number, "protocol": protocol, "name": "web", "preferred": 0}
-        port |= {"replicas": [(*one, False) for one in replicas], "elsewhere": [one.gate for one in to]}
+        port |= {"replicas": [(*one, False) for one in replicas], "elsewhere": [one.gate for one in to], "rank": rank}
         gate = {"host": "127.0.0.1", "port": 0, "key": "key"}
         gate |= {"certificate": self.certificate, "private_key": self._private_key}
         answer = self.ports.answer({"ask": "serve", "is_complete": True, "ports": [port], "gate": gate})
@@ -182,6 +184,23 @@ def test_other_clients_of_an_unreachable_host_are_reset(hosts: Hosts, request_: 
     with pytest.raises(ConnectionResetError):
         hosts.read(asking)
     assert not hosts.on_second.is_asked()
+
+
+@pytest.mark.parametrize("is_local", [False, True])
+def test_idle_clients_of_a_primary_are_reset_as_soon_as_there_is_a_later_one(hosts: Hosts, is_local: bool) -> None:
+    if is_local:
+        hosts.door.serve(address(hosts.on_first), rank="2")
+    else:
+        hosts.door.serve(to=(hosts.first,), rank="2")
+    asking, accepted = hosts.answered(b"begin", b"done")
+    hosts.door.serve()  # It is paused, and a silent host still reports an earlier one.
+    hosts.door.serve(to=(hosts.second,), rank="1")
+    accepted.sendall(b"notice")
+    assert hosts.read(asking) == b"notice"
+    hosts.first.cut()
+    hosts.door.serve(to=(hosts.second,), rank="3")
+    with pytest.raises(ConnectionResetError):
+        hosts.read(asking)
 
 
 def test_a_host_that_is_only_starved_may_finish_its_answer(hosts: Hosts) -> None:
