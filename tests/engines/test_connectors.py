@@ -10,7 +10,11 @@ from conftest import ENGINES, clear, engine_socket
 from engine_case import HOME, needs_python, output, seen, until, wanted
 from msgspec.structs import replace
 
-from raftyard.actors.runtimes.containers.networks import connector_container, connector_request
+from raftyard.actors.runtimes.containers.networks import (
+    connector_container,
+    connector_request,
+    local_replicas,
+)
 from raftyard.actors.runtimes.containers.networks.shared_addresses import Mode, NetworkPlace
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.state.specs.containers import Network, Subnet
@@ -123,6 +127,20 @@ def test_the_address_of_a_service_on_a_single_host_outlasts_its_replica_and_the_
     runtime.remove(old)
     monkeypatch.setattr(connector_container, "program_of", lambda _: "the next version")
     until(lambda: printed(runtime, front, f"wget -q -T 1 -O - http://{address}") == new[:12])
+
+
+@needs_python
+def test_the_next_connector_knows_the_primary_before_raftyard_does(
+    runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(TwoHosts, "others", False)
+    monkeypatch.setattr(TwoHosts, "mode", "encrypted")
+    monkeypatch.setattr(local_replicas, "MEMBER", local_replicas.NAMES)  # All replicas are members.
+    serves = ("sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp")
+    standby, primary = [runtime.create(wanted(task, *serves, image="busybox:1", kind="container")) for task in (1, 2)]
+    for runtime.ranks in ({standby: "", primary: "1"}, {}):
+        until(lambda: printed(runtime, standby, "wget -q -T 1 -O - http://web") == primary[:12])
+        monkeypatch.setattr(connector_container, "program_of", lambda _: "the next version")
 
 
 @needs_python
