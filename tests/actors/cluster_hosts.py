@@ -65,6 +65,7 @@ class ClusterHosts:
     """Hosts by their ids; `a` founds the cluster."""
 
     raft = RaftConfig()
+    step_s = STEP_S
 
     def __init__(
         self,
@@ -200,8 +201,8 @@ class ClusterHosts:
     # -- time
 
     def step(self) -> None:
-        """A millisecond for everybody."""
-        self.now_s += STEP_S
+        """A millisecond for everybody, unless a subclass has longer steps."""
+        self.now_s += self.step_s
         arriving, self.under_way = self.under_way, []
         there = {identity(name): host for name, host in self.hosts.items()}
         for sender, place, frame in arriving:
@@ -221,7 +222,7 @@ class ClusterHosts:
                 self._run_host(name, host.system)
 
     def _run_host(self, name: str, system: Virtual) -> None:
-        system.run(STEP_S)
+        system.run(self.step_s)
 
     def run(self, for_s: float) -> None:
         until = self.now_s + for_s

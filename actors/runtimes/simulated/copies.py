@@ -8,6 +8,7 @@ from itertools import chain
 import msgspec
 
 from ..interface import ReplicaKey
+from .database_data import DatabaseData
 from .volumes import SimulatedVolume
 
 _COPY_STEPS = 50
@@ -27,7 +28,7 @@ class SimulatedReader:
 
     def _round(self) -> Iterator[tuple[bytes, bytes] | None]:
         yield from [None] * _COPY_STEPS
-        yield b"d", msgspec.msgpack.encode(list(self._volume.written_ns.items()))
+        yield b"d", msgspec.msgpack.encode((list(self._volume.written_ns.items()), self._volume.database))
         yield b".", b""
 
     def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
@@ -44,8 +45,8 @@ class SimulatedWriter:
         self._volume = volume
 
     def write(self, data: bytes) -> None:
-        written = msgspec.msgpack.decode(data, type=list[tuple[ReplicaKey, int]])
-        self._volume.written_ns = dict(written)
+        written, database = msgspec.msgpack.decode(data, type=tuple[list[tuple[ReplicaKey, int]], DatabaseData])
+        self._volume.written_ns, self._volume.database = dict(written), database
 
     def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
         return b".", b""

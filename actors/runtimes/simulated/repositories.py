@@ -34,6 +34,8 @@ class SimulatedRepositories:
     ) -> Steps[tuple[Snapshot, ...] | None]:
         """See `RuntimeVolumes.back_up`. `volumes` are those of the engine."""
         to = task.settings.to
+        if task.kind == "backup" and task.settings.pause and task.volume in volumes:
+            volumes[task.volume].paused_until_ns = now_ns() + ns_from_s(self.takes_s.get(task.kind, 0))
         yield from _wait(task, self.takes_s.get(task.kind, 0), now_ns)
         if task.kind == "prepare":
             return None
@@ -56,7 +58,7 @@ class SimulatedRepositories:
             present = volumes.setdefault(task.volume, SimulatedVolume())
             if present.written_ns:
                 self._add(task, present, now_ns(), is_replaced=True)
-            present.written_ns = dict(found.written_ns)
+            present.written_ns, present.database = dict(found.written_ns), found.database
         return None if task.kind == "check" else tuple(known)
 
     def _add(self, task: BackupTask, data: SimulatedVolume, now_ns: int, *, is_replaced: bool) -> None:

@@ -21,6 +21,7 @@ import msgspec
 
 from ...messages import ChannelTarget
 from ...raft.events import RandomStream
+from ...standbys.driver import TALK
 from ...state.specs.domains import DEFAULT_PORT
 from ...state.specs.service import ServiceSpec
 from ...units import NS_PER_MS, NS_PER_S
@@ -34,13 +35,15 @@ from ..interface import (
     ImageHere,
     MachineUsage,
     ObservedReplica,
+    OpenEnd,
     OutputLine,
     PortCheck,
     ReplicaKey,
     ReplicaUsage,
 )
 from ..last_output import LINES
-from .commands import SimulatedEnd, SimulatedReplicas
+from .commands import SimulatedReplicas
+from .databases import SimulatedDatabases
 from .images import SimulatedImages
 from .steps import Step, Steps
 from .volume_store import SimulatedVolumes
@@ -91,6 +94,7 @@ class _Replica(msgspec.Struct, kw_only=True, eq=False):
     why: str = ""
     output: tuple[OutputLine, ...] = ()
     """Writes a line when it starts, and another one with the reason when it ends."""
+    member_address: str = ""
 
 
 class SimulatedEngine:
@@ -118,6 +122,9 @@ class SimulatedEngine:
             self._check_responds,
             lambda: [replica.wanted for replica in self._replicas.values()],
             lambda: self._now_ns,
+        )
+        self.databases = SimulatedDatabases(
+            self.volumes, lambda: {id: one.wanted for id, one in self._replicas.items() if one.state == "running"}
         )
         self._writes: dict[str, tuple[ReplicaKey, list[SimulatedVolume]]] = {}
         """To which volumes running replicas write, by their IDs."""
@@ -255,6 +262,7 @@ class SimulatedEngine:
                         thing.error = error
             self._now_ns = now_ns
             self._write()
+            self.databases.advance(now_ns)
 
     def _at(self, t_ns: int, thing: PendingStep | _Replica) -> None:
         self._sequence += 1
@@ -289,6 +297,7 @@ class SimulatedEngine:
             case "start":
                 self._begin_to_run(replica)
             case "stop" if replica.state == "running" and not replica.ignores_stop:
+                self.databases.end(replica.id, is_clean=True)
                 self._end(replica, 0, "it was told to stop")
             case "kill" if replica.state == "running":
                 self._end(replica, KILLED)
@@ -335,6 +344,8 @@ class SimulatedEngine:
         written = self.volumes.written_by(replica.wanted)
         if written:
             self._writes[replica.id] = key, written
+        if replica.wanted.spec.standbys:
+            replica.member_address = self.databases.start(replica.id, replica.wanted)
         replica.output = (OutputLine(time_ns=self._now_ns, text="started"),)
         if behaviour.run_s is not None:
             replica.exit_code = behaviour.exit_code
@@ -345,6 +356,7 @@ class SimulatedEngine:
         replica.state, replica.exit_code, replica.ended_ns = "ended", exit_code, self._now_ns
         self._write()
         self._writes.pop(replica.id, None)
+        self.databases.end(replica.id, is_clean=False)
         if exit_code == 0 and not why:
             slot = replica.wanted.service, replica.wanted.slot, replica.wanted.version
             self.completed[slot] = self.completed.get(slot, 0) + 1
@@ -369,12 +381,14 @@ class SimulatedEngine:
 
     # -- channels -------------------------------------------------------------------------------------------------
 
-    def open_channel(self, seen: ObservedReplica, target: ChannelTarget, buffers: ChannelBuffers) -> SimulatedEnd:
+    def open_channel(self, seen: ObservedReplica, target: ChannelTarget, buffers: ChannelBuffers) -> OpenEnd:
         """See `Runtime`."""
         with self._lock:
             self._check_responds()
             if seen.id not in self._replicas or self._replicas[seen.id].state != "running":
                 raise EngineRefused(f"{seen.service}.{seen.slot} is not running")
+            if target.command == TALK and seen.id in self.databases.members:
+                return self.databases.talk(seen.id, buffers)
         return SimulatedReplicas().open_channel(seen, target, buffers)
 
     def _check_responds(self) -> None:
@@ -402,6 +416,7 @@ class SimulatedEngine:
                         pass
                 thing.error = EngineAway("the simulated engine has ended")
             self._away_until_ns = now_ns + round(away_s * NS_PER_S)
+            self.databases.close_channels()
             if loses_replicas:
                 self.kill(now_ns, len(self._replicas), "the engine ended", exit_code)
             self._stopped_ns.append(now_ns)
@@ -432,6 +447,7 @@ class SimulatedEngine:
                 return None
             replica = self._replicas.pop(running[self._draw(len(running))])
             self._writes.pop(replica.id, None)
+            self.databases.end(replica.id, is_clean=False)
             replica.state = "ended"
             return replica.wanted.key
 
@@ -474,4 +490,6 @@ def _seen(replica: _Replica) -> ObservedReplica:
             [(port.target or port.published, 20_000 + int(replica.id[1:])) for port in wanted.spec.ports]
         ),
         grace_s=wanted.spec.stop_grace_period_s,
+        is_member=bool(wanted.spec.standbys),
+        member_address=replica.member_address,
     )

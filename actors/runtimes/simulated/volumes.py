@@ -7,17 +7,20 @@ import msgspec
 from ...state.specs.directories import is_data, normalized
 from ..interface import DesiredReplica, ReplicaKey, SlotData
 from ..resource_names import volume_name
+from .database_data import DatabaseData
 
 
 class SimulatedVolume(msgspec.Struct, kw_only=True):
     """The data of a volume. Replicas write to it all the time while they run.
 
     written_ns: until when each replica has written, in the order in which they began. history: that of its backups,
-    once it has any.
+    once it has any. paused_until_ns: a backup has paused its replicas, which only members of databases notice.
     """
 
     written_ns: dict[ReplicaKey, int] = {}
+    database: DatabaseData = DatabaseData()
     history: str = ""
+    paused_until_ns: int = 0
 
     def contains(self, other: SimulatedVolume) -> bool:
         """Whether nothing that was written to the other copy is missing here."""
@@ -25,7 +28,7 @@ class SimulatedVolume(msgspec.Struct, kw_only=True):
 
     def copy(self) -> SimulatedVolume:
         """The data as it is now."""
-        return SimulatedVolume(written_ns=dict(self.written_ns))
+        return SimulatedVolume(written_ns=dict(self.written_ns), database=self.database)
 
 
 def named_volumes(wanted: DesiredReplica, *, written: bool = False) -> tuple[str, ...]:

@@ -1,0 +1,37 @@
+"""Connects the simulated databases of several engines with each other, and with their clients."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable
+from threading import RLock
+
+from .database_data import Ledger
+
+
+class DatabaseNetwork:
+    """reaches: whether two hosts are connected. copy_s: how long a full copy of a database takes."""
+
+    def __init__(self, reaches: Callable[[str, str], bool] = lambda one, other: True) -> None:
+        self.reaches = reaches
+        self.copy_s = 0.5
+        self.lock = RLock()
+        self.members: dict[str, object] = {}
+        """Those that run, by address."""
+        self.ledgers: defaultdict[str, Ledger] = defaultdict(Ledger)
+        """By volume."""
+        self.copies = 0
+        """The number of complete copies."""
+        self._numbers = 0
+
+    def new_number(self) -> int:
+        """For records, disks and addresses."""
+        self._numbers += 1
+        return self._numbers
+
+    def new_address(self) -> str:
+        return f"fd00::{self.new_number():x}"
+
+    def broken(self) -> list[str]:
+        """The violations in all databases."""
+        return [f"{volume}: {one}" for volume, ledger in self.ledgers.items() for one in ledger.broken]

@@ -1,0 +1,98 @@
+"""The databases on one simulated engine: members of those with standbys, and plain replicas with a volume."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from ...units import NS_PER_MS
+from ..channel_buffers import ChannelBuffers
+from ..interface import DesiredReplica
+from .database_network import DatabaseNetwork
+from .member import SimulatedMember
+from .member_channel import MemberChannel
+from .volume_store import SimulatedVolumes
+from .volumes import named_volumes
+
+STEP_NS = 20 * NS_PER_MS
+"""The shortest time between two steps of a member. The engine advances at least every 50 ms."""
+
+
+class SimulatedDatabases:
+    """`running` returns the engine's running replicas by ID."""
+
+    def __init__(self, volumes: SimulatedVolumes, running: Callable[[], dict[str, DesiredReplica]]) -> None:
+        self._volumes = volumes
+        self._running = running
+        self._network = DatabaseNetwork()
+        self._host = ""
+        self.members: dict[str, SimulatedMember] = {}
+        """Those that run, by the ID of their replica."""
+        self._channels: dict[str, MemberChannel] = {}
+        self._stepped_ns = 0
+
+    def join(self, network: DatabaseNetwork, host: str) -> None:
+        """Reach the members on other engines, under this name. Call it before any replica starts."""
+        self._network, self._host = network, host
+
+    def write(self, volume: str) -> None:
+        """A client commits in each replica with this volume that admits it, whatever the name of its service says."""
+        with self._network.lock:
+            for id, wanted in self._running().items():
+                if volume not in named_volumes(wanted, written=True):
+                    continue
+                if id in self.members:
+                    self.members[id].write()
+                else:
+                    self._write_alone(volume)
+
+    def _write_alone(self, volume: str) -> None:
+        stored, ledger = self._volumes.named[volume], self._network.ledgers[volume]
+        ledger.show(f"the replica on {self._host}", stored.database.records, 0)
+        records = (*stored.database.records, self._network.new_number())
+        stored.database = replace(stored.database, records=records)
+        ledger.show(f"the replica on {self._host}", records, len(records))
+        ledger.acknowledged += 1
+
+    # -- for the engine
+
+    def start(self, id: str, wanted: DesiredReplica) -> str:
+        """A member starts. Returns its address."""
+        network, name = self._network, named_volumes(wanted, written=True)[0]
+        with network.lock:
+            member = SimulatedMember(network, self._host, self._volumes.named[name], network.ledgers[name])
+            self.members[id] = network.members[member.address] = member
+        return member.address
+
+    def end(self, id: str, *, is_clean: bool) -> None:
+        """Any replica has ended."""
+        if (member := self.members.pop(id, None)) is not None:
+            with self._network.lock:
+                member.stop(is_clean=is_clean)
+                del self._network.members[member.address]
+            self._close_channel(id)
+
+    def talk(self, id: str, buffers: ChannelBuffers) -> MemberChannel:
+        """The new channel replaces an earlier one."""
+        self._close_channel(id)
+        self._channels[id] = MemberChannel(self.members[id], buffers)
+        return self._channels[id]
+
+    def _close_channel(self, id: str) -> None:
+        if id in self._channels:
+            self._channels.pop(id).close()
+
+    def close_channels(self) -> None:
+        """The engine has ended."""
+        for id in list(self._channels):
+            self._close_channel(id)
+
+    def advance(self, now_ns: int) -> None:
+        if not self.members or now_ns - self._stepped_ns < STEP_NS:
+            return
+        self._stepped_ns = now_ns
+        with self._network.lock:
+            for id, member in self.members.items():
+                if member.step(now_ns) and id in self._channels:
+                    self._channels[id].report(now_ns)
