@@ -151,6 +151,33 @@ class DomainList(TypedDict):
     results: list[DomainStatus]
 
 
+class MemberView(TypedDict):
+    """A replica of a database with standbys."""
+
+    slot: int
+    node: str | None
+    """The name of its node. None while it has no host."""
+    task: int | None
+    role: Literal["primary", "standby"]
+    state: str
+    """serving: it admits clients. streaming: it receives the changes of the primary. copying: it makes a full copy.
+    electing: it takes part in an election. hanging: it runs, but reports nothing. blocked: it cannot get the data.
+    unreachable: its host does not respond. waiting: no node can run it. unknown: the cluster has a new leader. Also
+    connecting, starting, stopping and stopped."""
+    lag_bytes: int | None
+    """How much of the primary's WAL a standby has yet to store. None unless it can confirm commits."""
+
+
+class StandbysView(TypedDict):
+    """How a database with standbys is doing."""
+
+    primary: str | None
+    """The name of the node whose replica accepts writes. None if none does."""
+    members: list[MemberView]
+    survives_failure: bool
+    """Whether it would continue after the failure of any one host."""
+
+
 class ServiceSummary(TypedDict):
     """A service, with the desired and the current number of replicas."""
 
@@ -186,6 +213,8 @@ class ServiceSummary(TypedDict):
     """Only if its image declares volumes, which is known once that has been pulled."""
     stack: NotRequired[str]
     domains: NotRequired[list[DomainView]]
+    standbys: NotRequired[StandbysView]
+    """Only for a database with standbys. They count as its replicas."""
 
 
 class EarlierSpec(TypedDict):
@@ -371,6 +400,8 @@ class TaskView(TypedDict):
     """The time since the last change of the state."""
     is_unknown: NotRequired[bool]
     """Present if its node does not respond, so that `state` is only the last known one."""
+    role: NotRequired[Literal["primary", "standby"]]
+    """Only in a database with standbys."""
     gpus: NotRequired[HeldGpus]
     restarts: NotRequired[int]
     """How often the replicas of this slot have ended, as counted by the service's restart policy."""
@@ -1140,6 +1171,7 @@ class ServiceLoad(TypedDict):
     update: NotRequired[UpdateState]
     usage: NotRequired[dict[str, MetricUsage]]
     """By metric, if the replicas are measured."""
+    standbys: NotRequired[StandbysView]
     stack: NotRequired[str]
     cluster: NotRequired[NestedView]
     service_id: NotRequired[str]

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
+from ..leader.answers.standbys import show_standbys
 from ..messages import (
     AskMetrics,
     AskReceivers,
@@ -89,6 +90,7 @@ class NodeViews:
             value["services"] = self._shown_services.views(node.state, node.address_of, node.cluster, now_ms)
             if node.loop is not None:
                 node.loop.usage.show_in(value["services"])
+                show_standbys(value["services"], node.state, node.loop)
         if question.with_members:
             value |= self._members()
         if question.with_loads:

@@ -159,6 +159,55 @@ KINDS: Mapping[str, Kind] = {
         reason="The restart policy does not start {them} again.",
         command=LOGS,
     ),
+    "no-primary": Kind(
+        severity="error",
+        sentence="{service} has no primary: {causes}.",
+        command="raftyard node list",
+        fails_after_s=10,
+    ),
+    "primary-pending": Kind(
+        severity="error",
+        sentence="{service} is waiting for a new primary{causes}.",
+        reason="Clients can connect again as soon as a primary and one of its standbys have the same data.",
+        command=INSPECT,
+    ),
+    "standby-foreign": Kind(
+        severity="warning",
+        sentence="{service} {has}: {causes}.",
+        reason="{risk} Raftyard does not overwrite that data. If you no longer need it, run `raftyard service scale "
+        "{service}=0`, `raftyard volume remove {volume} --node {node}` and `raftyard service scale {service}=1`.",
+        command="raftyard volume inspect {volume}",
+        fails_after_s=5,
+    ),
+    "standby-cannot-copy": Kind(
+        severity="warning",
+        sentence="{service} {has}: {causes}.",
+        reason="{risk} Raftyard will try again. A new copy needs free disk space for the whole database.",
+        command="raftyard service logs {replica}",
+        fails_after_s=30,
+    ),
+    "standby-without-host": Kind(
+        severity="warning",
+        sentence="{service} {has}: {causes}.",
+        reason="{risk} The primary and its standbys need three hosts. Add a host, or make room on one.",
+        command="raftyard host list",
+        fails_after_s=10,
+    ),
+    "standby-missing": Kind(
+        severity="warning", sentence="{service} {has}: {causes}.", reason="{risk} {more}", command=INSPECT
+    ),
+    "primary-unheard": Kind(
+        severity="warning",
+        sentence="Raftyard does not hear from the primary of {service}: {causes}.",
+        reason="Its standbys still receive its data, so it is not replaced.",
+        command=INSPECT,
+    ),
+    "standby-limits": Kind(
+        severity="notice",
+        sentence="{service} keeps a higher max_connections, or a similar limit, than its settings ask for.",
+        reason="These limits cannot decrease while it has standbys. Its output names them.",
+        command=LOGS,
+    ),
     "restart-delayed": Kind(
         severity="error",
         sentence="{service} has crashed and is waiting to restart.",

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator
 
 from ..responses import ProblemView
 from ..state.machine import ClusterState
+from ..state.tables.nodes import NodeTable
 from .headline import Activity, what_runs
 from .kinds import problem
 from .words import some
@@ -42,8 +43,7 @@ def silence_problems(state: ClusterState, silent: tuple[str, ...], grace_s: int)
         [
             name
             for name in table.volumes
-            if (nodes := table.among(table.using(*table.engines_with(name)) & table.ready))
-            and all(node.name in silent for node in nodes)
+            if any(_are_silent(table, engines, silent) for engines in _places(table, name))
         ]
     )
     yield problem(
@@ -53,3 +53,14 @@ def silence_problems(state: ClusterState, silent: tuple[str, ...], grace_s: int)
         grace_s=grace_s,
         unless=f", except for replicas that need the data of {some(volumes, 'volume')}" if volumes else "",
     )
+
+
+def _places(table: NodeTable, volume: str) -> list[tuple[str, ...]]:
+    """The engines to which replicas with this volume are bound. Each member of a database has its own."""
+    database = table.database_with(volume)
+    return [table.engines_with(volume)] if database is None else [(one,) for one in database.engines if one is not None]
+
+
+def _are_silent(table: NodeTable, engines: tuple[str, ...], silent: Collection[str]) -> bool:
+    nodes = table.among(table.using(*engines) & table.ready)
+    return bool(nodes) and all(node.name in silent for node in nodes)

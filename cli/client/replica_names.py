@@ -39,10 +39,13 @@ def replicas_of(client: Client, services: Iterable[str]) -> Answer:
 
 
 def running_replica(client: Client, name: str) -> Answer:
-    """The task of a replica that runs. Raises Failed if there is none."""
+    """The task of a replica that runs, or the primary of a database with standbys. Raises Failed if there is
+    none."""
     service, slot = service_and_slot(client, name)
     tasks: list[Answer] = client.all(f"services/{service}/tasks")["results"]
     running = [task for task in tasks if task["state"] == "RUNNING"]
+    if slot is None and any("role" in task for task in tasks):
+        return _primary(service, running)
     chosen = [task for task in running if slot in (None, task["slot"])]
     if chosen:
         # One that serves clients is a better choice than one that is about to be replaced.
@@ -50,6 +53,14 @@ def running_replica(client: Client, name: str) -> Answer:
     others = ", ".join(f"{service}.{task['slot']}" for task in running[:5])
     hint = f"running: {others}" if others else f"see why with `raftyard service inspect {service}`"
     raise Failed(f"{name} is not running\n  {hint}")
+
+
+def _primary(service: str, running: list[Answer]) -> Answer:
+    for task in running:
+        if task.get("role") == "primary":
+            return task
+    standby = f", or name a standby, such as {service}.{running[0]['slot']}" if running else ""
+    raise Failed(f"{service} has no primary at the moment\n  see why with `raftyard status`{standby}")
 
 
 def started_replica(client: Client, service: str, timeout_s: int) -> int:

@@ -22,6 +22,7 @@ from ..output.printing import Answer, Rows, echo_json
 from ..output.rollout import follow_services, with_wait
 from ..output.screen import interruptible
 from ..output.service_settings import settings_of
+from ..output.standbys import standbys_of
 from ..output.tables import SERVICES, TASKS
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
 
@@ -44,6 +45,8 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
     image = f", image {shown['spec']['image']}" if shown["spec"].get("image") else ""
     yield f"service {shown['name']}, version {shown['version']}{image}"
     yield f"{shown['running']} of {shown['replicas']} replicas running, {shown['pending']} pending"
+    if "standbys" in shown:
+        yield from standbys_of(shown["standbys"])
     if "pull" in shown:
         yield f"pulling {shown['pull']['image']}: {shown['pull']['percent']} %"
     for port in shown.get("ports", ()):

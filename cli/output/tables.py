@@ -71,6 +71,7 @@ TASKS = Table(
     Column("Task", "id"),
     _HOSTNAME,
     Column("Node", "node"),
+    Column("Role", "role", is_rare=True),
     Column("State", _state),
     Column("Version", "version", is_wide=True),
     Column("Runtime", lambda task: "simulated" if task.get("is_simulated") else task.get("runtime")),
@@ -81,7 +82,7 @@ TASKS = Table(
     Column("Last exit", _last_exit, is_note=True),
 )
 
-USAGE = TASKS.without("Task", "State", "Version", "Runtime", "Address", "Last exit")
+USAGE = TASKS.without("Task", "Role", "State", "Version", "Runtime", "Address", "Last exit")
 """What replicas use, as `docker stats` shows it."""
 
 

@@ -9,8 +9,10 @@ from raftyard.actors.problems.engines import engine_problems
 from raftyard.actors.problems.kinds import problem
 from raftyard.actors.problems.services import ServiceFacts, problem_of, still_simulated
 from raftyard.actors.problems.single_hosts import single_host_note
+from raftyard.actors.problems.standbys import standby_problems
 from raftyard.actors.problems.storage import StorageFailure, with_storage_problems
 from raftyard.actors.problems.volumes import move_problems
+from raftyard.actors.standbys.view import Condition, Member
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.specs.service import HostPort, ServiceSpec, UpdatePolicy
 from raftyard.actors.state.tables.exit_history import Exit
@@ -84,8 +86,42 @@ def divided(**hosts):
     return engine_problems([{"kind": "container", "away": "", "ports": [], "unhealthy": {}} | one for one in found])[0]
 
 
+DOWN = {"activity": "unreachable", "why": "{} is down"}
+
+
+def database(primary=None, first=None, second=None, **facts):
+    """The problems of a database whose members differ from healthy ones in this."""
+    usual = {"activity": "serving", "is_primary": True}, {"activity": "streaming"}, {"activity": "streaming"}
+    members = []
+    for number, changes in enumerate((primary, first, second)):
+        one = {"slot": number + 1, "node": f"node_{number}", "why": ""} | usual[number] | (changes or {})
+        members.append(Member(**one | {"why": one["why"].format(one["node"])}))
+    condition = Condition(service="shop_db", volume="shop_data", members=tuple(members), **{"is_served": True} | facts)
+    return list(standby_problems(condition))
+
+
 BACKUP = {"service": "db", "volume": "shop_data"}
 EXAMPLES = {
+    "shop_db has no primary: node_0 and node_2 are down.": database(
+        DOWN, {"activity": "electing"}, DOWN, is_served=False
+    )[0],
+    "shop_db is waiting for a new primary: node_0 is down.": database(
+        DOWN, {"activity": "electing"}, {"activity": "electing"}, is_served=False
+    )[0],
+    "shop_db has one of two standbys: node_2 is down.": database(second=DOWN)[0],
+    "shop_db has one of two standbys: node_2 has the data of another database.": database(
+        second={"activity": "blocked", "trouble": "foreign"}
+    )[0],
+    "shop_db has one of two standbys: node_2 cannot copy the data.": database(
+        second={"activity": "blocked", "trouble": "copy"}
+    )[0],
+    "shop_db has one of two standbys: there is no other host.": database(
+        second={"activity": "waiting", "node": None, "why": "there is no other host"}
+    )[0],
+    "Raftyard does not hear from the primary of shop_db: node_0 is down.": database(DOWN)[0],
+    "shop_db keeps a higher max_connections, or a similar limit, than its settings ask for.": database(
+        {"trouble": "limits"}
+    )[0],
     "1 replica of db cannot start: the volume shop_data is on a host that has left.": service(
         "db", 1, pending=1, data=DataProblem(
             kind="away", volume="shop_data", where="on a host that has left", has_backups=True

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from math import ceil
 from typing import Any
 
@@ -14,10 +14,12 @@ from ...problems.nodes import node_problems, silence_problems
 from ...problems.open_domains import open_domain_problems
 from ...problems.services import service_problems, still_simulated
 from ...problems.volumes import move_problems
+from ...responses import ProblemView
 from ...state.machine import ClusterState
 from ..volumes.backup_views import backup_problems
 from .kinds import QuestionKind, Source, Value
 from .notifying import receiver_problems
+from .standbys import database_problems
 
 MOST = 100
 
@@ -29,15 +31,17 @@ def health(
     wall_ms: int | None = None,
     silent: Mapping[str, float] | None = None,
     stuck: Mapping[str, str] | None = None,
+    of_databases: Iterable[ProblemView] = (),
 ) -> dict[str, Any]:
     """`{"problems": the worst ones, "count": the number of all, "activity": what is going on}`. `wall_ms` is the
     time of day, if this node leads. `silent`: the nodes in their grace period, with its length. `stuck`: what keeps
-    backup jobs from ending, by volume."""
+    backup jobs from ending, by volume. `of_databases`: the problems of those with standbys."""
     activity = _activity(state)
     found = [
         *node_problems(state, without_engine, activity),
         *(silence_problems(state, tuple(silent), ceil(min(silent.values()))) if silent else ()),
         *with_joint_setting(service_problems(state, now_ms)),
+        *of_databases,
         *move_problems(state.node_table().moving.moves.values()),
         *(() if wall_ms is None else backup_problems(state, wall_ms, stuck or {})),
         *open_domain_problems(state.services()),
@@ -67,8 +71,8 @@ def _health(source: Source, _: Question) -> Value:
     loop = source.loop
     if loop is None:
         return health(source.state, source.now_ms, ())
-    silent, stuck = loop.grace.silent, loop.backups.stuck()
-    found = health(source.state, source.now_ms, loop.without_engine, loop.wall_ms(), silent, stuck)
+    silent, stuck, of_databases = loop.grace.silent, loop.backups.stuck(), database_problems(source.state, loop)
+    found = health(source.state, source.now_ms, loop.without_engine, loop.wall_ms(), silent, stuck, of_databases)
     found["activity"]["spreading"] = loop.spreader.in_progress(source.state)
     return found
 

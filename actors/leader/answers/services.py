@@ -17,6 +17,7 @@ from ...state.values.records import ServiceRecord
 from ..loop import ControlLoop
 from . import usage
 from .kinds import Address, QuestionKind, Source, Value, page
+from .standbys import standbys_view
 
 NODES_SHOWN = 100
 """The maximum number of nodes with individual reasons in an answer. The totals cover all nodes."""
@@ -24,7 +25,7 @@ NODES_SHOWN = 100
 
 def _services(source: Source, question: Question) -> responses.ServiceList:
     def show(record: ServiceRecord) -> responses.ServiceSummary:
-        view = summary(source.state, record, source.cluster, source.now_ms)
+        view = summary(source.state, record, source.cluster, source.now_ms, source.loop)
         _add_ages((view,), record, source.loop)
         return view
 
@@ -62,7 +63,9 @@ def _slots(source: Source, question: Question) -> Value | None:
     return {"number": record.number, "slots": sorted(taken)}
 
 
-def summary(state: ClusterState, record: ServiceRecord, cluster: str, now_ms: int) -> responses.ServiceSummary:
+def summary(
+    state: ClusterState, record: ServiceRecord, cluster: str, now_ms: int, loop: ControlLoop | None
+) -> responses.ServiceSummary:
     view = cast(responses.ServiceSummary, views.service_status(state, record, cluster, now_ms))
     view["misplaced"] = record.misplaced
     view["spec"] = spec_view(record.spec, rules=state.rules)
@@ -73,6 +76,8 @@ def summary(state: ClusterState, record: ServiceRecord, cluster: str, now_ms: in
             view["update"]["previous_ran"] = False
     if record.has_volumes:
         view["image_has_volumes"] = True
+    if (standbys := standbys_view(state, loop, record.name)) is not None:
+        view["standbys"] = standbys
     lookup = record.lookup
     if lookup is not None:
         view["image_check"] = {"state": "checking" if lookup.nodes else "failed", "message": lookup.problem}
@@ -87,7 +92,7 @@ def _whole_service(
     now_ms: int,
     loop: ControlLoop | None,
 ) -> responses.ServiceDetail:
-    view = cast(responses.ServiceDetail, summary(state, record, cluster, now_ms))
+    view = cast(responses.ServiceDetail, summary(state, record, cluster, now_ms, loop))
     shares = state.load_distribution(record.name)
     view["load_distribution"] = {address(node): replicas for node, replicas in shares.items()}
     waiting = explain(state, record.name, NODES_SHOWN, now_ms)

@@ -22,7 +22,7 @@ def _stack(source: Source, question: Question) -> responses.StackDetail | None:
     stack = None if question.name is None else state.stack(question.name)
     if stack is None:
         return None
-    services = [summary(state, record, source.cluster, source.now_ms) for record in stack.services]
+    services = [summary(state, record, source.cluster, source.now_ms, source.loop) for record in stack.services]
     return cast(responses.StackDetail, {**_summary(state, stack), "services": services})
 
 

@@ -6,6 +6,7 @@ from ... import responses
 from ...messages import Question
 from ...state.tables import restarts
 from ...state.values.records import TaskRecord
+from ...state.values.task_states import TaskState
 from .kinds import QuestionKind, Source
 
 
@@ -52,6 +53,9 @@ def _view(task: TaskRecord, source: Source) -> responses.TaskView:
         "slots": task.slots,
         "age_s": max(0, source.now_ms - task.updated_ms) / 1_000,
     }
+    database = source.state.node_table().databases.get(task.service)
+    if database is not None and task.desired == TaskState.RUNNING:
+        view["role"] = "primary" if task.slot - 1 == database.group.primary else "standby"
     if task.devices:
         view["gpus"] = {"devices": list(task.devices), "milli": task.gpu_milli}
     node = source.state.node(task.node)

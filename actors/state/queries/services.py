@@ -28,6 +28,7 @@ from ..values.records import (
     StackRecord,
     Template,
 )
+from .standbys import obstacles, placed_database
 from .waiting_reasons import why_held_back, why_not_running, why_waiting
 
 
@@ -263,6 +264,11 @@ class ServiceQueries:
         """What prevents a service from running as it should, although no replica waits. Otherwise empty."""
         found = self._tables.services.find(service)
         return "" if found is None else why_not_running(found, self._tables, now_ms)
+
+    def member_obstacles(self, service: str) -> dict[int, str]:
+        """Why no node takes these members of a database with standbys."""
+        database = placed_database(self._tables.nodes, service)
+        return {} if database is None else dict(obstacles(database, self._tables))
 
     def why_held_back(self, service: str, now_ms: int | None = None) -> str:
         """What replicas of a service wait for, in a sentence, unless it is room on a node. Otherwise empty."""

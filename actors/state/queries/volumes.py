@@ -16,6 +16,7 @@ from ..volumes.directories import unplaced_directories
 from ..volumes.drains import drained
 from ..volumes.problems import DataProblem, data_problem
 from ..volumes.restores import target_after_loss
+from .standbys import placed_database
 
 
 class VolumeQueries:
@@ -95,6 +96,8 @@ class VolumeQueries:
         return target_after_loss(self._tables, volume)
 
     def data_problem(self, service: str) -> DataProblem | None:
-        """What is wrong with the volumes of a service."""
+        """What is wrong with the volumes of a service. The members of a database with standbys have other problems."""
         found = self._tables.services.find(service)
-        return None if found is None else data_problem(found, self._tables)
+        if found is None or placed_database(self._tables.nodes, service) is not None:
+            return None
+        return data_problem(found, self._tables)

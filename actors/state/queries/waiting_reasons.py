@@ -23,6 +23,7 @@ from ..tasks.notices import notice_of
 from ..values.records import Pending, ServiceRecord
 from ..values.task_states import TaskState
 from ..volumes.problems import cannot_leave, cannot_start, data_problem
+from .standbys import placed_database, why_members_stay, why_members_wait
 
 if TYPE_CHECKING:
     from .queries import Queries
@@ -82,7 +83,10 @@ def why_held_back(
     if tables.version_to_start(service) is None:
         others = unmet_for_update(service, tables) or ("its update, which changes its volumes",)
         return f"not started yet: waiting for {', and for '.join(others)}"
-    away = cannot_start(service, tables) if service.volumes else None
+    database = placed_database(tables.nodes, service.name)
+    if database is not None and (why := why_members_wait(database, tables)):
+        return why
+    away = cannot_start(service, tables) if service.volumes and database is None else None
     if away is not None:
         return f"no suitable node: {_who(service, is_recorded=is_recorded)}; {away}"
     now_ms = tables.clock_ms if now_ms is None else now_ms
@@ -103,11 +107,14 @@ def why_not_running(service: Service, tables: ClusterTables, now_ms: int | None 
         return ""
     nodes, name = tables.nodes, f"{service.misplaced} of {max(service.replicas, service.placed)} replicas"
     is_nowhere = service.spec.is_global and not service.replicas and not service.placed
-    if service.misplaced and service.volumes:
+    database = placed_database(nodes, service.name)
+    if database is not None and (why := why_members_stay(database, service, tables)):
+        return why
+    if service.misplaced and service.volumes and database is None:
         stays = cannot_leave(service, tables)
         if stays is not None:
             return f"{name} stay where they are: {stays}"
-    if is_nowhere or service.misplaced:
+    if is_nowhere or (service.misplaced and database is None):
         filters = NodeFilters(nodes, nodes.room(), service.located, lambda: tables.held(service))
         counts = _in_counts(filters.counts())
         if is_nowhere:

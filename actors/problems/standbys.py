@@ -1,0 +1,139 @@
+"""Finds the problems of a database with standbys: it has no primary, or would not survive another failure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from shlex import quote
+from typing import Any
+
+from ..responses import ProblemView
+from ..standbys.view import Condition, Member
+from .kinds import problem
+from .words import some
+
+_DOINGS = {
+    "copying": ("is copying the data", "are copying the data"),
+    "connecting": ("is connecting to the primary", "are connecting to the primary"),
+    "electing": ("is waiting for a primary", "are waiting for a primary"),
+    "starting": ("is starting its replica", "are starting their replicas"),
+    "stopping": ("is stopping its replica", "are stopping their replicas"),
+    "serving": ("is being replaced as the primary", "are being replaced as primaries"),
+    "hanging": ("has a replica that hangs", "have replicas that hang"),
+    "foreign": ("has the data of another database", "have the data of another database"),
+    "copy": ("cannot copy the data", "cannot copy the data"),
+    "is down": ("is down", "are down"),
+    "does not respond": ("does not respond", "do not respond"),
+}
+"""What one node does, and what several do."""
+
+
+def standby_problems(database: Condition, *, has_clients: bool = False) -> Iterator[ProblemView]:
+    """The worst first. has_clients: it has published ports."""
+    members = database.members
+    if any(one.activity in ("stopped", "unknown") for one in members):
+        return
+    if not database.is_served and (found := _no_primary(database)) is not None:
+        yield found | {"stops": "clients" if has_clients else "service"}
+    if (found := _missing_standbys(database)) is not None:
+        yield found
+    elif (primary := database.primary) is not None and primary.activity in ("unreachable", "hanging"):
+        yield problem(
+            "primary-unheard", service=database.service, nodes=_nodes([primary]), causes=_causes([primary])
+        )
+    if any(one.trouble == "limits" for one in members):
+        yield problem("standby-limits", service=database.service)
+
+
+def _no_primary(database: Condition) -> ProblemView | None:
+    """None while it starts."""
+    members, name = database.members, database.service
+    away = [one for one in members if one.activity in ("unreachable", "waiting")]
+    founder = None if database.founder is None else members[database.founder]
+    left = [one for one in members if one not in away and not one.is_empty]
+    has_no_majority = founder is None and len(left) < 2 and not any(one.is_primary for one in left)
+    if founder in away or len(away) > 1 or (away and has_no_majority):
+        lacking = away + [one for one in members if one not in away and one.is_empty and founder is None]
+        reason = _what_helps(database, away, left)
+        return problem(
+            "no-primary", service=name, nodes=_nodes(lacking), causes=_causes(lacking), reason=reason
+        )
+    if database.is_starting:
+        return None
+    busy = [one for one in members if one.activity not in ("electing", "connecting", "serving", "streaming")]
+    return problem(
+        "primary-pending", service=name, nodes=_nodes(busy), causes=f": {_causes(busy)}" if busy else ""
+    )
+
+
+def _what_helps(database: Condition, away: Sequence[Member], left: Sequence[Member]) -> str:
+    """Hosts usually return with their data, so what discards data comes last."""
+    volume = quote(database.volume)
+    founder = None if database.founder is None else database.members[database.founder]
+    if founder is not None and founder not in away:
+        return "It needs at least one standby to accept writes. Make another host available."
+    if founder is None and left and left[0].node is not None:
+        last = f"run `raftyard volume use {volume} {left[0].node} --accept-loss`, which may lose the newest commits"
+    elif database.has_backups:
+        last = f"run `raftyard volume restore {volume} --to NODE`, which continues without the newest data"
+    else:
+        last = f"choose the data to continue with: `raftyard volume use {volume} NODE --accept-loss`"
+    needed = [one for one in away if one.node is not None] if founder is None else [founder]
+    if not needed:
+        return f"Its other hosts have left the cluster. To continue, {last}."
+    if len(needed) == 1:
+        who, lost = needed[0].node, "its data is"
+    else:
+        who, lost = "one of these hosts" if left else "a majority of these hosts", "their data is"
+    return f"It continues with all commits as soon as {who} is available. Only if {lost} permanently lost, {last}."
+
+
+def _missing_standbys(database: Condition) -> ProblemView | None:
+    """Without a primary, only what will not pass by itself is worth a second problem."""
+    members, name = database.members, database.service
+    missing = [one for one in members if not one.is_primary and one.activity != "streaming"]
+    blocked = [one for one in missing if one.trouble in ("foreign", "copy")]
+    homeless = [one for one in missing if one.activity == "waiting" and one.node is None]
+    if not database.is_served:
+        missing = [*blocked, *(homeless if len(homeless) == 1 else ())]
+    if not missing:
+        return None
+    if database.is_served:
+        has = "has one of two standbys" if len(missing) == 1 else "has no standby"
+        risk = (
+            "Another failure would stop it." if len(missing) == 1 else "A failure of its host would stop it."
+        )
+    else:
+        has, risk = "lacks a standby" if len(missing) == 1 else "lacks its standbys", ""
+    facts: dict[str, Any] = {"has": has, "causes": _causes(missing), "risk": risk, "volume": database.volume}
+    nodes = _nodes(missing)
+    if foreign := [one for one in blocked if one.trouble == "foreign"]:
+        return problem("standby-foreign", service=name, nodes=nodes, node=foreign[0].node, **facts)
+    if blocked:
+        return problem(
+            "standby-cannot-copy", service=name, nodes=nodes, replica=f"{name}.{blocked[0].slot}", **facts
+        )
+    if homeless:
+        return problem("standby-without-host", service=name, nodes=nodes, **facts)
+    is_down = any(one.why == f"{one.node} is down" for one in missing)
+    more = "If that host is permanently lost, remove it, and add another one." if is_down else ""
+    return problem("standby-missing", service=name, nodes=nodes, more=more, **facts)
+
+
+def _nodes(members: Sequence[Member]) -> tuple[str, ...]:
+    return tuple([one.node for one in members if one.node is not None])
+
+
+def _causes(members: Sequence[Member]) -> str:
+    """`node_1 and node_2 are down`, or `node_1 is down, and node_2 is copying the data`"""
+    nodes: dict[str, list[str]] = {}
+    others: dict[str, None] = {}
+    for one in members:
+        doing = one.why.removeprefix(f"{one.node} ") or (
+            one.trouble if one.trouble in _DOINGS else one.activity
+        )
+        if one.node is not None and doing in _DOINGS:
+            nodes.setdefault(doing, []).append(one.node)
+        else:
+            others[one.why or "a host is being chosen"] = None
+    together = [f"{some(names)} {_DOINGS[doing][len(names) > 1]}" for doing, names in nodes.items()]
+    return ", and ".join([*together, *others])

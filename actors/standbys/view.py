@@ -1,0 +1,157 @@
+"""How a database with standbys is doing, from the log and from what its members have told the leader."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Literal
+
+import msgspec
+from msgspec.structs import replace
+
+from ..state.machine import ClusterState
+from ..state.tables.tasks import Task
+from ..state.values.standbys import MEMBERS
+from ..state.values.task_states import TaskState
+from .driver import DriverReport
+from .watch import SILENT_MS, Watch
+
+Activity = Literal[
+    "serving", "streaming", "copying", "connecting", "electing", "starting", "stopping", "hanging", "blocked",
+    "unreachable", "waiting", "stopped", "unknown",
+]  # fmt: skip
+"""See `responses.MemberView`."""
+STARTS_MS = 60_000
+"""For this long, a database whose members all start is not expected to have a primary."""
+
+
+class Member(msgspec.Struct, frozen=True, kw_only=True):
+    """node: None while it has no host. why: what keeps one that is unreachable or waiting from running. trouble: as its
+    driver reports it. is_empty: it is known to have no data of this database."""
+
+    slot: int
+    activity: Activity
+    node: str | None = None
+    task: int | None = None
+    is_primary: bool = False
+    lag_bytes: int | None = None
+    why: str = ""
+    trouble: str = ""
+    is_empty: bool = False
+
+
+class Condition(msgspec.Struct, frozen=True, kw_only=True):
+    """is_served: clients can commit. is_complete: they still could after the failure of any host. founder: the only
+    member that can be elected yet. is_starting: it is too early to miss a primary."""
+
+    service: str
+    volume: str
+    members: tuple[Member, ...]
+    is_served: bool = False
+    is_complete: bool = False
+    founder: int | None = None
+    is_starting: bool = False
+    has_backups: bool = False
+
+    @property
+    def primary(self) -> Member | None:
+        """None unless it serves."""
+        return next((one for one in self.members if one.is_primary and self.is_served), None)
+
+
+def condition_of(state: ClusterState, watch: Watch, now_ms: int, silent: Collection[str] = ()) -> Condition:
+    """`now_ms` is on the clock of the watch. `silent` are the nodes that do not respond, but are not down yet."""
+    database, group = watch.database, watch.database.group
+    tasks, obstacles = state.desired_tasks(database.service), state.member_obstacles(database.service)
+    by_member = {task.slot - 1: task for task in tasks}
+    members = [
+        _member(state, watch, i, by_member.get(i), obstacles.get(i, ""), now_ms, silent)
+        for i in range(MEMBERS)
+    ]
+    primary = None if group.primary is None else watch.report(group.primary, now_ms)
+    serves = primary is not None and bool(primary.rank) and primary.said.epoch == group.epoch
+    lags = dict(primary.lags) if primary is not None and serves else {}
+    streams = bool(watch.streaming(now_ms))
+    # Raftyard may be stopped on the host of a primary, which then only its standbys hear.
+    is_unheard = group.primary is not None and primary is None
+    is_served = (serves and (group.epoch == 0 or bool(lags) or streams)) or (is_unheard and streams)
+    members = [replace(one, lag_bytes=lags.get(i)) for i, one in enumerate(members)]
+    is_recent = state.clock_ms() - tasks.last_change_ms(0) < STARTS_MS or bool(
+        tasks.before(TaskState.STARTING)
+    )
+    return Condition(
+        service=database.service,
+        volume=database.volume,
+        members=tuple(members),
+        is_served=is_served,
+        is_complete=watch.is_complete(now_ms),
+        founder=group.founder,
+        is_starting=not tasks.running() and (is_recent or not tasks),
+        has_backups=database.volume in state.volumes.backups(),
+    )
+
+
+def _member(
+    state: ClusterState,
+    watch: Watch,
+    member: int,
+    task: Task | None,
+    obstacle: str,
+    now_ms: int,
+    silent: Collection[str],
+) -> Member:
+    table, database = state.node_table(), watch.database
+    engine, record = database.engines[member], state.service(database.service)
+    there = (
+        [table.records[task.node]]
+        if task is not None
+        else []
+        if engine is None
+        else table.with_engine(engine)
+    )
+    node = next((one for one in there if one.status == "ready"), there[0] if there else None)
+    found = Member(
+        slot=member + 1,
+        activity="starting",
+        node=None if node is None else node.name,
+        task=None if task is None else task.id,
+        is_primary=member == database.group.primary,
+    )
+    if record is None or not record.replicas:
+        return replace(found, activity="stopped")
+    status = watch.status(member, now_ms)
+    if node is not None and status is None and (node.status != "ready" or node.name in silent):
+        how = "does not respond" if node.status == "ready" else "is down"
+        return replace(found, activity="unreachable", why=f"{node.name} {how}")
+    if task is None or node is None:
+        return replace(found, activity="waiting", why=obstacle) if obstacle else found
+    if status is None and task.state == TaskState.RUNNING:
+        if now_ms - watch.since_ms < SILENT_MS:
+            return replace(found, activity="unknown")
+        return replace(found, activity="unreachable", why=f"{node.name} does not respond")
+    if status is None or status.report is None:
+        return found
+    report = watch.report(member, now_ms)
+    if report is None:
+        is_own = status.report.group == database.id
+        return replace(found, activity="hanging") if is_own else replace(found, is_empty=True)
+    activity = _activity(report, streams=member in watch.streaming(now_ms))
+    return replace(found, activity=activity, trouble=report.trouble, is_empty=report.said.state == "empty")
+
+
+def _activity(report: DriverReport, *, streams: bool) -> Activity:
+    if streams:
+        return "streaming"
+    if report.copies:
+        return "copying"
+    if report.trouble in ("foreign", "copy"):
+        return "blocked"
+    return _BY_STATE.get(report.said.state, "starting")
+
+
+_BY_STATE: dict[str, Activity] = {
+    "serving": "serving",
+    "following": "connecting",
+    "leading": "electing",
+    "sealed": "electing",
+    "stopping": "stopping",
+}

@@ -1,0 +1,57 @@
+"""Why members of a database with standbys do not run. The rules about volumes do not explain that, because each member
+has its own host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ..services.standbys import free_places, places_of
+from ..tables.cluster_tables import ClusterTables
+from ..tables.node_filters import NodeFilters
+from ..tables.nodes import NodeTable
+from ..tables.services import Service
+from ..values.standbys import Database
+
+
+def placed_database(nodes: NodeTable, service: str) -> Database | None:
+    """None until its first member has a host, and during a restore. It then waits like any service with a volume."""
+    database = nodes.databases.get(service)
+    if database is None or database.volume in nodes.moving.restoring:
+        return None
+    founder = database.group.founder
+    return None if founder is not None and database.engines[founder] is None else database
+
+
+def obstacles(database: Database, tables: ClusterTables) -> Iterator[tuple[int, str]]:
+    """(member, why no node takes it) of those that should run, and cannot: `node_2 is down`."""
+    nodes, service = tables.nodes, tables.services.known(database.service)
+    if not service.pending:
+        return
+    filters = NodeFilters(nodes, nodes.room(), service.located, lambda: tables.held(service))
+    for slot in tables.replicas_of(service).on(nodes.ready).unused_slots(service.replicas):
+        places = nodes.among(places_of(nodes, database, slot - 1) & nodes.is_present)
+        if not places:
+            yield slot - 1, "there is no other host"
+        elif all(map(filters.first_failed, places)):
+            node = next((one for one in places if one.status == "ready"), places[0])
+            why = filters.reason(node)
+            is_state = why in ("down", "draining", "paused")
+            yield slot - 1, f"{node.name} is {why}" if is_state else f"{node.name} cannot run it ({why})"
+
+
+def why_members_wait(database: Database, tables: ClusterTables) -> str:
+    """Empty if a node would take each of them."""
+    found = [f"replica {member + 1} waits: {why}" for member, why in obstacles(database, tables)]
+    return "; ".join(found)
+
+
+def why_members_stay(database: Database, service: Service, tables: ClusterTables) -> str:
+    """A sentence about members whose hosts are no longer suitable, if no other host is. On a drained host, a member is
+    where it belongs."""
+    nodes = tables.nodes
+    suitable = nodes.suitable(service.spec)
+    staying = tables.replicas_of(service).on(nodes.ready & ~suitable)
+    if not staying or (free_places(nodes, database) & suitable & nodes.open).any():
+        return ""
+    which = f"{len(staying)} of {service.replicas} replicas"
+    return f"no suitable node: {which} are on nodes that are no longer suitable, and stay there; add a suitable host"

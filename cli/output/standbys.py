@@ -1,0 +1,28 @@
+"""Shows a database with standbys: its primary, how far each standby is, and whether it would survive a failure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from .printing import Answer
+
+
+def standbys_of(standbys: Answer) -> Iterator[str]:
+    """A line for each member, the primary first, and one about the next failure."""
+    for member in sorted(standbys["members"], key=lambda one: one["role"] != "primary"):
+        where = "without a host" if member["node"] is None else f"on {member['node']}"
+        lag = "" if member["lag_bytes"] is None else f", {_size(member['lag_bytes'])} behind"
+        yield f"{member['role']} {where} (replica {member['slot']}): {member['state']}{lag}"
+    if standbys["survives_failure"]:
+        yield "it survives the failure of any one host"
+    elif standbys["primary"] is not None:
+        yield "another failure would stop it"
+    elif any(member["state"] not in ("stopped", "unknown") for member in standbys["members"]):
+        yield "it has no primary that accepts writes"
+
+
+def _size(size: int) -> str:
+    for unit, name in ((1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")):
+        if size >= unit:
+            return f"{size / unit:,.1f} {name}"
+    return f"{size} B"
