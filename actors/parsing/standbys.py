@@ -27,6 +27,9 @@ def standby_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
     for field in ("autoscale", "network_mode"):
         if getattr(spec, field):
             yield InvalidCall(f"$.{field}", f"a database with standbys has no {field}", _OMIT)
+    if spec.engine_options.endpoint_mode == "dnsrr":
+        why = "with dnsrr, clients would not notice that the primary has changed"
+        yield InvalidCall("$.engine_options.endpoint_mode", why, _OMIT)
     for name, network in spec.networks.items():
         if network.ipv4_address or network.ipv6_address:
             yield InvalidCall(f"$.networks.{name}", "a primary and its standbys cannot share an address", _OMIT)

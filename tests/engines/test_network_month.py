@@ -20,7 +20,7 @@ from threading import Event, Thread
 import pytest
 from campaign_slices import only_in_full
 from engine_case import until
-from month.events import DJANGO, EVENTS, SMALL, Shop
+from month.events import DJANGO, EVENTS, SMALL, WITH_STANDBYS, Shop
 from month.visitors import Visit, outage_s, summary
 from released_versions import released_command
 from shared_cluster import PATIENCE_S, Lab, SharedCluster, print_logs
@@ -117,6 +117,37 @@ def test_the_real_shop_stays_open_and_the_status_is_true(shop_hosts: list[Host],
             failed = go_through(shop, name)
             assert outage_s(failed) <= EVENTS[name].outage_s, f"{name}: {summary(failed)}"
             assert not any(kept_failing(failed, at_s) for at_s in said_well), f"all was well during {name}"
+
+
+@only_in_full
+@pytest.mark.campaign
+@pytest.mark.live
+@pytest.mark.parametrize("with_redis", [False, True])
+def test_the_real_shop_with_standbys_loses_the_host_of_its_primary(
+    shop_hosts: list[Host], tmp_path: Path, with_redis: bool
+) -> None:
+    cluster = SharedCluster(shop_hosts, ALLOW_MOUNTS=str(tmp_path / "backups"))
+    with closing(Shop(cluster, WITH_STANDBYS, tmp_path)) as shop:
+
+        def primary() -> Host:
+            node = cluster.ask(shop_hosts[0], "GET", "services/shop_db")["standbys"]["primary"]
+            return next(host for host in shop_hosts if shop.node(host) == node)
+
+        lost = primary()
+        if (lost in shop.hosts_of("redis")) != with_redis:
+            others = [shop.node(host) for host in shop_hosts if (host is lost) != with_redis]
+            shop.raftyard("node", "pause", *others)
+            shop.raftyard("service", "restart", "shop_redis", "--wait")
+            shop.raftyard("node", "activate", *others)
+        assert (lost in shop.hosts_of("redis")) == with_redis
+        shop.wait_until_served()
+        first = len(shop.visitors.rounds)
+        lost.end()
+        shop.wait_until_served(without=lost.address)
+        failed = shop.visitors.failed(first, without=lost.address)
+        print(summary(failed))
+        assert not shop.lost_orders(shop.other_than(lost))
+        assert outage_s(failed) <= 15, summary(failed)
 
 
 @only_in_full

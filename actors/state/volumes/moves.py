@@ -74,7 +74,7 @@ def _check_volume(tables: ClusterTables, volume: str, target: str, node: str) ->
     nodes = tables.nodes
     if (database := nodes.database_with(volume)) is not None:
         why = f"{volume} is on all three hosts of {database.service}"
-        raise Refused("unsuitable", f"{why}; to leave one of them, use `raftyard node drain NODE --volumes`")
+        raise Refused("unsuitable", f"{why}; to leave one of them, use `raftyard node drain NODE --move-volumes`")
     if volume in nodes.without_data:
         raise Refused("no-data", f"{volume} has no data; use `raftyard volume restore {volume} --to {node}`")
     if len(nodes.engines_with(volume)) != 1:

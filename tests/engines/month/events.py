@@ -6,7 +6,7 @@ import json
 import os
 import shutil
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -27,9 +27,19 @@ class Application:
     folder: str
     prefix: str
     calm_rounds: int
+    changes: tuple[tuple[str, str], ...] = ()
+    """Replacements in its Compose file."""
 
 
 DJANGO = Application("shop", prefix="", calm_rounds=20)
+WITH_STANDBYS = replace(
+    DJANGO,
+    changes=(
+        ("  db:\n    image:", "  db:\n    x-raftyard: {standbys: 2}\n    image:"),
+        ("  redis:\n    image:", "  redis:\n    volumes: [cache:/data]\n    image:"),
+        ("\nvolumes:\n", "\nvolumes:\n  cache: {x-raftyard: {anywhere: true}}\n"),
+    ),
+)
 SMALL = Application("small_shop", prefix="/cgi-bin", calm_rounds=3)
 
 
@@ -41,6 +51,9 @@ class Shop:
         self.chance = Random(seed)
         self.variables = {"RELEASE": "1", "BACKUPS": str(folder / "backups")}
         self.folder = Path(shutil.copytree(Path(__file__).with_name(application.folder), folder / "shop"))
+        for old, new in application.changes:
+            file = self.folder / "compose.yaml"
+            file.write_text(file.read_text().replace(old, new))
         self.deploy("--wait")
         addresses = [host.address for host in cluster.hosts]
         until(lambda: all(request(one, name)[0] == "200" for one in addresses for name in (FRONT, DIRECT)), PATIENCE_S)
@@ -82,9 +95,9 @@ class Shop:
     def wait_until_served(self, without: str = "") -> None:
         self.visitors.wait_until_served(self.application.calm_rounds, without)
 
-    def lost_orders(self) -> set[str]:
+    def lost_orders(self, host: Host | None = None) -> set[str]:
         acknowledged = set(self.visitors.orders)
-        status, body = request(self.cluster.hosts[0].address, DIRECT, f"{self.application.prefix}/orders")
+        status, body = request((host or self.cluster.hosts[0]).address, DIRECT, f"{self.application.prefix}/orders")
         assert status == "200" and acknowledged
         return acknowledged - set(json.loads(body))
 

@@ -1,0 +1,156 @@
+"""A PostgreSQL database with standbys on three hosts, each with its own Docker, while clients write to it.
+
+With `-s`, the long tests print for how long clients could not write.
+"""
+
+from __future__ import annotations
+
+import shutil
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+from campaign_slices import only_in_full
+from engine_case import until
+from shared_cluster import MTU, PATIENCE_S, Lab, SharedCluster, print_logs
+from standbys import Database
+
+from benchmarks._hosts import Host
+
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(900)]
+
+
+@contextmanager
+def writes_continue(database: Database, name: str, hosts: list[Host] | None = None) -> Iterator[None]:
+    """After this event, the clients on these hosts write again, and no acknowledged row is missing."""
+    since_s = time.time()
+    yield
+    database.wait_for_writes(hosts)
+    print(f"{name}: {database.longest_pause_s(since_s, hosts):.1f} s without writes")
+    assert not database.lost_rows(), name
+
+
+@contextmanager
+def without(database: Database, host: Host) -> Iterator[None]:
+    """The host has no power."""
+    database.alive = database.others(host)
+    with database.cluster.without_power(host):
+        yield
+    database.alive = list(database.cluster.hosts)
+
+
+@pytest.fixture
+def shared_database(cluster: SharedCluster) -> Iterator[Database]:
+    made = Database(cluster)
+    yield made
+    made.print_logs()
+
+
+def test_a_database_survives_the_host_of_its_primary(shared_database: Database) -> None:
+    database, cluster = shared_database, shared_database.cluster
+    database.open()
+    database.wait_for_standbys()
+    first = database.primary()
+    with without(database, first):
+        with writes_continue(database, "power cut"):
+            assert database.primary() is not first
+        until(lambda: any("standby" in one["sentence"] for one in cluster.problems(database.alive[0])), PATIENCE_S)
+    database.wait_for_standbys()
+    assert not database.lost_rows()
+
+
+@pytest.fixture
+def database(lab: Lab, tmp_path: Path) -> Iterator[Database]:
+    """On new hosts, with backups, not deployed yet."""
+    hosts = lab.new_hosts("postgres:15")
+    (tmp_path / "backups").mkdir()
+    made = Database(SharedCluster(hosts, ALLOW_MOUNTS=str(tmp_path / "backups")))
+    made.volume = {"x-raftyard": {"backup": {"to": str(tmp_path / "backups"), "password": "secret", "pause": True}}}
+    yield made
+    made.print_logs()
+    print_logs(hosts)
+    lab.close()
+
+
+def members(database: Database) -> list[str]:
+    return [id for host in database.alive for id in database.containers(host, "db")]
+
+
+@only_in_full
+@pytest.mark.campaign
+def test_standbys_are_added_maintained_and_removed(database: Database) -> None:
+    cluster, line = database.cluster, database.service.pop("x-raftyard")
+    database.open()
+    with writes_continue(database, "adding the line"):
+        database.service["x-raftyard"] = line
+        database.deploy()
+        database.wait_for_standbys()
+
+    drained = database.primary()
+    with writes_continue(database, "drain", database.others(drained)):
+        database.raftyard("node", "drain", database.node(drained), "--wait")
+        assert database.primary() is not drained
+    database.raftyard("node", "activate", database.node(drained))
+    database.wait_for_writes()
+    database.wait_for_standbys()
+
+    before, primary = members(database), database.primary()
+    with writes_continue(database, "restart of all servers"), cluster.without_servers():
+        database.wait_for_writes()
+    until(lambda: all(cluster.is_complete(host) for host in cluster.hosts), PATIENCE_S)
+    with writes_continue(database, "backup"):
+        database.raftyard("volume", "backup", "shop_data")
+    assert (members(database), database.primary()) == (before, primary)
+
+    with writes_continue(database, "update"):
+        database.service["command"] = "postgres -c work_mem=8MB"
+        database.deploy()
+        until(lambda: len(set(members(database)) - set(before)) == 3, PATIENCE_S)
+        database.wait_for_standbys()
+    assert database.sql("show work_mem") == "8MB"
+
+    last = database.primary()
+    with writes_continue(database, "removing the line"):
+        del database.service["x-raftyard"]
+        database.deploy()
+        until(lambda: database.sql("show synchronous_standby_names") == "", PATIENCE_S)
+    assert database.primary() is last
+    until(lambda: len(members(database)) == 1, PATIENCE_S)
+
+
+@only_in_full
+@pytest.mark.campaign
+def test_a_restore_and_the_loss_of_hosts_for_good(database: Database) -> None:
+    cluster = database.cluster
+    database.open()
+    database.wait_for_standbys()
+    database.sql("create table kept as select 1 as number")
+    database.raftyard("volume", "backup", "shop_data")
+    assert database.sql("drop table kept") is not None
+    database.raftyard("volume", "restore", "shop_data")
+    until(lambda: database.sql("select number from kept") == "1", PATIENCE_S)
+    database.wait_for_standbys()
+    for host in cluster.hosts:  # The rows since the backup are gone, as the user has asked.
+        (host.folder / "docker/volumes/shop_acks/_data/rows").write_text("")
+    database.wait_for_writes()
+
+    lost = database.primary()
+    node, database.alive = database.node(lost), database.others(lost)
+    with writes_continue(database, "loss of a host"):
+        lost.end()
+    database.raftyard("host", "remove", node)
+    for folder in ("data-8000", "docker/volumes/shop_data/_data"):
+        shutil.rmtree(lost.folder / folder)
+    (lost.folder / "docker/volumes/shop_data/_data").mkdir()
+    with writes_continue(database, "its successor joins"):
+        lost.restart()
+        lost.run(*MTU)
+        token = database.raftyard("host", "token")
+        cluster.serve(lost, *token[token.index("raftyard join") :].splitlines()[0].split()[1:])
+        database.wait_for_standbys()
+
+    database.alive = list(cluster.hosts)
+    with without(database, database.primary()), writes_continue(database, "another power cut"):
+        pass
