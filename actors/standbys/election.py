@@ -47,7 +47,7 @@ def decide(group: Group, reports: Mapping[int, MemberState], unwanted: Collectio
     """The leader's next entry. `unwanted` members are silent or should leave; a mistake there is never unsafe."""
     for member, report in sorted(reports.items()):
         if report.disk != group.disks[member]:
-            return Decision("register", group.epoch, member, report.disk)
+            return Decision("register", group.epoch, member, report.disk, has_data=report.state != "empty")
     seen = max([report.epoch for report in reports.values()], default=0)
     if seen > group.epoch:
         return Decision("begin", group.epoch, seen=seen)
@@ -72,6 +72,7 @@ def _has_ended(group: Group, primary: MemberState) -> bool:
 
 def _election(group: Group, reports: Mapping[int, MemberState], unwanted: Collection[int]) -> Decision | None:
     sealed = {member: report.position for member, report in reports.items() if report.position is not None}
+    sealed = {member: at for member, at in sealed.items() if at.rank()[0] >= group.counts_from[member]}
     if group.founder is not None:
         sealed = {member: at for member, at in sealed.items() if member == group.founder}
     if len(sealed) < needed(group):

@@ -19,6 +19,8 @@ SILENT_MS = 2_000
 """A primary is replaced if its host has not answered for this long, and no standby hears from it either."""
 HANGS_MS = 30_000
 """The same if its container runs, but its driver says nothing."""
+UNREACHED_MS = {"serving": 4_000, "leading": 15_000}
+"""The same if it runs in this state, and neither standby hears from it although both try."""
 STOPS_MS = 20_000
 """For how long standbys keep receiving from a primary that is stopping."""
 HAND_OVER_AGAIN_MS = 30_000
@@ -55,6 +57,10 @@ class Watch:
         self._handed_over: tuple[int | None, int] = (None, now_ms)
         self._avoided: int | None = None
         """The primary that the current election should replace."""
+        self._reached_ms = now_ms
+        """When there was last no sign that the standbys cannot reach the primary."""
+        self._left_out: tuple[int | None, int] = (None, now_ms)
+        """A primary that they could not reach, and until when elections do without it, even if it has the most."""
 
     def hear(self, member: int, status: MemberStatus, now_ms: int) -> None:
         self._heard[member] = _Heard(status, now_ms)
@@ -98,7 +104,9 @@ class Watch:
         group, primary = self.database.group, self.database.group.primary
         unwanted = [*leaving, *([] if self._avoided is None else [self._avoided])]
         if primary is not None:
-            is_failed = self._has_failed(primary, now_ms, is_paused=is_backed_up)
+            is_unreached = self._is_unreached(primary, now_ms, is_paused=is_backed_up)
+            is_failed = is_unreached or self._has_failed(primary, now_ms, is_paused=is_backed_up)
+            self._left_out = primary if is_unreached and group.founder is None else None, now_ms + STOPS_MS
             hands_over = not is_backed_up and self._hands_over(primary, leaving, now_ms)
             self._avoided = primary if is_failed else None
             # Nobody could take the place of a founder.
@@ -117,12 +125,14 @@ class Watch:
 
     def _states(self, now_ms: int) -> dict[int, MemberState]:
         """Members of other groups count as empty."""
-        states = {}
-        for member in range(MEMBERS):
+        states, (left_out, until_ms) = {}, self._left_out
+        for member in [one for one in range(MEMBERS) if one != left_out or now_ms >= until_ms]:
             status = self.status(member, now_ms)
             if status is not None and status.report is not None and status.silent_ms < HANGS_MS:
                 said = status.report.said
-                states[member] = said if status.report.group == self.database.id else MemberState(said.disk, 0, "empty")
+                states[member] = (
+                    said if status.report.group == self.database.id else MemberState(said.disk, 0, "empty")
+                )
         return states
 
     def _has_failed(self, primary: int, now_ms: int, *, is_paused: bool) -> bool:
@@ -132,10 +142,26 @@ class Watch:
         has_waited = status is not None or now_ms - self.since_ms >= SILENT_MS
         return has_waited and not self.streaming(now_ms)
 
+    def _is_unreached(self, primary: int, now_ms: int, *, is_paused: bool) -> bool:
+        """Whether its host answers, while its container seems to be cut off from the others."""
+        reports = [self.report(member, now_ms, SILENT_MS) for member in range(MEMBERS)]
+        current = [one for one in reports if one and one.said.epoch == self.database.group.epoch]
+        trying = [
+            one for one in current if one.said.state == "following" and not one.streams and not one.copies
+        ]
+        own = reports[primary]
+        patience_ms = UNREACHED_MS.get(own.said.state) if own in current and own is not None else None
+        if patience_ms is None or len(trying) < MEMBERS - 1 or is_paused:
+            self._reached_ms = now_ms
+            return False
+        return now_ms - self._reached_ms >= patience_ms
+
     def _hands_over(self, primary: int, leaving: Collection[int], now_ms: int) -> bool:
         member, at_ms = self._handed_over
         has_just_tried = member == primary and now_ms - at_ms < HAND_OVER_AGAIN_MS
-        return primary in leaving and len(leaving) < MEMBERS and not has_just_tried and self.is_complete(now_ms)
+        return (
+            primary in leaving and len(leaving) < MEMBERS and not has_just_tried and self.is_complete(now_ms)
+        )
 
     def orders(self, now_ms: int) -> dict[int, MemberOrder]:
         """By member. One that is missing keeps its last order."""

@@ -14,7 +14,7 @@ import pytest
 # The tests that notice mutants, and their helpers, are in these folders.
 sys.path.extend(
     str(Path(__file__).parents[1] / "actors" / name)
-    for name in ("", "raft", "replicas", "replicated", "scenarios", "scheduling", "state", "storage")
+    for name in ("", "raft", "replicas", "replicated", "scenarios", "scheduling", "standbys", "state", "storage")
 )
 
 import test_replicated_histories as replicated

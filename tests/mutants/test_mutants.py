@@ -11,6 +11,7 @@ from other_mutants import CODE_VERSIONS, STORAGE
 from outage_mutants import OUTAGES
 from planting import NoLongerApplies, find, planted
 from raft_mutants import MUTANTS, PITFALLS
+from standby_mutants import STANDBYS
 from status_mutants import STATUS
 from volume_mutants import VOLUMES
 
@@ -19,6 +20,7 @@ pytestmark = pytest.mark.campaign
 ALL: dict[str, Mutant] = {**MUTANTS, **STORAGE, **CODE_VERSIONS, **VOLUMES, **NOTIFICATIONS, **OUTAGES}
 ALL |= CLIENTS
 ALL |= STATUS
+ALL |= STANDBYS
 CASES = [(name, check) for name, (_, _, _, *checks) in ALL.items() for check in checks]
 
 

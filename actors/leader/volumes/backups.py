@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from ...messages import VolumeJob, VolumeJobStatus
 from ...state.machine import ClusterState
 from ...state.rules import Rules
+from ...state.services.standbys import has_member_with_data
 from ...state.specs.directories import is_directory
 from ...state.specs.service import wanted_runtime
 from ...state.tables.volume_backups import BackupJob, BackupRecord
@@ -170,7 +171,8 @@ class VolumeBackups:
         table, now_ns = self._leader.state.node_table(), self._leader.context.now_ns()
         after_s, engines = one.settings.restore_after_s, table.engines_with(one.volume)
         is_away = bool(engines) and not any(map(table.is_reachable, engines))
-        if after_s is None or not (is_away or (record.is_missing and record.job is None)):
+        is_lost = is_away or (record.is_missing and record.job is None)
+        if after_s is None or not is_lost or has_member_with_data(table, one.volume):
             self._lost_ns.pop(one.volume, None)
             return False
         has_waited = not record.restore_problem or wall_ms - record.ended_ms >= RESTORE_AGAIN_MS

@@ -90,6 +90,13 @@ def free_places(nodes: NodeTable, database: Database) -> Mask:
     return ~nodes.using(*taken, *nodes.moving.engines_with_leftovers(database.volume))
 
 
+def has_member_with_data(nodes: NodeTable, volume: str) -> bool:
+    """Whether a member of a database can be reached with its copy of this volume, which is newer than any backup."""
+    database = nodes.database_with(volume)
+    engines = () if database is None or database.group.founder is not None else database.engines
+    return any(one is not None and nodes.is_reachable(one) and volume in nodes.found.get(one, ()) for one in engines)
+
+
 def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool:
     """A member is about to start in this slot on this node. Returns whether it may. If so, it stays on that engine."""
     nodes, member = tables.nodes, slot - 1

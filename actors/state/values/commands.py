@@ -72,7 +72,7 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("AddReceiver.is_heartbeat", "ToldProblem.has_others"), 9),
     **dict.fromkeys(("Observe.machine", "Machine"), 9),
     **dict.fromkeys(("AddReplica", "AnnounceRestart", "ChangeSettings.replace_after_s"), 9),
-    **dict.fromkeys(("DecideStandbys", "Decision", "Position", "UseVolume.accepts_loss"), 10),
+    **dict.fromkeys(("DecideStandbys", "Decision", "Position", "Decision.has_data", "UseVolume.accepts_loss"), 10),
 }
 """The rules needed by commands that are newer than rules 1, and by newer fields of commands and specs: `Class` or
 `Class.field`. The default value of a field needs nothing. Commands wait until all hosts know their rules.

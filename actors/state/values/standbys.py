@@ -37,13 +37,18 @@ class Position(msgspec.Struct, frozen=True, array_like=True):
 
 class Group(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The state of the protocol. `disks` are random IDs, which are new whenever a member finds its volume empty.
-    `founder` has the only copy until a standby has confirmed a commit for the first time."""
+    `founder` has the only copy until a standby has confirmed a commit for the first time.
+
+    counts_from: a member that has returned to an old copy lacks what its previous disk has confirmed. It only counts in
+    elections once it has a record of this epoch or a later one.
+    """
 
     epoch: int = 1
     primary: int | None = None
     line: Line = FIRST
     disks: tuple[str, ...] = ("",) * MEMBERS
     founder: int | None = 0
+    counts_from: tuple[int, ...] = (0,) * MEMBERS
 
 
 ADOPTED = Group(epoch=0, primary=0)
@@ -53,9 +58,9 @@ ADOPTED = Group(epoch=0, primary=0)
 class Decision(msgspec.Struct, frozen=True, array_like=True):
     """A step of a leader. Those of another epoch have no effect, so they may be late or repeated.
 
-    register: the `member` has this `disk`. begin: the next epoch, or one far above `seen`. elect: the `member` leads
-    from this `position`. protect: a standby has confirmed a commit. locate: the primary has this `address`. release:
-    the `member` starts again on another host.
+    register: the `member` has this `disk`, which perhaps already `has_data` of the group. begin: the next epoch, or one
+    far above `seen`. elect: the `member` leads from this `position`. protect: a standby has confirmed a commit. locate:
+    the primary has this `address`. release: the `member` starts again on another host.
     """
 
     verb: Literal["register", "begin", "elect", "protect", "locate", "release"]
@@ -65,6 +70,7 @@ class Decision(msgspec.Struct, frozen=True, array_like=True):
     position: Position | None = None
     address: str = ""
     seen: int = 0
+    has_data: bool = False
 
 
 def apply(group: Group, decision: Decision) -> Group:
@@ -74,9 +80,12 @@ def apply(group: Group, decision: Decision) -> Group:
         return group
     if decision.verb == "register":
         known = replace(group, disks=with_item(group.disks, member, decision.disk))
+        if epoch == 0 or group.disks[member] in ("", decision.disk):
+            return known
+        since = epoch + 1 if decision.has_data and group.founder is None else 0
+        known = replace(known, counts_from=with_item(group.counts_from, member, since))
         # The former disk may still confirm commits somewhere. With it, there would be four members.
-        is_successor = epoch > 0 and group.disks[member] not in ("", decision.disk)
-        return apply(known, Decision("begin", epoch)) if is_successor else known
+        return apply(known, Decision("begin", epoch))
     if decision.verb == "begin":
         return replace(group, epoch=decision.seen + EPOCHS_SKIPPED if decision.seen else epoch + 1, primary=None)
     if decision.verb == "elect" and group.primary is None and at is not None:

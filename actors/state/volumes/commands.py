@@ -31,6 +31,8 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
     if known is not None and known.engines == (engine,) and known.is_chosen and not is_missing and database is None:
         return Outcome(duplicate=True)
     elsewhere = tasks_with(tables, name).on(~nodes.using(engine))
+    if database is not None and database.group.primary is None:
+        elsewhere = elsewhere.on(~nodes.ready)  # Its members serve nobody, and end with their group.
     for task in elsewhere.on(nodes.ready):
         service = tables.services.all[task.service].name
         raise Refused("in-use", f"{service} uses {name} {nodes.where(name)}; scale it to 0 first")

@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
+import pytest
+from campaign_slices import only_in_full
 from cluster_hosts import ClusterHosts, identity
 
 from raftyard.actors.requests import ChangeSettings, ChangeStack, UpdateNodeRequest
@@ -20,17 +22,30 @@ from raftyard.actors.transport.host_table import HostTable
 from raftyard.actors.units import ns_from_s
 
 SERVICE, VOLUME = "shop_db", "shop_data"
+BACKUP = {"to": "sftp:nas:/srv", "password": "secret"}
 WRITE_EVERY_S = 0.1
 
 
 def shop(
-    standbys: int = 2, backup: Any = None, more: Any = None, own: Any = None, **db: Any
+    standbys: int = 2, backup: Any = None, more: Any = None, own: Any = None, on_loss: Any = None, **db: Any
 ) -> dict[str, Any]:
     """A Compose file. `db` are keys of the database, `own` those below its `x-raftyard`, and `more` other services."""
     service = {"image": "postgres:17", "volumes": ["data:/var/lib/postgresql/data"]} | db
     service["x-raftyard"] = ({"standbys": standbys} if standbys else {}) | (own or {})
-    volume = backup and {"x-raftyard": {"backup": {"to": "sftp:nas:/srv", "password": "secret"} | backup}}
+    volume = None if backup is None else {"x-raftyard": {"backup": BACKUP | backup}}
+    if volume and on_loss:
+        volume["x-raftyard"]["on_loss"] = on_loss
     return {"services": {"db": service} | (more or {}), "volumes": {"data": volume}}
+
+
+def in_full(test: Any) -> Any:
+    """Leaves a test to the complete campaigns."""
+    return pytest.mark.campaign(only_in_full(test))
+
+
+def variants(first: Any, *others: Any) -> list[Any]:
+    """Parameters, of which only the complete campaigns take the others."""
+    return [first, *[pytest.param(one, marks=[pytest.mark.campaign, only_in_full]) for one in others]]
 
 
 class DatabaseHosts(ClusterHosts):
@@ -39,11 +54,11 @@ class DatabaseHosts(ClusterHosts):
     step_s = 0.01
 
     def __init__(self, count: int = 3, rules: int = RULES) -> None:
-        self.network = DatabaseNetwork(
-            lambda one, other: not self._cut_off & {identity(one), identity(other)}
-        )
+        self.network = DatabaseNetwork(self._reaches)
+        self._isolated: set[str] = set()
         self.ledger = self.network.ledgers[VOLUME]
         self.repositories = SimulatedRepositories()
+        self.is_writing = True
         self.longest_pause_s = 0.0
         """The longest time between two acknowledged writes. Tests may reset it."""
         self._written_s = self._acknowledged_s = 0.0
@@ -59,12 +74,15 @@ class DatabaseHosts(ClusterHosts):
             self.engine(name).databases.join(self.network, name)
             self.engine(name).volumes.repositories = self.repositories
 
+    def _reaches(self, one: str, other: str) -> bool:
+        return not (self._cut_off | self._isolated) & {identity(one), identity(other)}
+
     def step(self) -> None:
         """Containers keep running without their server."""
         super().step()
         for name in [name for name, host in self.hosts.items() if host.system is None]:
             self.engine(name).advance(self.engine(name)._now_ns + ns_from_s(self.step_s))
-        if self.now_s - self._written_s >= WRITE_EVERY_S:
+        if self.is_writing and self.now_s - self._written_s >= WRITE_EVERY_S:
             self._written_s = self.now_s
             for name in self.hosts:
                 self.engine(name).databases.write(VOLUME)
@@ -121,6 +139,11 @@ class DatabaseHosts(ClusterHosts):
 
     def database(self) -> Database:
         return self.state().node_table().databases[SERVICE]
+
+    def place_of_volume(self) -> str:
+        nodes = self.state().node_table()
+        [node] = nodes.with_engine(*nodes.engines_with(VOLUME))
+        return next(name for name in self.hosts if self.node_of(name) == node.name)
 
     def members(self) -> dict[str, SimulatedMember]:
         """Those that run, by host."""
@@ -203,6 +226,13 @@ class DatabaseHosts(ClusterHosts):
         self.kill(name)
         yield
         self.start(name)
+
+    @contextmanager
+    def isolated_containers(self, name: str) -> Iterator[None]:
+        """They reach no other host, while its server does."""
+        self._isolated.add(identity(name))
+        yield
+        self._isolated.remove(identity(name))
 
     def crash_member(self, name: str) -> None:
         engine = self.engine(name)
