@@ -536,9 +536,9 @@ class VolumeCopy(TypedDict):
 
     nodes: list[str]
     """Those that use this engine."""
-    data: Literal["current", "other", "undecided", "old"]
-    """current: replicas use it. undecided: several copies exist, and none has been chosen. old: the volume has moved
-    away, and no replica has run with the new copy yet."""
+    data: Literal["current", "standby", "other", "undecided", "old"]
+    """current: replicas use it. standby: a standby of the database keeps it up to date. undecided: several copies
+    exist, and none has been chosen. old: the volume has moved away, and no replica has run with the new copy yet."""
     is_reachable: bool
     age_s: NotRequired[float | None]
     """Since it was created."""
@@ -595,6 +595,8 @@ class VolumeSummary(TypedDict):
     move: VolumeMoveView | None
     backups: NotRequired[BackupSummary]
     """Only if it has settings for them."""
+    has_standbys: NotRequired[bool]
+    """Only if it has the data of a database with standbys."""
 
 
 class VolumeList(TypedDict):
@@ -817,6 +819,15 @@ class GpuFacts(TypedDict):
     taken_milli: list[int]
 
 
+class DrainedMember(TypedDict):
+    """The replica of a database with standbys on a drained node. It stays there with its data."""
+
+    service: str
+    role: Literal["primary", "standby"]
+    waiting: str
+    """What has to happen before its machine can be rebooted. Empty if nothing does."""
+
+
 class DrainFacts(TypedDict):
     """The settings and the progress of a drain."""
 
@@ -828,6 +839,8 @@ class DrainFacts(TypedDict):
     """The services that stay until their data has been moved."""
     moves_volumes: bool
     """Whether this happens by itself."""
+    databases: NotRequired[list[DrainedMember]]
+    """The services among `stays` that have standbys."""
 
 
 class HostView(TypedDict):
@@ -883,6 +896,8 @@ class MachineLoss(TypedDict):
     """The services that would be away until they have started elsewhere."""
     without_backup: list[str]
     """The volumes of services whose only data is there."""
+    fails_over: NotRequired[list[str]]
+    """The databases whose primary is there, and would be replaced by a standby."""
 
 
 class MachineFacts(TypedDict):
@@ -893,6 +908,8 @@ class MachineFacts(TypedDict):
     replicas: NotRequired[int]
     stays: NotRequired[list[str]]
     """While it is drained: the services that stay with their data."""
+    standbys: NotRequired[list[str]]
+    """While it is drained: the databases that keep a standby there, and do not need it."""
     loss: NotRequired[MachineLoss]
 
 
@@ -1335,6 +1352,8 @@ class ClusterMetrics(TypedDict):
     members: list[MemberMetrics]
     counts: ClusterCounts | None
     """None if no node here knows them: without a leader, or on a host that only runs replicas."""
+    databases: dict[str, StandbysView]
+    """Those with standbys, by service. Empty unless the leader is on this host."""
     replicas: list[ReplicaMetrics]
     ports: list[PortMetrics]
     exits: dict[str, tuple[int, int]]

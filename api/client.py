@@ -142,7 +142,8 @@ class Client(HttpClient):
         """Whether a draining node still has replicas that leave it."""
         shown = self.node(name)
         drain = shown.get("drain", {})
-        stays = drain.get("stays") and not drain.get("moves_volumes")
+        are_databases = len(drain.get("stays", ())) == len(drain.get("databases", ()))
+        stays = drain.get("stays") and (are_databases or not drain.get("moves_volumes"))
         return bool(drain["replicas_left"] if stays else shown["load"])
 
     def activate(self, nodes: str | Iterable[str]) -> list[Answer]:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
-from ..leader.answers.standbys import show_standbys
+from ..leader.answers.standbys import show_standbys, standbys_views
 from ..messages import (
     AskMetrics,
     AskReceivers,
@@ -110,7 +110,9 @@ class NodeViews:
             "has_leader": has_leader,
         }
         is_known = question.counts_services and has_leader and role != "worker"
-        value = metrics | {"counts": self._node.state.counts() if is_known else None}
+        state = self._node.state
+        databases = standbys_views(state, self._node.loop)
+        value = metrics | {"counts": state.counts() if is_known else None, "databases": databases}
         self._node.context.send(question.reply_to, NodeAnswer(ref=question.ref, node=self._node.node, value=value))
 
     def _members(self) -> dict[str, Any]:

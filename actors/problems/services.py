@@ -314,7 +314,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         facts = msgspec.structs.replace(facts, data=state.volumes.data_problem(name))
     if not record.pending and (record.misplaced or record.spec.volumes or record.spec.is_global):
         why = state.why_not_running(name, now_ms)
-        if not why.startswith(("given up", "starting")):
+        if not why.startswith(("given up", "starting", "moving")):
             facts = msgspec.structs.replace(facts, why_misplaced=why)
     found = obstacle(state, record, now_ms) if record.pending and explains and not facts.is_rejected else None
     if found is None:

@@ -12,7 +12,7 @@ from ..state.specs.directories import is_directory
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import SLOT, Owner, is_anonymous, of_slot, volumes_of
 from .kinds import problem
-from .words import counted
+from .words import counted, some
 
 KIND = "stops-with-host"
 MOST_NAMED = 8
@@ -21,6 +21,7 @@ _ALONE = "one replica"
 
 def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | None:
     """`services` are as in responses. Those with data come first, because they stop for longer."""
+    services = [*services]
     causes = [(one["name"], why) for one in services if (why := _why(one))]
     if not causes:
         return None
@@ -30,6 +31,8 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
         named.append(counted(len(causes) - MOST_NAMED, "more service"))
     listed = " and ".join(filter(None, (", ".join(named[:-1]), named[-1])))
     reason = "" if causes[0][1] == _ALONE else "Services with data wait until their host returns."
+    if reason and (databases := [one["name"] for one in services if one["spec"].get("standbys")]):
+        reason += f" The standbys of {some(databases, 'database')} do not cover other volumes."
     return problem(KIND, services=listed, reason=reason)
 
 
@@ -39,6 +42,8 @@ def _why(service: Mapping[str, Any]) -> str:
     if service["mode"] != "replicated" or not replicas or service.get("runtime") == "simulated":
         return ""
     spec = msgspec.convert(service["spec"], ServiceSpec)
+    if spec.standbys:
+        return ""
     of_image = service.get("image_has_volumes", False)
     volumes = volumes_of(spec, Owner(service["name"], service.get("stack", ""), of_image))
     # Replicas that each have their own data can be on different hosts.

@@ -7,30 +7,14 @@ from shlex import quote
 from typing import Any
 
 from ..responses import ProblemView
+from ..standbys.sentences import causes
 from ..standbys.view import Condition, Member
 from .kinds import problem
-from .words import some
-
-_DOINGS = {
-    "copying": ("is copying the data", "are copying the data"),
-    "connecting": ("is connecting to the primary", "are connecting to the primary"),
-    "electing": ("is waiting for a primary", "are waiting for a primary"),
-    "starting": ("is starting its replica", "are starting their replicas"),
-    "stopping": ("is stopping its replica", "are stopping their replicas"),
-    "serving": ("is being replaced as the primary", "are being replaced as primaries"),
-    "hanging": ("has a replica that hangs", "have replicas that hang"),
-    "foreign": ("has the data of another database", "have the data of another database"),
-    "copy": ("cannot copy the data", "cannot copy the data"),
-    "is down": ("is down", "are down"),
-    "does not respond": ("does not respond", "do not respond"),
-}
-"""What one node does, and what several do."""
 
 
 def standby_problems(database: Condition, *, has_clients: bool = False) -> Iterator[ProblemView]:
     """The worst first. has_clients: it has published ports."""
-    members = database.members
-    if any(one.activity in ("stopped", "unknown") for one in members):
+    if not database.is_known:
         return
     if not database.is_served and (found := _no_primary(database)) is not None:
         yield found | {"stops": "clients" if has_clients else "service"}
@@ -38,9 +22,9 @@ def standby_problems(database: Condition, *, has_clients: bool = False) -> Itera
         yield found
     elif (primary := database.primary) is not None and primary.activity in ("unreachable", "hanging"):
         yield problem(
-            "primary-unheard", service=database.service, nodes=_nodes([primary]), causes=_causes([primary])
+            "primary-unheard", service=database.service, nodes=_nodes([primary]), causes=causes([primary])
         )
-    if any(one.trouble == "limits" for one in members):
+    if any(one.trouble == "limits" for one in database.members):
         yield problem("standby-limits", service=database.service)
 
 
@@ -55,13 +39,13 @@ def _no_primary(database: Condition) -> ProblemView | None:
         lacking = away + [one for one in members if one not in away and one.is_empty and founder is None]
         reason = _what_helps(database, away, left)
         return problem(
-            "no-primary", service=name, nodes=_nodes(lacking), causes=_causes(lacking), reason=reason
+            "no-primary", service=name, nodes=_nodes(lacking), causes=causes(lacking), reason=reason
         )
     if database.is_starting:
         return None
     busy = [one for one in members if one.activity not in ("electing", "connecting", "serving", "streaming")]
     return problem(
-        "primary-pending", service=name, nodes=_nodes(busy), causes=f": {_causes(busy)}" if busy else ""
+        "primary-pending", service=name, nodes=_nodes(busy), causes=f": {causes(busy)}" if busy else ""
     )
 
 
@@ -89,8 +73,7 @@ def _what_helps(database: Condition, away: Sequence[Member], left: Sequence[Memb
 
 def _missing_standbys(database: Condition) -> ProblemView | None:
     """Without a primary, only what will not pass by itself is worth a second problem."""
-    members, name = database.members, database.service
-    missing = [one for one in members if not one.is_primary and one.activity != "streaming"]
+    name, missing = database.service, database.missing_standbys
     blocked = [one for one in missing if one.trouble in ("foreign", "copy")]
     homeless = [one for one in missing if one.activity == "waiting" and one.node is None]
     if not database.is_served:
@@ -104,7 +87,7 @@ def _missing_standbys(database: Condition) -> ProblemView | None:
         )
     else:
         has, risk = "lacks a standby" if len(missing) == 1 else "lacks its standbys", ""
-    facts: dict[str, Any] = {"has": has, "causes": _causes(missing), "risk": risk, "volume": database.volume}
+    facts: dict[str, Any] = {"has": has, "causes": causes(missing), "risk": risk, "volume": database.volume}
     nodes = _nodes(missing)
     if foreign := [one for one in blocked if one.trouble == "foreign"]:
         return problem("standby-foreign", service=name, nodes=nodes, node=foreign[0].node, **facts)
@@ -115,25 +98,9 @@ def _missing_standbys(database: Condition) -> ProblemView | None:
     if homeless:
         return problem("standby-without-host", service=name, nodes=nodes, **facts)
     is_down = any(one.why == f"{one.node} is down" for one in missing)
-    more = "If that host is permanently lost, remove it, and add another one." if is_down else ""
+    more = "If a host is permanently lost, remove it, so that another one can take over." if is_down else ""
     return problem("standby-missing", service=name, nodes=nodes, more=more, **facts)
 
 
 def _nodes(members: Sequence[Member]) -> tuple[str, ...]:
     return tuple([one.node for one in members if one.node is not None])
-
-
-def _causes(members: Sequence[Member]) -> str:
-    """`node_1 and node_2 are down`, or `node_1 is down, and node_2 is copying the data`"""
-    nodes: dict[str, list[str]] = {}
-    others: dict[str, None] = {}
-    for one in members:
-        doing = one.why.removeprefix(f"{one.node} ") or (
-            one.trouble if one.trouble in _DOINGS else one.activity
-        )
-        if one.node is not None and doing in _DOINGS:
-            nodes.setdefault(doing, []).append(one.node)
-        else:
-            others[one.why or "a host is being chosen"] = None
-    together = [f"{some(names)} {_DOINGS[doing][len(names) > 1]}" for doing, names in nodes.items()]
-    return ", and ".join([*together, *others])

@@ -41,7 +41,8 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
 
 class Condition(msgspec.Struct, frozen=True, kw_only=True):
     """is_served: clients can commit. is_complete: they still could after the failure of any host. founder: the only
-    member that can be elected yet. is_starting: it is too early to miss a primary."""
+    member that can be elected yet. is_alone: it needs no standby to commit, while they copy it for the first time.
+    is_starting: it is too early to miss a primary."""
 
     service: str
     volume: str
@@ -49,6 +50,7 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True):
     is_served: bool = False
     is_complete: bool = False
     founder: int | None = None
+    is_alone: bool = False
     is_starting: bool = False
     has_backups: bool = False
 
@@ -57,9 +59,33 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True):
         """None unless it serves."""
         return next((one for one in self.members if one.is_primary and self.is_served), None)
 
+    @property
+    def is_known(self) -> bool:
+        """False for a moment after the cluster has elected a leader."""
+        return all(one.activity != "unknown" for one in self.members)
 
-def condition_of(state: ClusterState, watch: Watch, now_ms: int, silent: Collection[str] = ()) -> Condition:
-    """`now_ms` is on the clock of the watch. `silent` are the nodes that do not respond, but are not down yet."""
+    @property
+    def missing_standbys(self) -> list[Member]:
+        return [one for one in self.members if not one.is_primary and one.activity != "streaming"]
+
+    def on(self, nodes: Collection[str]) -> list[Member]:
+        return [one for one in self.members if one.node in nodes]
+
+    def is_confined_to(self, nodes: Collection[str]) -> bool:
+        return len(self.on(nodes)) == MEMBERS
+
+    def survives(self, nodes: Collection[str]) -> bool:
+        """Whether clients could commit after the failure of these nodes."""
+        primary, lost = self.primary, self.on(nodes)
+        if primary is None or (self.founder is not None and self.members[self.founder] in lost):
+            return False
+        able = [one for one in self.members if one.activity in ("serving", "streaming") and one not in lost]
+        return self.is_alone or len(able) > MEMBERS // 2 or not lost
+
+
+def condition_of(state: ClusterState, watch: Watch, now_ms: int, cluster_ms: int, silent: Collection[str]) -> Condition:
+    """`now_ms` is on the clock of the watch, and `cluster_ms` on the cluster clock. `silent` are the nodes that do not
+    respond, but are not down yet."""
     database, group = watch.database, watch.database.group
     tasks, obstacles = state.desired_tasks(database.service), state.member_obstacles(database.service)
     by_member = {task.slot - 1: task for task in tasks}
@@ -75,7 +101,7 @@ def condition_of(state: ClusterState, watch: Watch, now_ms: int, silent: Collect
     is_unheard = group.primary is not None and primary is None
     is_served = (serves and (group.epoch == 0 or bool(lags) or streams)) or (is_unheard and streams)
     members = [replace(one, lag_bytes=lags.get(i)) for i, one in enumerate(members)]
-    is_recent = state.clock_ms() - tasks.last_change_ms(0) < STARTS_MS or bool(
+    is_recent = cluster_ms - tasks.last_change_ms(0) < STARTS_MS or bool(
         tasks.before(TaskState.STARTING)
     )
     return Condition(
@@ -85,6 +111,7 @@ def condition_of(state: ClusterState, watch: Watch, now_ms: int, silent: Collect
         is_served=is_served,
         is_complete=watch.is_complete(now_ms),
         founder=group.founder,
+        is_alone=group.epoch == 0,
         is_starting=not tasks.running() and (is_recent or not tasks),
         has_backups=database.volume in state.volumes.backups(),
     )
@@ -135,6 +162,8 @@ def _member(
         is_own = status.report.group == database.id
         return replace(found, activity="hanging") if is_own else replace(found, is_empty=True)
     activity = _activity(report, streams=member in watch.streaming(now_ms))
+    if activity == "electing" and database.group.primary not in (None, member):
+        activity = "connecting"
     return replace(found, activity=activity, trouble=report.trouble, is_empty=report.said.state == "empty")
 
 

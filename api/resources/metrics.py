@@ -16,6 +16,7 @@ Samples = Iterable[tuple[Sequence[str], float]]
 
 SERVICE, STATE, NODE = ("cluster", "service"), ("cluster", "state"), ("cluster", "node")
 REPLICA, PORT = (*SERVICE, "replica"), (*SERVICE, "port")
+MEMBER = (*REPLICA, "node")
 BYTES_PER_MIB = 1 << 20
 ROLES = ("leader", "follower", "candidate", "learner", "worker")
 OF_SERVICES = {"wanted": "Replicas that should run.", "running": "Replicas that are running."}
@@ -53,6 +54,7 @@ class _Collector:
         """All metrics, for the library."""
         yield _gauge("build_info", "The version of Raftyard.", ("version",), [((version("raftyard"),), 1)])
         yield from self._cluster()
+        yield from self._databases()
         yield from self._replicas()
         yield from self._ports()
         yield from self._raft()
@@ -83,6 +85,23 @@ class _Collector:
         }.items():
             samples = [((id, state), many) for id, counts, _ in known for state, many in counts[name].items()]
             yield _gauge(name, text, STATE, samples)
+
+    def _databases(self) -> Iterator[core.Metric]:
+        found = [((one["id"], name), view) for one in self._host.clusters for name, view in one["databases"].items()]
+        served = [(labels, view["primary"] is not None) for labels, view in found]
+        yield _gauge("database_has_primary", "Whether a database with standbys accepts writes.", SERVICE, served)
+        safe = [(labels, view["survives_failure"]) for labels, view in found]
+        yield _gauge("database_survives_failure", "Whether it would survive the failure of any host.", SERVICE, safe)
+        members = [
+            ((*labels, str(one["slot"]), one["node"]), one, view)
+            for labels, view in found
+            for one in view["members"]
+            if one["node"] is not None
+        ]
+        primary = [(labels, one["node"] == view["primary"]) for labels, one, view in members]
+        yield _gauge("database_primary", "1 for the replica that accepts writes.", MEMBER, primary)
+        lags = [(labels, one["lag_bytes"]) for labels, one, _ in members if one["lag_bytes"] is not None]
+        yield _gauge("database_lag_bytes", "How far a standby that streams is behind its primary.", MEMBER, lags)
 
     def _replicas(self) -> Iterator[core.Metric]:
         used: dict[tuple[str, str, str], list[float]] = {}

@@ -56,6 +56,7 @@ def running_replica(client: Client, name: str) -> Answer:
 
 
 def _primary(service: str, running: list[Answer]) -> Answer:
+    running = [task for task in running if not task.get("is_unknown")]
     for task in running:
         if task.get("role") == "primary":
             return task

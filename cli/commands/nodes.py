@@ -101,14 +101,17 @@ def _drain(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s: 
 
 
 def _begun(name: str, drained: Answer, *, move_volumes: bool) -> str:
-    stays = drained.get("drain", {}).get("stays", ())
-    if not stays:
-        return f"{name} is being drained"
-    if move_volumes:
-        whose = "its" if len(stays) == 1 else "their"
-        return f"{name} is being drained; {some(stays, 'service')} will move with {whose} data"
-    who = f"{stays[0]} stays with its" if len(stays) == 1 else f"{', '.join(stays)} stay with their"
-    return f"{name} is being drained; {who} data, which no other node has; to move it, add --move-volumes"
+    members = {one["service"]: one for one in drained.get("drain", {}).get("databases", ())}
+    stays = [service for service in drained.get("drain", {}).get("stays", ()) if service not in members]
+    parts = [f"{name} is being drained"]
+    for service, member in members.items():
+        parts.append(member["waiting"] or f"the {member['role']} of {service} stays with its data")
+    if stays and move_volumes:
+        parts.append(f"{some(stays, 'service')} will move with {'its' if len(stays) == 1 else 'their'} data")
+    elif stays:
+        who = f"{stays[0]} stays with its" if len(stays) == 1 else f"{', '.join(stays)} stay with their"
+        parts.append(f"{who} data, which no other node has; to move it, add --move-volumes")
+    return "; ".join(parts)
 
 
 _capacity = click.option(

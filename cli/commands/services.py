@@ -61,7 +61,7 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
         yield shown["reason"]
     update = shown.get("update", {"state": "completed"})
     if update["state"] != "completed":
-        waiting = "" if "reason" in shown else update["waiting"]
+        waiting = "" if "reason" in shown and "standbys" not in shown else update["waiting"]
         replaced = f"{update['replaced']} of {shown['replicas']} replicas replaced"
         yield "; ".join(
             filter(None, (f"{update['state'].replace('_', ' ')}: {replaced}", waiting, update["message"]))

@@ -34,6 +34,8 @@ def _list(client: Client) -> Answer:
 def _details(shown: Answer) -> list[str | Rows]:
     users = ", ".join(shown["services"]) or "no service"
     where = f"The data of {shown['name']} is {shown['where']}. It belongs to {users}."
+    if standbys := [copy["nodes"][0] for copy in shown["copies"] if copy["data"] == "standby" and copy["nodes"]]:
+        where += f" Its standbys keep their own copies, on {some(standbys)}."
     move = [] if shown.get("move") is None else [described(shown["move"])]
     return [where, *move, Rows(VOLUMES, copies_of([shown]))]
 
@@ -106,7 +108,9 @@ def _use(client: Client, name: str, node: str, accept_loss: bool) -> None:
             f"the data of {name} is {known['where']}, and {node} has {has}; "
             "nothing was changed; to continue with that, add --accept-loss"
         )
-    client.ask("POST", _path(name), {"node": node})
+    # Older servers do not know the field, and only databases with standbys need it.
+    accepted = {"accept_loss": True} if accept_loss and known.get("has_standbys") else {}
+    client.ask("POST", _path(name), {"node": node} | accepted)
     click.echo(f"replicas use the data of {name} on {node}" if chosen else f"{name} starts empty on {node}")
 
 

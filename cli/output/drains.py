@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterator
+from collections import Counter
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -29,6 +30,13 @@ class Drain(NamedTuple):
     address: str
     running: dict[str, int]
     moves_volumes: bool
+
+
+class Staying(NamedTuple):
+    """What stays on a drained node with its data: services, and the members of databases with standbys."""
+
+    services: list[str]
+    members: list[Answer]
 
 
 def running_replicas(tasks: list[Answer]) -> dict[str, int]:
@@ -68,12 +76,15 @@ def follow_drains(client: Client, drains: list[Drain], timeout_s: float) -> None
     drained = [node for node in nodes if node["id"] in stays]
     for drain in drains:
         _report(drain, stays[drain.node], [*_in_the_way(client, drain, nodes, drained)])
+    standbys = Counter([one["service"] for left in stays.values() for one in left.members if one["role"] == "standby"])
+    for service in [service for service, count in standbys.items() if count > 1]:
+        click.echo(f"Reboot them one after the other: {service} needs two of its three hosts.")
     if lost := _lost_majority(nodes, drained):
         click.echo(lost)
 
 
-def _staying(client: Client, drain: Drain, nodes: list[Answer]) -> list[str]:
-    """The services that stay with their data. Raises Failed if the drain cannot end."""
+def _staying(client: Client, drain: Drain, nodes: list[Answer]) -> Staying:
+    """Raises Failed if the drain cannot end."""
     node = next((node for node in nodes if node["id"] == drain.node), None)
     if node is None:
         raise Failed(f"{drain.label} was removed")
@@ -84,18 +95,22 @@ def _staying(client: Client, drain: Drain, nodes: list[Answer]) -> list[str]:
         raise Unavailable("the leader does not answer")
     if "drain" not in facts:
         raise Failed(f"the drain of {drain.label} was cancelled")
-    stays: list[str] = facts["drain"]["stays"]
+    members = facts["drain"].get("databases", [])
+    stays = [name for name in facts["drain"]["stays"] if all(name != one["service"] for one in members)]
     if not drain.moves_volumes:
-        return stays
+        return Staying(stays, members)
     for volume in client.all("volumes")["results"] if stays else ():
         if drain.node in volume["nodes"] and volume["move"] and volume["move"]["state"] == "failed":
             raise Failed(printable(f"{volume['name']} was not moved from {drain.label}: {volume['move']['problem']}"))
-    return []
+    return Staying([], members)
 
 
-def _missing(client: Client, drain: Drain, tasks: list[Answer], stays: Collection[str]) -> Iterator[str]:
-    """What has yet to happen: replicas leave the node, and their successors run."""
-    left = [task for task in tasks if task["node"] == drain.address and task["service"] not in stays]
+def _missing(client: Client, drain: Drain, tasks: list[Answer], stays: Staying) -> Iterator[str]:
+    """What has yet to happen: primaries are handed over, replicas leave the node, and their successors run."""
+    yield from [printable(one["waiting"]) for one in stays.members if one["waiting"]]
+    databases = [one["service"] for one in stays.members]
+    staying = [*stays.services, *databases]
+    left = [task for task in tasks if task["node"] == drain.address and task["service"] not in staying]
     if left:
         services = list(dict.fromkeys([task["service"] for task in left]))
         yield f"{counted(len(left), 'replica')} of {some(services, 'service')} left"
@@ -103,7 +118,7 @@ def _missing(client: Client, drain: Drain, tasks: list[Answer], stays: Collectio
     for name, before in drain.running.items():
         now = running.get(name, 0)
         with suppress(NotFound):  # The service was removed in the meantime.
-            service = client.service(name) if now < before else None
+            service = client.service(name) if now < before and name not in databases else None
             if service and service["mode"] == "replicated" and now + service["completed"] < service["replicas"]:
                 why = printable(f" ({service['reason']})") if service.get("reason") else ""
                 yield f"{now} of {counted(service['replicas'], 'replica')} of {name} running{why}"
@@ -123,15 +138,21 @@ def _in_the_way(client: Client, drain: Drain, nodes: list[Answer], drained: list
                 yield node["id"] if cluster == client.cluster else f"{node['id']} of cluster {cluster}"
 
 
-def _report(drain: Drain, stays: list[str], others: list[str]) -> None:
-    if not stays and not others:
+def _report(drain: Drain, stays: Staying, others: list[str]) -> None:
+    primaries = [one["service"] for one in stays.members if one["role"] == "primary"]
+    if stays.services or primaries or others:
+        click.echo(f"{drain.label} is drained, but a reboot would stop:")
+    else:
         click.echo(f"{drain.label} is drained, and can be rebooted; afterwards: raftyard node activate {drain.node}")
-        return
-    click.echo(f"{drain.label} is drained, but a reboot would stop:")
-    for service in stays:
+    for service in stays.services:
         click.echo(f"  {service}, which stays with its data; to move it, add --move-volumes")
+    for service in primaries:
+        click.echo(f"  the primary of {service}, which stays because the hosts of its standbys are drained, too")
     if others:
         click.echo(f"  the replicas of {some(others)}, on the same machine")
+    for service in [one["service"] for one in stays.members if one["role"] == "standby"]:
+        moves = "; no other host can take it" if drain.moves_volumes else ""
+        click.echo(f"A standby of {service} stays on {drain.label} with its data{moves}.")
 
 
 def _lost_majority(nodes: list[Answer], drained: list[Answer]) -> str:

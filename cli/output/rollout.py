@@ -21,6 +21,7 @@ from raftyard.api.client import Client
 
 from .health import ask_health, described
 from .screen import interruptible
+from .standbys import progress_of
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
@@ -31,6 +32,8 @@ NOT_LISTENING = ("port-pending", "not-listening", "listens-elsewhere")
 EVERY_S = 0.3
 MONITOR_S = 5.0
 """How long replicas must have run to count as running, unless the service's update policy says otherwise."""
+COPY_S = 30.0
+"""How long `--wait` waits for a standby that copies its database."""
 _PHASES = {"PREPARING": "pulling", "RUNNING": "running"}
 _COUNTDOWN = re.compile(r"; next attempt in [\d.]+ s|, for up to \d+ s| after \d+ s")
 """Numbers that change all the time are not reported as progress."""
@@ -228,6 +231,9 @@ def standing_of(
         if exited:
             code = service["history"][0]["exit_code"]
             text = f"exited ({code})" if exited == wanted else f"{text}; {exited} exited ({code})"
+    if "standbys" in service and wanted:
+        text = progress_of(service["standbys"])
+        is_done = _is_database_ready(service, tasks)
     if problem is not None and problem["kind"] in NOT_LISTENING:
         if is_done:
             text = f"{text}; not listening yet"
@@ -240,6 +246,24 @@ def standing_of(
     elif not problem and service.get("reason") and not exited:
         text = f"{text}; {_COUNTDOWN.sub('', service['reason'])}"
     return Standing(service=name, text=text, is_done=is_done, problem=problem)
+
+
+def _is_database_ready(service: dict[str, Any], tasks: list[dict[str, Any]]) -> bool:
+    """A database with standbys is deployed once it serves with the new version. Standbys that copy for a long time, or
+    whose hosts are away, are only a warning."""
+    standbys, update = service["standbys"], service.get("update", {})
+    if standbys["primary"] is None or _is_unstable(service, tasks):
+        return False
+    if standbys["survives_failure"]:
+        return update.get("state") not in _IN_PROGRESS
+    if update.get("state") in _IN_PROGRESS and update.get("replaced") != service["replicas"]:
+        return False
+    ages_s = {task["id"]: task["age_s"] for task in tasks}
+    missing = [one for one in standbys["members"] if one["state"] not in ("serving", "streaming")]
+    return bool(missing) and all(
+        one["state"] == "unreachable" or (one["state"] == "copying" and ages_s.get(one["task"], 0) >= COPY_S)
+        for one in missing
+    )
 
 
 def _is_looking(service: dict[str, Any]) -> bool:
@@ -270,14 +294,15 @@ def _details(service: dict[str, Any], tasks: list[dict[str, Any]]) -> Iterator[s
         phase = _PHASES.get(task["state"], "starting")
         if phase == "pulling":
             phase = pulling
-        if task["desired"] == "RUNNING" and phase != "running":
+        if task["desired"] == "RUNNING" and phase != "running" and not ("role" in task and phase == "starting"):
             phases[phase] = phases.get(phase, 0) + 1
     yield from (f"{count} {phase}" for phase, count in phases.items())
     if percent is not None and pulling not in phases:
         yield pulling  # The replicas that need the image wait for others to stop.
     if _is_looking(service):
         yield "looking for a newer image"
-    why = service.get("reason") or service.get("update", {}).get("waiting")
+    reason, waiting = service.get("reason"), service.get("update", {}).get("waiting")
+    why = (waiting or reason) if "standbys" in service else (reason or waiting)
     if why:
         yield _COUNTDOWN.sub("", why)
 

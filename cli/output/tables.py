@@ -94,13 +94,18 @@ def _age(copy: Answer) -> str:
     return "" if copy.get("age_s") is None else span(copy["age_s"])
 
 
-_DATA = {"current": "current", "other": "other copy", "undecided": "not chosen yet", "old": "old copy"}
+_DATA = {"other": "other copy", "undecided": "not chosen yet", "old": "old copy"}
+
+
+def _data(copy: Answer) -> str:
+    return f"{_DATA.get(copy['data'], copy['data'])}{'' if copy['is_reachable'] else ', unreachable'}"
+
 
 VOLUMES = Table(
     Column("Volume", "name"),
     _HOSTNAME,
     Column("Nodes", lambda copy: ", ".join(copy["nodes"]) or "a removed host"),
-    Column("Data", lambda copy: _DATA[copy["data"]] + ("" if copy["is_reachable"] else ", unreachable")),
+    Column("Data", _data),
     Column("Size", _size),
     Column("Age", _age),
     Column("Used by", lambda copy: ", ".join(copy.get("users", ()))),
@@ -128,7 +133,7 @@ def copies_of(volumes: list[Answer]) -> list[Answer]:
     rows = []
     for volume in volumes:
         for copy in volume["copies"]:
-            services = volume["services"] if copy["data"] == "current" else []
+            services = volume["services"] if copy["data"] in ("current", "standby") else []
             rows.append(copy | {"name": volume["name"], "users": copy.get("users") or services})
     return rows
 

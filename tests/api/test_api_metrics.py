@@ -193,7 +193,7 @@ def test_ports_show_their_connections_and_how_long_responses_took() -> None:
     for status, took_s in (("200 OK", 0.1), ("204 No Content", 0.003), ("503 Service Unavailable", 20.0)):
         traffic.answered(bytearray(f"HTTP/1.1 {status}", "ascii"), took_s)
     port = {"service": "web", "port": 8080} | traffic.view()
-    cluster = {"id": "0", "members": [], "counts": None, "replicas": [], "ports": [port], "exits": {}}
+    cluster = {"id": "0", "members": [], "counts": None, "databases": {}, "replicas": [], "ports": [port], "exits": {}}
 
     found = read(text_of(HostMetrics([cluster], None)).decode())
 

@@ -56,7 +56,8 @@ class Volumes(Part):
 
     @handles(UseVolume)
     def use(self, request: UseVolume) -> Promise:
-        command = commands.UseVolume(name=request.volume, node=resolve(self._directory, request.node))
+        node = resolve(self._directory, request.node)
+        command = commands.UseVolume(name=request.volume, node=node, accepts_loss=request.accept_loss)
         return self._changed(command, request)
 
     @handles(MoveVolume)

@@ -9,6 +9,7 @@ from ...state.tables import gpus
 from ...state.values.needs import Needs
 from ...state.values.records import NodeRecord
 from .kinds import Page, QuestionKind, Source, Value, page
+from .standbys import drained_members
 
 
 def _nodes(source: Source, question: Question) -> Page[Value]:
@@ -32,6 +33,9 @@ def _node(source: Source, question: Question) -> responses.NodeFacts | None:
     if node is None:
         return None
     facts = _facts(source.state, node, source.now_ms)
+    if "drain" in facts and (members := drained_members(source.state, source.loop, node.name)):
+        facts["drain"]["databases"] = members
+        facts["drain"]["replicas_left"] += sum(bool(member["waiting"]) for member in members)
     used = {} if source.loop is None else source.loop.usage.of_node(node.name)
     if used:
         facts["usage"] = used

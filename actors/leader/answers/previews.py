@@ -27,6 +27,8 @@ from ..loop import ControlLoop
 from .cluster import COPY
 from .kinds import Value
 from .rebalancing import even_plan_view
+from .standby_plans import survival_with_standbys, with_standbys
+from .standbys import conditions
 from .state_copies import BackupCopies
 
 MOST_WAITING = 8
@@ -104,6 +106,7 @@ class Previews:
             return (yield from self.copies.make())
         plan_request = asked.question.of
         assert plan_request is not None, "a question about a plan contains the plan request"
+        databases = conditions(leader.state, leader.loop)
         leader.hold_applying()
         try:
             copy = yield from fork_slices(leader.state)
@@ -111,10 +114,11 @@ class Previews:
             leader.go_on_applying()
         if isinstance(plan_request, SurvivalPlanRequest):
             survival = yield from survival_slices(copy, leader.raft.term, self._now_ms(copy), self._measured())
+            survival = survival_with_standbys(survival, databases)
             return survival_view(survival, leader.address_of) | {"voters": self._voters(1)}
         known = copy.stack(plan_request.name) if isinstance(plan_request, StackPlanRequest) else None
         planned = yield from plan_slices(copy, plan_request, leader.raft.term, self._now_ms(copy), self._measured())
-        value = plan_view(planned, leader.address_of)
+        value = plan_view(with_standbys(planned, plan_request, databases), leader.address_of)
         if isinstance(plan_request, StackPlanRequest) and planned.refusal is None:
             value["version"] = 0 if known is None else known.version
         if isinstance(plan_request, LossPlanRequest) and planned.refusal is None:

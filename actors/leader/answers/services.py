@@ -8,6 +8,7 @@ from typing import cast
 from ... import responses
 from ...messages import Question
 from ...scheduling.placement.comparison import compare
+from ...standbys import sentences
 from ...state import views
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain, why_update_waits
@@ -17,7 +18,7 @@ from ...state.values.records import ServiceRecord
 from ..loop import ControlLoop
 from . import usage
 from .kinds import Address, QuestionKind, Source, Value, page
-from .standbys import standbys_view
+from .standbys import condition, standbys_view
 
 NODES_SHOWN = 100
 """The maximum number of nodes with individual reasons in an answer. The totals cover all nodes."""
@@ -120,6 +121,9 @@ def _whole_service(
     if record.update is not None:
         view["update"]["waiting"] = why_update_waits(state, record.name, now_ms)
         view["update"]["replaced"] = len(state.desired_tasks(record.name).of_version(record.template))
+        database = condition(state, loop, record.name) if record.update.is_active else None
+        if database is not None and view["update"]["replaced"] < record.replicas:
+            view["update"]["waiting"] = sentences.why_update_waits(database) or view["update"]["waiting"]
     exits = {exit.task: exit for exit in state.exits(record.name).values()}
     view["history"] = [
         _past(past, address(nodes[past.node].name), now_ms, exits.get(past.task))

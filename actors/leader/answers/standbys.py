@@ -6,7 +6,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from ...problems.standbys import standby_problems
-from ...responses import MemberView, ProblemView, StandbysView
+from ...responses import DrainedMember, MemberView, ProblemView, StandbysView
+from ...standbys.leaving import next_to_move
+from ...standbys.sentences import why_drain_waits
 from ...standbys.view import Condition, Member, condition_of
 from ...state.machine import ClusterState
 from ...state.queries.standbys import placed_database
@@ -18,17 +20,30 @@ def condition(state: ClusterState, loop: ControlLoop | None, service: str) -> Co
     watch = None if loop is None else loop.standbys.watches.get(service)
     if loop is None or watch is None or service not in state.node_table().databases:
         return None
-    return condition_of(state, watch, loop.standbys.now_ms(), loop.grace.silent)
+    return condition_of(state, watch, loop.standbys.now_ms(), loop.shown_ms(), loop.grace.silent)
+
+
+def conditions(state: ClusterState, loop: ControlLoop | None) -> dict[str, Condition]:
+    """Of all databases that should run, by service."""
+    found = [condition(state, loop, name) for name in state.node_table().databases]
+    return {one.service: one for one in found if one is not None and one.members[0].activity != "stopped"}
 
 
 def standbys_view(state: ClusterState, loop: ControlLoop | None, service: str) -> StandbysView | None:
     found = condition(state, loop, service)
-    if found is None:
-        return None
+    return None if found is None else _view(found)
+
+
+def standbys_views(state: ClusterState, loop: ControlLoop | None) -> dict[str, StandbysView]:
+    """For monitoring: those of the databases that should run, unless a new leader has yet to hear from them."""
+    return {name: _view(one) for name, one in conditions(state, loop).items() if one.is_known}
+
+
+def _view(database: Condition) -> StandbysView:
     return {
-        "primary": None if found.primary is None else found.primary.node,
-        "members": [_member_view(one) for one in found.members],
-        "survives_failure": found.is_complete,
+        "primary": None if database.primary is None else database.primary.node,
+        "members": [_member_view(one) for one in database.members],
+        "survives_failure": database.is_complete,
     }
 
 
@@ -51,8 +66,20 @@ def _member_view(member: Member) -> MemberView:
 
 
 def database_problems(state: ClusterState, loop: ControlLoop | None) -> Iterator[ProblemView]:
-    table = state.node_table()
-    for name in table.databases:
-        record, found = state.service(name), condition(state, loop, name)
-        if record is not None and found is not None and placed_database(table, name) is not None:
-            yield from standby_problems(found, has_clients=bool(record.spec.ports))
+    for name, found in conditions(state, loop).items():
+        if placed_database(state.node_table(), name) is not None:
+            yield from standby_problems(found, has_clients=bool(state.service_table().known(name).spec.ports))
+
+
+def drained_members(state: ClusterState, loop: ControlLoop | None, node: str) -> list[DrainedMember]:
+    """The members on a draining node that do not simply continue on another node of its host."""
+    table, staying = state.node_table(), state.volumes.staying_on(node)
+    drained = [one.name for one in table.among(table.draining)]
+    found: list[DrainedMember] = []
+    for name, database in conditions(state, loop).items():
+        for member in database.on([node]) if name in staying else ():
+            waiting = why_drain_waits(database, node, drained)
+            if not waiting and next_to_move(state, table.databases[name]) == member.slot - 1:
+                waiting = f"the standby of {name} is moving to another host"
+            found.append({"service": name, "role": _member_view(member)["role"], "waiting": waiting})
+    return found

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from ... import responses
 from ...messages import Question
+from ...standbys.view import Condition
 from ..volumes.backup_views import backup_summaries, backups_view
 from ..volumes.views import lost_with, volume_names, volume_view
 from .kinds import QuestionKind, Source, page
+from .standbys import conditions
 
 
 def _volumes(source: Source, question: Question) -> responses.VolumeList:
@@ -29,7 +31,17 @@ def _views(source: Source, names: list[str]) -> list[responses.VolumeSummary]:
         for view in views:
             if view["name"] in backups:
                 view["backups"] = backups[view["name"]]
+    for database in conditions(state, loop).values():
+        _mark_foreign([view for view in views if view["name"] == database.volume], database)
     return views
+
+
+def _mark_foreign(views: list[responses.VolumeSummary], database: Condition) -> None:
+    """The host of a standby may have a volume of the same name with the data of another database."""
+    foreign = [one.node for one in database.members if one.trouble == "foreign"]
+    for copy in [copy for view in views for copy in view["copies"]]:
+        if copy["data"] == "standby" and any(node in foreign for node in copy["nodes"]):
+            copy["data"] = "other"
 
 
 def _losses(source: Source, question: Question) -> list[str] | None:

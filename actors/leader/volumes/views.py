@@ -32,6 +32,9 @@ def _leaves_with(table: NodeTable, name: str, engines: Collection[str]) -> bool:
     leaving = [engine for engine in table.copies(name) if engine in engines]
     # If several copies are in use or undecided, their data differs.
     may_be_newest = table.is_undecided(name) or any(engine in table.engines_with(name) for engine in leaving)
+    database = table.database_with(name)
+    if database is not None and not any(map(table.is_reachable, table.engines_with(name))):
+        may_be_newest |= any(engine in database.engines for engine in leaving)  # The next primary needs its standbys.
     is_last = not any(table.is_reachable(engine) for engine in table.copies(name) if engine not in leaving)
     return bool(leaving) and (may_be_newest or is_last)
 
@@ -44,17 +47,20 @@ def volume_view(
     used = table.engines_with(name)
     copies: list[responses.VolumeCopy] = []
     old = table.moving.old_copies(name)
+    database = table.database_with(name)
+    members = () if database is None else database.engines
     is_missing = name in table.without_data
     for engine in (*[one for one in table.copies(name) if not (is_missing and one in used)], *old):
         names = [node.name for node in table.with_engine(engine)]
-        data: Literal["current", "other", "undecided", "old"] = "current" if engine in used else "other"
+        data: Literal["current", "standby", "other", "undecided", "old"]
+        data = "current" if engine in used else "standby" if engine in members else "other"
         if engine in old:
             data = "old"
         elif table.is_undecided(name):
             data = "undecided"
         copies.append({"nodes": names, "data": data, "is_reachable": table.is_reachable(engine)})
     there = {node: None for copy in copies if copy["data"] == "current" for node in copy["nodes"]}
-    return {
+    view: responses.VolumeSummary = {
         "name": name,
         "nodes": [address(node) for node in there],
         "where": table.where(name),
@@ -62,6 +68,9 @@ def volume_view(
         "copies": copies,
         "move": _move_view(state, name, moves),
     }
+    if database is not None:
+        view["has_standbys"] = True
+    return view
 
 
 def _move_view(state: ClusterState, name: str, moves: VolumeMoves | None) -> responses.VolumeMoveView | None:

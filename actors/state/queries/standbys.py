@@ -41,17 +41,18 @@ def obstacles(database: Database, tables: ClusterTables) -> Iterator[tuple[int, 
 
 def why_members_wait(database: Database, tables: ClusterTables) -> str:
     """Empty if a node would take each of them."""
-    found = [f"replica {member + 1} waits: {why}" for member, why in obstacles(database, tables)]
+    found = [f"replica {member + 1} cannot start, because {why}" for member, why in obstacles(database, tables)]
     return "; ".join(found)
 
 
 def why_members_stay(database: Database, service: Service, tables: ClusterTables) -> str:
-    """A sentence about members whose hosts are no longer suitable, if no other host is. On a drained host, a member is
-    where it belongs."""
+    """A sentence about members whose hosts are no longer suitable. On a drained host, a member is where it belongs."""
     nodes = tables.nodes
     suitable = nodes.suitable(service.spec)
     staying = tables.replicas_of(service).on(nodes.ready & ~suitable)
-    if not staying or (free_places(nodes, database) & suitable & nodes.open).any():
+    if not staying:
         return ""
     which = f"{len(staying)} of {service.replicas} replicas"
+    if (free_places(nodes, database) & suitable & nodes.open).any():
+        return f"moving: {which} go to other hosts, one at a time, while both standbys stream"
     return f"no suitable node: {which} are on nodes that are no longer suitable, and stay there; add a suitable host"

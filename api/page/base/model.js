@@ -154,7 +154,7 @@ function seen(model, {stats, logs}) {
     const on = new Map(Object.entries(found.load_distribution).map(([address, replicas]) => [nameOf(address), replicas]));
     editService(model, found.name, {
       on, wanted: found.replicas, runs: found.placed, starting: found.placed - (found.running ?? found.placed), pending: found.pending, reason: found.reason ?? '', mode: found.mode, runtime: found.runtime, version: found.version,
-      completed: found.completed, givenUp: found.given_up, stack: found.stack, restarts: found.restarts ?? 0, usage: found.usage, ...(found.update && {update: found.update.state}),
+      completed: found.completed, givenUp: found.given_up, stack: found.stack, restarts: found.restarts ?? 0, usage: found.usage, standbys: found.standbys, ...(found.update && {update: found.update.state}),
     });
   }
 }

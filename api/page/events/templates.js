@@ -20,6 +20,7 @@ export const TEMPLATES = {
   "volume-moved": "Volume {volume} has moved to {name}",
   "volume-move-failed": "Volume {volume} could not be moved to {name}: {reason}",
   "volume-move-cancelled": "Volume {volume} is no longer being moved to {name}",
+  "primary-elected": "Replica {slot} of {service} on {name} was elected primary",
   "node-down": "{names} {are} unreachable",
   "node-ready": "{names} {are} reachable again",
   "call-failed": "A service call failed: {reason}",

@@ -84,30 +84,32 @@ function meter(title, share, text) {
     h('progress', {max: 1, value: share.toFixed(2), 'aria-hidden': 'true'}));
 }
 
-function stateOf({availability, is_reachable: isReachable, replicas, stays = [], usage = {}}) {
+function stateOf({availability, is_reachable: isReachable, replicas, standbys = [], stays = [], usage = {}}) {
+  const left = replicas - standbys.length, rest = standbys.length ? `a standby of ${some(standbys, 2)} stays` : 'no replicas are left';
   if (!isReachable) return {word: 'unreachable', level: 'bad', note: availability === 'drain' ? 'drained' : ''};
   if (availability === 'drain' && stays.length) return {word: 'draining', level: 'warn', note: `${some(stays, 2)} ${stays.length > 1 ? 'stay with their' : 'stays with its'} data`};
-  if (availability === 'drain') return replicas ? {word: 'draining', level: 'wait', note: `${plural(replicas, 'replica')} left`} : {word: 'drained', level: 'done', note: 'no replicas are left'};
+  if (availability === 'drain') return left > 0 ? {word: 'draining', level: 'wait', note: `${plural(left, 'replica')} left`} : {word: 'drained', level: 'done', note: rest};
   if (diskShare(usage) >= FULL) return {word: 'disk nearly full', level: 'warn'};
   if (memoryShare(usage) >= FULL) return {word: 'low on memory', level: 'warn'};
   return availability === 'pause' ? {word: 'paused', level: 'done', note: 'gets no new replicas'} : {word: 'ready', level: 'well'};
 }
 
 /** Sentences, of which the one about services that stop stands out. */
-function lossOf({holds_majority: holdsMajority, is_reachable: isReachable, loss: {stops, interrupts, without_backup: unprotected}}, isOnly, most) {
+function lossOf({holds_majority: holdsMajority, is_reachable: isReachable, loss: {stops, interrupts, fails_over: primaries = [], without_backup: unprotected}}, isOnly, most) {
   const verb = (names, one, many) => `${some(names, most)} ${names.length > 1 ? many : one}`;
   const data = unprotected.length > 0 && ` There is no backup of ${some(unprotected, most)}.`;
-  if (!isReachable) return [stops.length ? h('b', null, `It has the data of ${some(stops, most)}.`) : 'No service has its data there.', data];
+  if (!isReachable) return [stops.length ? h('b', null, `It has the data of ${some(stops, most)}.`) : 'No service has its only data there.', data];
   if (isOnly) return ['If it fails, ', h('b', null, 'everything stops.'), data];
   // Without a majority, nothing starts elsewhere.
-  const stopped = holdsMajority ? [...stops, ...interrupts] : stops, away = holdsMajority ? [] : interrupts;
+  const stopped = holdsMajority ? [...stops, ...interrupts, ...primaries] : stops, away = holdsMajority ? [] : interrupts;
   return ['If it fails, ', stopped.length > 0 && h('b', null, verb(stopped, 'stops', 'stop')), stopped.length > 0 && away.length > 0 && ', and ',
     away.length > 0 && `${verb(away, 'is', 'are')} down until restarted elsewhere`, !stopped.length && !away.length && 'no service stops', '.',
+    !holdsMajority && primaries.length > 0 && ` ${verb(primaries, 'fails', 'fail')} over to a standby.`,
     holdsMajority && [' ', h('b', null, 'The cluster would lose its majority'), ', so nothing could be changed or replaced.'], data];
 }
 
 function drainQuestion({actions}, machine, all) {
-  const {loss: {stops}, nodes, replicas} = machine, name = nameOf(machine, all);
+  const {loss: {stops, fails_over: primaries = []}, nodes, replicas} = machine, name = nameOf(machine, all);
   const hasOther = all.some(other => other !== machine && other.is_reachable && other.availability === 'active');
   const options = [['stay', 'Leave them on this host'], ['move', 'Move them to other hosts']];
   const linesFor = volumes => [
@@ -115,6 +117,7 @@ function drainQuestion({actions}, machine, all) {
     hasOther ? 'Replicas move to other hosts.' : 'No other host accepts replicas at the moment.',
     volumes === 'move' ? 'Services with volumes stop while the last changes are copied.' : 'Services with volumes keep running here.',
     volumes === 'stay' && stops.length > 0 && `${some(stops, 12)} cannot run elsewhere at the moment.`,
+    primaries.length > 0 && `The primary of ${some(primaries, 12)} is handed over to a standby, and its clients reconnect.`,
   ];
   return {title: `Drain ${name}?`, fields: [{label: 'Volumes', options, value: 'stay'}], linesFor, confirm: `Drain ${name}`,
     requestsFor: volumes => nodes.map(node => actions.drainHost(node, name, volumes === 'move'))};

@@ -88,10 +88,12 @@ export class Volumes {
 
   /** What there is to say besides the name of its host. */
   #place(volume) {
-    const {copies, move} = volume, others = copies.length - inUse(volume).length;
+    const {copies, move} = volume, standbys = copies.filter(({data}) => data === 'standby'), others = copies.length - inUse(volume).length - standbys.length;
     if (isMoving(volume)) return h('small', null, `moving to ${this.#hostOf(move.node)}${move.total_mib ? `: ${bytes(move.done_mib)} of ${bytes(move.total_mib)}` : ''}`);
     if (isAway(volume)) return h('small', {class: 'bad'}, inUse(volume).length ? 'unreachable' : 'no data');
-    return others > 0 && h('small', null, `and ${plural(others, 'other copy', 'other copies')}`);
+    const more = [standbys.length > 0 && `${standbys.length > 1 ? 'standbys' : 'a standby'} on ${some(standbys.map(({nodes}) => this.#hostOf(nodes[0])))}`,
+      others > 0 && `and ${plural(others, 'other copy', 'other copies')}`].filter(Boolean);
+    return more.length > 0 && h('small', null, more.join(', '));
   }
 
   #buttons(volume) {
@@ -102,7 +104,7 @@ export class Volumes {
     return [
       backups && !isAway(volume) && button(app, 'b', 'Back up', name, () => run(actions.backUp(name))),
       backups?.count > 0 && button(app, 'r', 'Restore…', name, asks(restoreQuestion)),
-      !isAway(volume) && this.#machines.length > 1 && button(app, 'm', 'Move…', name, asks(moveQuestion)),
+      !isAway(volume) && !volume.has_standbys && this.#machines.length > 1 && button(app, 'm', 'Move…', name, asks(moveQuestion)),
     ];
   }
 }

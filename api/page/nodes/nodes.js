@@ -13,6 +13,7 @@ import {download} from './session.js';
 import {legend, timeline} from './time.js';
 import {account, clock, plural, verdict} from '../base/words.js';
 import {yard} from './yard.js';
+import {scaleOf} from '../services/standbys.js';
 
 const MANY = 50; // nodes
 const ANYWHERE = {}; // no node has a reason against more replicas
@@ -145,11 +146,12 @@ export class NodesView {
     return isSimulated === false ? h('span', {key: 'hint', class: 'soft'}, 'Select a node or a service.') : this.#deployForm(now); // without an image, a service would be simulated
   }
 
-  #commandsOn({name, wanted}) {
+  #commandsOn(service) {
+    const {name} = service;
     const {actions, ask, cluster, run, set} = this.#app, scale = () => actions.scale(name, Number(field('wanted').value));
     return [h('b', {key: 'what'}, name),
       h('form', {key: name, onsubmit: event => { submitted(event); run(scale()); }},
-        h('input', {id: 'wanted', type: 'number', min: 0, value: wanted, 'aria-label': 'replicas', oninput: () => set({action: scale()})}),
+        h('input', {id: 'wanted', type: 'number', min: 0, ...scaleOf(service), 'aria-label': 'replicas', oninput: () => set({action: scale()})}),
         h('button', changing(this.#app), 'Scale', h('kbd', null, 's'))),
       h('button', changing(this.#app, {key: 'remove', onclick: () => ask.remove(name)}, this.#app.now.services.get(name)?.stack), 'Remove…'),
       h('a', {key: 'open', class: 'button', href: `#${cluster}/services/${encodeURIComponent(name)}`}, 'Open')];

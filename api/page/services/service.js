@@ -7,6 +7,7 @@ import {outputView} from './output.js';
 import {levelOf} from '../problems/problems.js';
 import {remedy} from '../problems/remedies.js';
 import {domainLinks, portLinks, runsWhat} from './specs.js';
+import {scaleOf, standbysView} from './standbys.js';
 import {stateMark, stateOf} from './states.js';
 import {graph} from './usage.js';
 import {versionsOf} from './versions.js';
@@ -27,6 +28,7 @@ export function serviceView(app, service, problem) {
     problem && trouble(app, problem, found, service),
     !problem && (progress(app, service, found) ?? delay(state, found)),
     h('aside', {key: 'side'},
+      found.standbys && standbysView(found.standbys),
       usage(service.usage, app.usage.of(name), app.usage.ofDay(name)),
       facts(found, app.isSimulated),
       replicas(tasks, service, found.version, address => nameOf(app.now, address), state),
@@ -36,13 +38,14 @@ export function serviceView(app, service, problem) {
   ];
 }
 
-function actions(app, {name, stack, wanted}, {spec = {}}, versions) {
+function actions(app, service, {spec = {}}, versions) {
+  const {name, stack} = service;
   const isReal = Boolean(spec.image || spec.command); // the services of a stack are changed with its file
   const scale = event => { submitted(event); app.run(app.actions.scale(name, Number(event.target.elements.wanted.value))); };
   const button = (text, ask, props, owner) => h('button', changing(app, {key: text, onclick: ask, ...props}, owner), text);
   return h('div', {class: 'actions'},
     h('form', {key: name, onsubmit: scale},
-      h('input', {id: 'wanted', name: 'wanted', type: 'number', min: 0, value: wanted, 'aria-label': 'replicas'}), h('button', changing(app), 'Scale')),
+      h('input', {id: 'wanted', name: 'wanted', type: 'number', min: 0, ...scaleOf(service), 'aria-label': 'replicas'}), h('button', changing(app), 'Scale')),
     !stack && isReal && button('Update…', () => app.ask.update(name)),
     button('Restart…', () => app.ask.restart([name]), {}, stack),
     versions.some(({returns}) => returns) && button('Roll back…', () => app.ask.rollBack(name)),

@@ -2,6 +2,7 @@
 
 import {h} from '../base/draw.js';
 import {levelOf, wordOf} from '../problems/problems.js';
+import {standbysNote} from './standbys.js';
 import {number, why} from '../base/words.js';
 
 const JOBS = ['replicated-job', 'global-job', 'cron'];
@@ -10,7 +11,7 @@ const UPDATES = {updating: 'updating', rollback_started: 'rolling back', paused:
 
 /** {word, level, note} of a service. `problem` is its first one, if there is any. */
 export function stateOf(service, problem) {
-  const {completed, mode, pending, runs, runtime, starting, update, version, wanted} = service, running = runs - starting;
+  const {completed, mode, pending, runs, runtime, standbys, starting, update, version, wanted} = service, running = runs - starting;
   if (problem && problem.severity !== 'notice') {
     return {word: wordOf(problem), level: levelOf(problem), note: noteOf(problem)};
   }
@@ -18,7 +19,7 @@ export function stateOf(service, problem) {
   if (pending || starting) return {word: 'starting', level: 'wait', note: pending ? why(service) : `${number(running)} of ${number(wanted)} running`};
   if ((completed || JOBS.includes(mode)) && !running) return {word: mode === 'cron' ? 'scheduled' : 'finished', level: 'done', note: ''};
   if (!wanted) return {word: 'stopped', level: 'done', note: 'scaled to 0'};
-  return {word: 'running', level: 'well', note: problem?.sentence ?? (runtime === 'simulated' ? 'simulated' : '')};
+  return {word: 'running', level: 'well', note: problem?.sentence ?? (standbys ? standbysNote(standbys) : runtime === 'simulated' ? 'simulated' : '')};
 }
 
 /** The reason in a line: after a colon, the sentence has given a part of it. */

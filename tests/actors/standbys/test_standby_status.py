@@ -1,10 +1,16 @@
-"""What `status`, `service inspect` and `ps` say about a database with standbys."""
+"""What the command line and the metrics say about a database with standbys."""
 
 from __future__ import annotations
 
+import json
+from urllib.request import urlopen
+
 import pytest
-from database_hosts import SERVICE
+from database_hosts import SERVICE, shop
 from served_database import served_database
+
+from raftyard.cli.client.replica_names import running_replica
+from raftyard.cli.output import rollout
 
 pytestmark = pytest.mark.slow
 
@@ -32,3 +38,81 @@ def test_the_primary_and_a_missing_standby_are_shown():
             "slot": 1, "node": "node_0", "task": 0, "role": "standby", "state": "unreachable", "lag_bytes": None,
         }  # fmt: skip
         assert [line.split()[2] for line in served.run("ps").splitlines() if "primary" in line] == [primary]
+        assert running_replica(served.client, SERVICE)["role"] == "primary"
+        assert f"of shop_db on {primary} was elected primary" in served.run("events")
+
+        other = hosts.node_of(hosts.standbys()[0])
+        assert "it stops, because it needs two of its three hosts: node_0 is down" in served.run(
+            f"plan loss {other}", 1
+        )
+        assert [one["loss"]["stops"] for one in served.client.ask("GET", "machines")["results"]] == [
+            [],
+            *[[SERVICE]] * 2,
+        ]
+        late = served.run(f"node drain {primary} --wait --timeout 0", 5)
+        assert "shop_db hands its primary over once both standbys stream: node_0 is down" in late
+        assert "shop_db needs its standby here" in served.run(f"node drain {other} --wait --timeout 0", 5)
+
+
+def test_a_complete_database_survives_any_loss_and_hands_over_for_a_drain():
+    with served_database() as served:
+        hosts = served.hosts
+        hosts.protect()
+        hosts.run(0.5)
+        assert "a standby becomes the primary" in served.run("plan loss node_0")
+        assert served.run("plan loss --each").startswith("Any one of the 3 nodes can fail")
+        assert "its primary is handed over" in served.run("plan drain node_0")
+        loss = served.client.ask("GET", "machines")["results"][0]["loss"]
+        assert loss == {"stops": [], "interrupts": [], "without_backup": [], "fails_over": [SERVICE]}
+        assert [line.split()[2] for line in served.run("volume list").splitlines()[1:]] == [
+            "current",
+            *["standby"] * 2,
+        ]
+        metrics = urlopen(f"{served.url}/metrics").read().decode()
+        assert 'raftyard_database_survives_failure{cluster="0",service="shop_db"} 1.0' in metrics
+        assert metrics.count("\nraftyard_database_lag_bytes{") == 2
+        shown, database = served.run("service inspect shop_db --json") + metrics, hosts.database()
+        assert not [one for one in (database.password, database.id) if one in shown]
+        assert "has one primary" in served.run("service scale shop_db=3", 2)
+
+        drained = served.run("node drain node_0 --wait")
+        assert hosts.primary() not in (None, "a")
+        assert "can be rebooted" in drained and "A standby of shop_db stays on node_0" in drained
+        hosts.until_complete()
+        hosts.run(0.5)
+        assert served.run("status").startswith("All is well")
+
+
+def test_a_long_copy_is_no_failed_deployment(tmp_path, monkeypatch):
+    monkeypatch.setattr(rollout, "COPY_S", 2.0)
+    monkeypatch.setattr(rollout, "MONITOR_S", 0.0)
+    file, uploads = tmp_path / "compose.json", {"web": {"image": "web", "volumes": ["uploads:/uploads"]}}
+    file.write_text(json.dumps(shop(more=uploads) | {"volumes": {"data": None, "uploads": None}}))
+    with served_database() as served:
+        served.hosts.deploy(0)
+        served.hosts.soon(served.hosts.running)
+        served.hosts.run(1)
+        served.hosts.network.copy_s = 3_600
+        printed = served.run(f"stack deploy {file} shop --wait --timeout 10")
+        assert "shop_db has no standby: node_1 and node_2 are copying the data." in printed
+        assert "would stop shop_web (volume shop_uploads)." in printed
+        assert "The standbys of shop_db do not cover other volumes." in printed
+
+
+def test_the_advice_for_two_lost_hosts_works():
+    with served_database(5) as served:
+        hosts = served.hosts
+        lost = hosts.protect(), hosts.standbys()[0]
+        left = hosts.node_of(hosts.standbys()[1])
+        hosts.replace_after(2)
+        for name in lost:
+            hosts.power_off(name)
+        hosts.run(7)
+        [problem] = [one for one in served.client.ask("GET", "health")["problems"] if "service" in one]
+        assert (problem["kind"], problem["stops"]) == ("no-primary", "service")
+        assert "has no primary at the moment" in served.run("exec shop_db true", 1)
+        assert "may have commits" in served.run(f"volume use shop_data {left}", 1)
+
+        hosts.ledger.told = ()
+        served.run(problem["reason"].split("`")[1].removeprefix("raftyard "))
+        hosts.soon(lambda: served.client.service(SERVICE)["standbys"]["primary"] == left)

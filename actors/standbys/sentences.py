@@ -1,0 +1,91 @@
+"""What the members of a database are doing, and what a drain or a loss would mean for it, in words for users."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from .view import Condition, Member
+
+_DOINGS = {
+    "copying": ("is copying the data", "are copying the data"),
+    "connecting": ("is connecting to the primary", "are connecting to the primary"),
+    "electing": ("is waiting for a primary", "are waiting for a primary"),
+    "starting": ("is starting its replica", "are starting their replicas"),
+    "stopping": ("is stopping its replica", "are stopping their replicas"),
+    "serving": ("is being replaced as the primary", "are being replaced as primaries"),
+    "hanging": ("has a replica that hangs", "have replicas that hang"),
+    "unknown": ("has not reported yet", "have not reported yet"),
+    "foreign": ("has the data of another database", "have the data of another database"),
+    "copy": ("cannot copy the data", "cannot copy the data"),
+    "is down": ("is down", "are down"),
+    "does not respond": ("does not respond", "do not respond"),
+}
+"""What one node does, and what several do."""
+
+
+def causes(members: Sequence[Member]) -> str:
+    """`node_1 and node_2 are down`, or `node_1 is down, and node_2 is copying the data`"""
+    nodes: dict[str, list[str]] = {}
+    others: dict[str, None] = {}
+    for one in members:
+        doing = one.why.removeprefix(f"{one.node} ") or (
+            one.trouble if one.trouble in _DOINGS else one.activity
+        )
+        if one.node is not None and doing in _DOINGS:
+            nodes.setdefault(doing, []).append(one.node)
+        else:
+            others[one.why or "a host is being chosen"] = None
+    together = [
+        f"{' and '.join(sorted(names))} {_DOINGS[doing][len(names) > 1]}" for doing, names in nodes.items()
+    ]
+    return ", and ".join([*together, *others])
+
+
+def why_update_waits(database: Condition) -> str:
+    """Why no further member is replaced. Empty if that is not because of a standby."""
+    why = causes(database.missing_standbys)
+    return f"the update continues once both standbys stream: {why}" if why and database.is_served else ""
+
+
+def why_drain_waits(database: Condition, node: str, drained: Collection[str]) -> str:
+    """Why the machine of a member cannot be rebooted yet. Empty if it can, or if that would never change, because all
+    hosts of the database are among the `drained` nodes."""
+    name, primary = database.service, database.primary
+    if database.is_confined_to(drained):
+        return ""
+    if primary is None:
+        return f"{name} is waiting for a primary"
+    why = causes(database.missing_standbys)
+    if primary.node == node:
+        once = f"{name} hands its primary over once both standbys stream: {why}"
+        return once if why else f"{name} is handing its primary over"
+    return (
+        ""
+        if database.survives([node])
+        else f"{name} needs its standby here: {why or 'it has only just begun'}"
+    )
+
+
+def after_drain(database: Condition, nodes: Collection[str]) -> str:
+    """Empty if no member is on these nodes."""
+    primary = database.primary
+    if not database.on(nodes):
+        return ""
+    if database.is_confined_to(nodes):
+        return "its primary and both standbys stay, because all of their hosts would be drained"
+    if primary is None or primary.node not in nodes:
+        return "its standby stays with its data"
+    why = causes(database.missing_standbys)
+    return "its primary is handed over, and stays as a standby" + (
+        f", once both standbys stream: {why}" if why else ""
+    )
+
+
+def after_loss(database: Condition, nodes: Collection[str]) -> str:
+    primary = database.primary
+    if not database.survives(nodes):
+        why = causes([one for one in database.missing_standbys if one.node not in nodes])
+        return "it stops, because it needs two of its three hosts" + (f": {why}" if why else "")
+    if primary is not None and primary.node in nodes:
+        return "it continues: a standby becomes the primary within seconds, and clients reconnect"
+    return "it continues without that standby"

@@ -1,0 +1,25 @@
+// A database with standbys: its primary, how far each standby is behind, and whether another failure would stop it.
+
+import {h} from '../base/draw.js';
+import {bytes, number} from '../base/words.js';
+
+const lagOf = lag => (lag == null ? '–' : lag < 1024 ? `${number(lag)} B` : lag < 2 ** 20 ? `${number(Math.round(lag / 1024))} KiB` : bytes(lag / 2 ** 20));
+
+/** A few words about a database that is well. */
+export const standbysNote = ({primary, survives_failure: survives}) => (survives ? `primary on ${primary}, two standbys` : '');
+
+/** What `scale` counts. Standbys follow their primary. */
+export const scaleOf = ({standbys, wanted}) => (standbys ? {value: Math.min(wanted, 1), max: 1} : {value: wanted});
+
+export function standbysView({members, primary, survives_failure: survives}) {
+  if (members.every(({state}) => state === 'stopped')) return null;
+  const verdict = survives ? 'It survives the failure of any one host.' : primary ? 'Another failure would stop it.' : 'No primary accepts writes.';
+  const columns = [['replica', ({slot}) => slot], ['node', ({node}) => node ?? 'none'], ['role', ({role}) => (role === 'primary' ? h('b', null, role) : role)],
+    ['state', ({state}) => (['serving', 'streaming'].includes(state) ? state : h('span', {class: 'short'}, state))], ['lag', ({lag_bytes: lag}) => lagOf(lag)]];
+  return h('section', {key: 'standbys', class: 'replicas standbys', 'aria-label': 'standbys'},
+    h('h2', null, 'Primary and standbys'),
+    h('table', null,
+      h('thead', null, h('tr', null, columns.map(([title]) => h('th', {scope: 'col'}, title)))),
+      h('tbody', null, members.map(member => h('tr', {key: member.slot}, columns.map(([, show]) => h('td', null, show(member))))))),
+    members.every(({state}) => state !== 'unknown') && h('p', {class: survives ? 'soft' : 'short'}, verdict));
+}

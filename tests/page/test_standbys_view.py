@@ -1,0 +1,34 @@
+"""A database with standbys on the dashboard."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import pytest
+
+sys.path += [str(Path(__file__).parents[1] / folder) for folder in ("actors", "actors/standbys")]
+from served_database import served_database
+
+playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
+expect = playwright.expect
+pytestmark = pytest.mark.browser
+
+
+def test_the_primary_and_its_standbys_are_shown(visit, pictures):
+    with served_database() as served:
+        served.hosts.protect()
+        served.hosts.run(0.5)
+        page = visit(url=f"{served.url}/#0/services/shop_db", reduced_motion="reduce")
+        standbys = page.get_by_role("region", name="standbys")
+        expect(standbys).to_contain_text("1node_0primaryserving")
+        expect(standbys).to_contain_text("It survives the failure of any one host.")
+        expect(page.get_by_role("spinbutton", name="replicas")).to_have_value("1")
+        pictures(page, "standbys")
+
+        page.goto(f"{served.url}/#0/hosts")
+        expect(page.get_by_text("no service stops. shop_db fails over to a standby.")).to_be_visible()
+        page.goto(f"{served.url}/#0/data")
+        expect(page.get_by_text("standbys on b and c")).to_be_visible()
+        expect(page.get_by_role("button", name="Move shop_data")).to_have_count(0)
+        page.goto("about:blank")
