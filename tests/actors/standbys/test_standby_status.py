@@ -6,9 +6,14 @@ import json
 from urllib.request import urlopen
 
 import pytest
-from database_hosts import SERVICE, shop
+import yaml
+from cluster_hosts import identity
+from database_hosts import SERVICE, VOLUME, shop
 from served_database import served_database
 
+from raftyard.actors.parsing.compose.document import read_stack
+from raftyard.actors.parsing.compose.writer import compose_file
+from raftyard.actors.runtimes.simulated.database_data import DatabaseData
 from raftyard.cli.client.replica_names import running_replica
 from raftyard.cli.output import rollout
 
@@ -116,3 +121,33 @@ def test_the_advice_for_two_lost_hosts_works():
         hosts.ledger.told = ()
         served.run(problem["reason"].split("`")[1].removeprefix("raftyard "))
         hosts.soon(lambda: served.client.service(SERVICE)["standbys"]["primary"] == left)
+
+
+def test_the_advice_for_foreign_data_works_and_a_removed_host_is_missed():
+    with served_database() as served:
+        hosts = served.hosts
+        hosts.protect()
+        served.run("service scale shop_db=0")
+        hosts.soon(lambda: not hosts.running())
+        hosts.engine("c").volumes.named[VOLUME].database = DatabaseData(records=(987_654,))
+        served.run("service scale shop_db=1")
+        hosts.soon(lambda: "standbys: node_2 has the data of another database" in served.run("status"))
+        assert "node_2  other copy" in served.run("volume list")
+
+        [problem] = served.client.ask("GET", "health")["problems"]
+        for command in problem["reason"].split("`")[1::2]:
+            served.run(command.removeprefix("raftyard "))
+            hosts.run(1)
+        hosts.until_complete()
+
+        hosts.replace_after(2)
+        hosts.power_off("c")
+        hosts.run(4)
+        served.run(f"host remove {identity('c')}")
+        hosts.soon(lambda: "shop_db has one of two standbys: there is no other host." in served.run("status"))
+
+
+def test_an_exported_file_keeps_the_standbys():
+    specs = dict(read_stack("shop", shop()).services)
+    assert specs[SERVICE].standbys == 2
+    assert dict(read_stack("shop", yaml.safe_load(compose_file("shop", specs))).services) == specs
