@@ -40,6 +40,8 @@ class EngineVerbs(Stage):
         engine = self._simulated_engine()
         if engine is None:
             raise StepFailed("engine: replicas are simulated by the nodes; start the cluster with a simulated engine")
+        if self.orchestrator_settings.node_engines:
+            raise StepFailed("engine: each node has its own engine; use `crash`, or remove `per_node`")
         times = {"call_ms": slow, "slow_pull_ms": slow_pulls}
         shares = {"lost_events": lost_events, "ignored_signals": ignored_signals}
         changed: dict[str, Any] = {name: ns_of(time) / 1e6 for name, time in times.items() if time is not None}

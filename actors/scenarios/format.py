@@ -105,10 +105,11 @@ class DiskShape(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, om
 
 class EngineShape(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
     """Services with an image run as containers on a simulated engine, whose calls and pulls take this long on
-    average."""
+    average. per_node: each of the first nodes is a host with its own engine, which loses power in a crash."""
 
     call: Duration = "20ms"
     pull: Duration = "300ms"
+    per_node: bool = False
 
 
 class RaftShape(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):

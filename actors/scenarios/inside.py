@@ -62,6 +62,15 @@ class Inside:
         actor = self.system.peek(engine_actor("container"))
         return actor.runtime if isinstance(actor, Engine) else None
 
+    def own_engines(self) -> list[SimulatedEngine]:
+        """The simulated engines that belong to single nodes."""
+        found: list[SimulatedEngine] = []
+        while isinstance(actor := self.system.peek(f"{engine_actor('container')}/{len(found)}"), Engine):
+            if not isinstance(actor.runtime, SimulatedEngine):
+                break
+            found.append(actor.runtime)
+        return found
+
     def leading(self) -> list[str]:
         return [node.node for node in self.members() if node.raft.is_leader]
 

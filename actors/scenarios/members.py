@@ -13,6 +13,7 @@ from ..errors import UnknownNode
 from ..member.disk import Decay, LosePower, SetDiskFaults
 from ..messages import StartNode, agent_actor, cluster_actor, disk_actor, node_actor
 from ..requests import AddNodeRequest, RemoveNodeRequest, TransferRequest, UpdateNodeRequest
+from ..runtimes.simulated.runtime import KILLED, SimulatedEngine
 from ..storage.simulated import DiskFaults, SimulatedStorage
 from ..system import ActorError, NoSuchActor, Promise
 from .quantities import ns_of, share_of
@@ -74,6 +75,9 @@ class MemberVerbs(Stage):
             self._start(node)
 
     def _kill(self, node: str) -> None:
+        engine = self.orchestrator_settings.node_engines.get(f"{self.inside.cluster}/{node}")
+        if isinstance(engine, SimulatedEngine):
+            engine.restart(self.now_ns, 0, loses_replicas=True, exit_code=KILLED)
         self.emit("node-crashed", name=node)
         self._affected.paused.pop(node, None)  # A restarted node is not paused.
         self._tell_all(node, self.system.kill)

@@ -17,6 +17,7 @@ from ..orchestrator import OrchestratorSettings, start_orchestrator
 from ..raft.config import RaftConfig
 from ..requests import DescribeCluster, DescribeConnections, ListClusters
 from ..runtimes.interface import Kind, Runtime
+from ..runtimes.simulated.database_network import DatabaseNetwork
 from ..runtimes.simulated.runtime import EngineFaults, SimulatedEngine
 from ..storage.simulated import DiskFaults
 from ..system import ActorError, Event, Promise, System
@@ -490,11 +491,17 @@ def _settings(
 ) -> OrchestratorSettings:
     raft = shape.raft
     engines: dict[Kind, Runtime | SimulatedEngine] = {}
+    own: dict[str, SimulatedEngine] = {}
     if shape.engine is not None:
         faults = EngineFaults(call_ms=ns_of(shape.engine.call) / 1e6, pull_ms=ns_of(shape.engine.pull) / 1e6)
         engines["container"] = SimulatedEngine(Random(f"engine/{seed}"), faults)
+        network = DatabaseNetwork()
+        for number in range(shape.nodes if nodes is None else nodes) if shape.engine.per_node else ():
+            engine = own[f"0/node_{number}"] = SimulatedEngine(Random(f"engine/{seed}/{number}"), faults)
+            engine.databases.join(network, f"node_{number}")
     return OrchestratorSettings(
         engines=engines,
+        node_engines=own,
         nodes=shape.nodes if nodes is None else nodes,
         capacity=shape.capacity if capacity is None else capacity,
         observe=watch.observe,

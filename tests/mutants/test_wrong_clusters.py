@@ -204,6 +204,14 @@ def reads_ask_nobody(patch: Patch) -> None:
     patch.setattr(Node, "read", lambda self, answer: answer(None))
 
 
+def commits_wait_for_nobody(patch: Patch) -> None:
+    plant(patch, "write", "if self.data.epoch == 0:", "if True:")
+
+
+def the_shortest_member_leads(patch: Patch) -> None:
+    plant(patch, "_election", "max(sealed,", "min(sealed,")
+
+
 # -- what they break
 
 QUIET = "cluster: {}"
@@ -242,7 +250,22 @@ DISKS = "cluster: {disks: {sync: 5ms}}"
 ENGINE = "cluster: {engine: {}}"
 CONTAINERS = "- eventually: leader is not None\n- update: {web: {image: web, replicas: 3}}\n- wait: 3s\n"
 
+HOSTS = "cluster: {nodes: 5, engine: {per_node: true}}"
+DATABASE = """
+- wait: 3s
+- update:
+    db:
+      {image: postgres, standbys: 2, volumes: [{source: data, target: /data}], networks: {backend: {}},
+       placement: {constraints: [node.id!=node_3, node.id!=node_4]}}
+  within: 20s
+- wait: 3s
+"""
+PRIMARY_IS_AHEAD = "- crash: [node_1, node_2]\n  for: 2s\n- wait: 1500ms\n- crash: node_0\n- wait: 8s\n"
+ONE_IS_BEHIND = "- crash: node_2\n  for: 2s\n- wait: 1500ms\n- crash: node_0\n- wait: 8s\n"
+
 CASES: list[Case] = [
+    ("no-write-lost", commits_wait_for_nobody, HOSTS, DATABASE + PRIMARY_IS_AHEAD, "acknowledged"),
+    ("no-write-lost", the_shortest_member_leads, HOSTS, DATABASE + ONE_IS_BEHIND, "acknowledged"),
     ("raft", one_node_counts_otherwise, QUIET, WEB + "- wait: 2s", "equal states: node_"),
     ("raft", half_is_a_majority, CONTESTED, SPLIT, "committed on a quorum"),
     ("at-most-one-leader-per-term", votes_twice, CONTESTED, ELECTIONS, "has two leaders, node_"),

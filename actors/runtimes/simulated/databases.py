@@ -25,7 +25,7 @@ class SimulatedDatabases:
     def __init__(self, volumes: SimulatedVolumes, running: Callable[[], dict[str, DesiredReplica]]) -> None:
         self._volumes = volumes
         self._running = running
-        self._network = DatabaseNetwork()
+        self.network = DatabaseNetwork()
         self._host = ""
         self.members: dict[str, SimulatedMember] = {}
         """Those that run, by the ID of their replica."""
@@ -34,11 +34,11 @@ class SimulatedDatabases:
 
     def join(self, network: DatabaseNetwork, host: str) -> None:
         """Reach the members on other engines, under this name. Call it before any replica starts."""
-        self._network, self._host = network, host
+        self.network, self._host = network, host
 
     def write(self, volume: str) -> None:
         """A client commits in each replica with this volume that admits it, whatever the name of its service says."""
-        with self._network.lock:
+        with self.network.lock:
             for id, wanted in self._running().items():
                 if volume not in named_volumes(wanted, written=True):
                     continue
@@ -48,9 +48,9 @@ class SimulatedDatabases:
                     self._write_alone(volume)
 
     def _write_alone(self, volume: str) -> None:
-        stored, ledger = self._volumes.named[volume], self._network.ledgers[volume]
+        stored, ledger = self._volumes.named[volume], self.network.ledgers[volume]
         ledger.show(f"the replica on {self._host}", stored.database.records, 0)
-        records = (*stored.database.records, self._network.new_number())
+        records = (*stored.database.records, self.network.new_number())
         stored.database = replace(stored.database, records=records)
         ledger.show(f"the replica on {self._host}", records, len(records))
         ledger.acknowledged += 1
@@ -59,7 +59,7 @@ class SimulatedDatabases:
 
     def start(self, id: str, wanted: DesiredReplica) -> str:
         """A member starts. Returns its address."""
-        network, name = self._network, named_volumes(wanted, written=True)[0]
+        network, name = self.network, named_volumes(wanted, written=True)[0]
         with network.lock:
             member = SimulatedMember(network, self._host, self._volumes.named[name], network.ledgers[name])
             self.members[id] = network.members[member.address] = member
@@ -68,9 +68,9 @@ class SimulatedDatabases:
     def end(self, id: str, *, is_clean: bool) -> None:
         """Any replica has ended."""
         if (member := self.members.pop(id, None)) is not None:
-            with self._network.lock:
+            with self.network.lock:
                 member.stop(is_clean=is_clean)
-                del self._network.members[member.address]
+                del self.network.members[member.address]
             self._close_channel(id)
 
     def talk(self, id: str, buffers: ChannelBuffers) -> MemberChannel:
@@ -92,7 +92,7 @@ class SimulatedDatabases:
         if not self.members or now_ns - self._stepped_ns < STEP_NS:
             return
         self._stepped_ns = now_ns
-        with self._network.lock:
+        with self.network.lock:
             for id, member in self.members.items():
                 if member.step(now_ns) and id in self._channels:
                     self._channels[id].report(now_ns)

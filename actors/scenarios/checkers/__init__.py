@@ -12,6 +12,7 @@ from .calls import CallsExecutedOnce
 from .capacity import CapacityNeverExceeded
 from .committed import CommittedNeverLost
 from .converges import Converges
+from .databases import NoWriteLost
 from .disks import DurableStaysDurable
 from .engines import ContainersRunOnce
 from .histories import Linearizable
@@ -34,6 +35,7 @@ __all__ = [
     "Linearizable",
     "NoReplicaLost",
     "NoReplicaTwice",
+    "NoWriteLost",
     "PromiseBroken",
     "RaftInvariants",
     "TaskStatesOnlyForward",
@@ -49,6 +51,7 @@ CHECKERS: dict[str, type[Checker]] = {
         NoReplicaLost,
         NoReplicaTwice,
         ContainersRunOnce,
+        NoWriteLost,
         CapacityNeverExceeded,
         TaskStatesOnlyForward,
         CallsExecutedOnce,

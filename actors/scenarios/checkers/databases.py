@@ -1,0 +1,23 @@
+"""Clients write to each database with standbys a few times per second, and remember what was acknowledged."""
+
+from __future__ import annotations
+
+from .base import Checker
+
+
+class NoWriteLost(Checker):
+    """Checks the simulated members, if nodes have their own engines."""
+
+    name = "no-write-lost"
+    promise = "a database with standbys keeps every write that it has acknowledged, in a single history"
+
+    def passed(self, t_ns: int) -> None:
+        for engine in self.inside.own_engines():
+            for volume in list(engine.databases.network.ledgers):
+                engine.databases.write(volume)
+        self.ended()
+
+    def ended(self) -> None:
+        for engine in self.inside.own_engines()[:1]:
+            for reason in engine.databases.network.broken():
+                raise self.broken(reason)
