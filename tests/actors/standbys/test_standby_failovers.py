@@ -6,9 +6,10 @@ from contextlib import ExitStack
 
 import pytest
 from cluster_hosts import identity
-from database_hosts import DatabaseHosts, in_full, variants
+from database_hosts import VOLUME, DatabaseHosts, in_full, variants
 
-from raftyard.actors.requests import RemoveHost
+from raftyard.actors.errors import Conflict
+from raftyard.actors.requests import RemoveHost, UseVolume
 
 pytestmark = pytest.mark.slow
 
@@ -87,6 +88,27 @@ def test_without_two_members_it_stops_until_one_returns() -> None:
         hosts.until_written()
 
 
+def test_a_user_can_continue_with_the_last_member() -> None:
+    with DatabaseHosts(5) as hosts:
+        hosts.replace_after(1)
+        primary = hosts.protect()
+        standby, last = hosts.standbys()
+        hosts.power_off(primary)
+        hosts.power_off(standby)
+        hosts.run(3)
+        with pytest.raises(Conflict, match=r"may have commits that node_. lacks.*--accept-loss"):
+            hosts.request(UseVolume(volume=VOLUME, node=hosts.node_of(last)))
+        hosts.ledger.accept_loss()
+        kept = hosts.members()[last].data.records
+        hosts.request(UseVolume(volume=VOLUME, node=hosts.node_of(last), accept_loss=True))
+        hosts.until_written()
+        assert hosts.primary() == last and hosts.ledger.told[: len(kept)] == kept
+
+        hosts.start(primary)
+        hosts.start(standby)
+        hosts.until_complete()
+
+
 @pytest.mark.parametrize("is_primary", variants(True, False))
 def test_a_host_that_is_lost_permanently_is_replaced_by_a_new_one(is_primary: bool) -> None:
     with DatabaseHosts() as hosts:
@@ -140,3 +162,15 @@ def test_the_next_leader_completes_an_election() -> None:
             hosts.until_written()
         hosts.until_complete()
         assert hosts.longest_pause_s < 5
+
+
+def test_a_user_can_continue_with_the_last_disk() -> None:
+    with DatabaseHosts() as hosts:
+        primary = hosts.protect()
+        standby, last = hosts.standbys()
+        hosts.lose_disk(primary)
+        hosts.lose_disk(standby)
+        assert not hosts.takes_writes(4)
+        hosts.ledger.accept_loss()
+        hosts.request(UseVolume(volume=VOLUME, node=hosts.node_of(last), accept_loss=True))
+        assert hosts.until_complete() == last
