@@ -51,7 +51,7 @@ talk() {
         kill $$
     } &
     trap 'kill $! 2>/dev/null; rm -f $RUN/reports.$$ $RUN/order.$$' EXIT
-    trap exit TERM
+    trap 'exit 0' TERM
     echo "hello $$" >&3
     # An order can be too long for an atomic write to a pipe.
     while read -r text; do
@@ -447,12 +447,14 @@ prepare_database() {
             then 'all data in one directory; move it out of tablespaces'
         else '' end as answer" || return 1
     [ -z "$answer" ] || { refusal="standbys need $answer" && return 1; }
+    # Nobody can drop these roles by accident while they own, or have a right to, the database.
     ask "select format('create role %I', name) from unnest(array['raftyard', '$DRIVER']) name
             where to_regrole(name) is null \\gexec
         alter role $DRIVER login superuser password null;
         alter role raftyard login replication password '$password';
-        select 'create database $DRIVER template template0'
+        select 'create database $DRIVER owner $DRIVER template template0'
             where not exists (select from pg_database where datname = '$DRIVER') \\gexec
+        grant connect on database $DRIVER to raftyard;
         select current_setting('max_slot_wal_keep_size') as answer" && wal_bound=$answer
 }
 
@@ -765,7 +767,7 @@ take_order() {
     [ "$2" = "$disk" ] && [ "$4" -ge "$epoch" ] || return 0
     [ "$4" = "$epoch" ] || begin_epoch "$4" "$5"
     member=$3 verb=$5 address=$6 ordered_line=$7 password=$8
-    slots=$(printf 'raftyard_%.16s_%s_' "$group" "$epoch")
+    slots=$(printf 'raftyard_%.32s_%s_' "$group" "$epoch")
     [ "$address" = - ] || [ "$address" = "$job_address" ] || end_job
 }
 

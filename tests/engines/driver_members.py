@@ -22,6 +22,12 @@ class Image(NamedTuple):
     data: str
 
 
+DEBIAN = Image("postgres", "postgres:15", "/var/lib/postgresql/data", "/var/lib/postgresql/data")
+NEWEST = Image(
+    "postgres-newest", "postgres:newest", "/var/lib/postgresql", "/var/lib/postgresql/newest/docker"
+)
+
+
 class Report(NamedTuple):
     group: str = "-"
     disk: str = "-"
@@ -116,6 +122,13 @@ class Member:
         self.container.start()
         until(lambda: self.try_sql("select 1", self.container.address) == "1")
 
+    def alter_volume(self, script: str) -> None:
+        """In a container without a server, which replaces the present one."""
+        self.hang_up()
+        self.container.create(["sh", "-c", script], (), self.user, {})
+        self.container.start()
+        assert self.container.wait() == 0, self.container.logs()
+
     def end(self, signal: str = "KILL") -> int:
         self.container.kill(signal)
         code = self.container.wait()
@@ -149,6 +162,12 @@ class Member:
 
     def expect(self, condition: Callable[[Report], object]) -> None:
         until(lambda: condition(self.report))
+
+    def wait_for_reports(self, count: int) -> list[Report]:
+        """The next ones. There are two in a second."""
+        before = len(self.reports)
+        until(lambda: len(self.reports) >= before + count)
+        return self.reports[before:]
 
     def sh(self, script: str) -> str:
         command = self.container.inside("sh", "-c", script)
@@ -215,6 +234,16 @@ class Arbiter:
         for member in members:
             self.expect(member, "following")
             member.expect(lambda report: "streams=1" in report.words)
+
+    def catch_up(self) -> None:
+        """Waits until both standbys have replayed all commits."""
+        place = self.primary.sql("select pg_current_wal_flush_lsn()")
+        until(
+            lambda: (
+                self.primary.sql(f"select count(*) from pg_stat_replication where replay_lsn >= '{place}'")
+                == "2"
+            )
+        )
 
     def seal(self, *members: Member) -> None:
         """Begins an epoch. The primary stops first, if it is among them."""

@@ -2,22 +2,29 @@
 
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
+from campaign_slices import only_in_full
 from conftest import engine_socket
-from driver_members import Arbiter, Container, Image, Member
-from yard_process import ROOT
+from driver_members import DEBIAN, NEWEST, Arbiter, Container, Image, Member
+from yard_process import ROOT, until
 
-pytestmark = pytest.mark.engines
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 NETWORK = "standby-driver"
-DEBIAN = Image("postgres", "postgres:15", "/var/lib/postgresql/data", "/var/lib/postgresql/data")
+ROWS = "select string_agg(n::text, ' ' order by n) from rows"
 
 
-@pytest.fixture(scope="module")
-def containers() -> Iterator[list[Container]]:
-    engine = engine_socket("docker")
-    subprocess.run([ROOT / ".ci/engines", "import", engine, DEBIAN.name], check=True)
-    made = [Container(engine, DEBIAN, NETWORK, f"10.213.41.{10 + number}") for number in (1, 2, 3)]
+@pytest.fixture(
+    scope="module",
+    params=[DEBIAN, pytest.param(NEWEST, marks=[pytest.mark.campaign, only_in_full])],
+    ids=lambda image: image.name,
+)
+def containers(request: pytest.FixtureRequest) -> Iterator[list[Container]]:
+    engine, image = engine_socket("docker"), request.param
+    assert isinstance(image, Image)
+    subprocess.run([ROOT / ".ci/engines", "import", engine, image.name], check=True)
+    made = [Container(engine, image, NETWORK, f"10.213.41.{10 + number}") for number in (1, 2, 3)]
     made[0].docker("network", "create", "--internal", "--subnet=10.213.41.0/24", NETWORK)
     yield made
     made[0].docker("network", "rm", NETWORK)
@@ -25,26 +32,343 @@ def containers() -> Iterator[list[Container]]:
 
 @pytest.fixture
 def members(containers: list[Container]) -> Iterator[list[Member]]:
+    """With empty volumes, and not started."""
     made = [Member(number, container) for number, container in enumerate(containers, 1)]
     yield made
     for member in made:
-        print(
-            f"-- member {member.number}: {member.report}\n{member.container.logs()}"
-        )  # Shown if the test fails.
+        print(f"-- member {member.number}: {member.report}\n{member.container.logs()}")  # Shown on failure.
         member.container.remove()
         member.hang_up()
 
 
-def test_a_standby_takes_over_with_all_rows_and_the_plain_image_starts_on_its_data(
-    members: list[Member],
-) -> None:
+@pytest.fixture
+def arbiter(members: list[Member]) -> Arbiter:
+    """Of a primary with two standbys, and a table with the row 1."""
     for member in members:
         member.run()
-    arbiter = Arbiter(members)
-    arbiter.form()
-    arbiter.primary.sql("create table rows as select 1")
+    made = Arbiter(members)
+    made.form()
+    made.primary.sql("create table rows as select 1 as n")
+    made.catch_up()
+    return made
+
+
+def long(test):
+    return pytest.mark.campaign(only_in_full(test))
+
+
+def copies(member: Member) -> int:
+    return member.container.logs().count("raftyard: copying")
+
+
+def last_line(member: Member) -> str:
+    """Of a container that refuses to run."""
+    assert member.container.wait() == 1
+    return member.container.logs().splitlines()[-1]
+
+
+def test_a_standby_takes_over_with_all_rows_and_the_plain_image_starts_on_its_data(arbiter: Arbiter) -> None:
     arbiter.primary.end()
     arbiter.replace_primary(*arbiter.others())
     arbiter.primary.sql("insert into rows values (2)")
     arbiter.primary.run_plain()
-    assert arbiter.primary.sql("insert into rows values (3); select count(*) from rows") == "3"
+    assert arbiter.primary.sql(f"insert into rows values (3); {ROWS}") == "1 2 3"
+    assert arbiter.primary.sql("show max_slot_wal_keep_size") == "1GB"
+
+
+# -- founding
+
+
+@long
+def test_the_image_creates_a_new_database_with_the_users_settings(
+    members: list[Member], tmp_path: Path
+) -> None:
+    (tmp_path / "user").write_text("shop")
+    (tmp_path / "rows.sql").write_text("create table rows as select 1 as n")
+    for member in members:
+        member.user = "postgres"
+        member.files |= {
+            "/user": tmp_path / "user",
+            "/docker-entrypoint-initdb.d/rows.sql": tmp_path / "rows.sql",
+        }
+        member.environment += ["POSTGRES_USER_FILE=/user", "POSTGRES_DB=orders", "PGPORT=5433"]
+        member.environment += ["PGUSER=shop", "PGDATABASE=orders"]
+        member.run("-c", "log_statement=all")
+    arbiter = Arbiter(members)
+    arbiter.form()
+    primary = arbiter.primary
+    assert [primary.try_sql(ROWS, host) for host in ("", "127.0.0.1", primary.container.address)] == ["1"] * 3
+    assert [primary.try_sql(ROWS, member.container.address) for member in arbiter.others()] == [None] * 2
+    primary.sql("drop database postgres; create database postgres template template1")
+    assert not any(arbiter.password in member.container.logs() for member in members)
+
+
+@long
+def test_a_crashed_database_is_adopted_and_serves_alone_also_after_a_restart(members: list[Member]) -> None:
+    founder, second, _ = members
+    founder.run_plain()
+    founder.sql("create table rows as select 1 as n")
+    founder.run()
+    assert founder.report[::3] == ("-", "empty", ())
+    arbiter = Arbiter(members)
+    arbiter.found(founder)
+    second.run()
+    arbiter.follow(second)
+    founder.sql("insert into rows values (2)")
+    founder.end()
+    founder.start()
+    arbiter.found(founder)
+    assert founder.sql(f"insert into rows values (3); {ROWS}") == "1 2 3"
+    until(lambda: second.try_sql(ROWS) == "1 2 3")
+    assert copies(second) == 1
+
+
+@long
+def test_a_new_group_begins_with_the_data_of_a_crashed_standby(arbiter: Arbiter) -> None:
+    arbiter.replace_primary(*arbiter.members)
+    arbiter.primary.sql("insert into rows values (2)")
+    arbiter.catch_up()
+    former, (founder, third) = arbiter.primary, arbiter.others()
+    founder.end()
+    former.sql("insert into rows values (3)")
+    founder.start()
+    before = [member.report for member in arbiter.members]
+    late = f"{arbiter.group} {third.report.disk} {third.number} 9 seal - - {arbiter.password}"
+    arbiter.new_group()
+    arbiter.found(founder)
+    arbiter.follow(former, third)
+    third.tell(late)
+    arbiter.replace_primary(*arbiter.members)
+    assert arbiter.primary.sql(ROWS) == "1 2"
+    assert not {report.disk for report in before} & {member.report.disk for member in arbiter.members}
+
+
+@long
+def test_the_data_of_another_database_is_never_replaced(members: list[Member]) -> None:
+    founder, stranger, _ = members
+    stranger.run_plain()
+    stranger.sql("create table rows as select 7 as n")
+    stranger.run()
+    founder.run()
+    arbiter = Arbiter(members)
+    arbiter.found(founder)
+    arbiter.order(stranger, "follow")
+    stranger.expect(lambda report: report.state == "empty" and "trouble=foreign" in report.words)
+    stranger.run_plain()
+    assert stranger.sql(ROWS) == "7"
+
+
+@long
+@pytest.mark.parametrize(
+    ("variable", "advice"),
+    [
+        ("PGDATA=", "use the official postgres image"),
+        ("PGDATA=/tmp/data", "mount one at /tmp/data"),
+        ("POSTGRES_INITDB_WALDIR=/tmp/wal", "keep pg_wal in"),
+    ],
+)
+def test_an_unsuitable_container_says_what_to_do(members: list[Member], variable: str, advice: str) -> None:
+    members[0].environment.append(variable)
+    members[0].create()
+    members[0].container.start()
+    assert advice in last_line(members[0])
+
+
+@long
+def test_data_of_another_major_version_is_refused(members: list[Member]) -> None:
+    members[0].run()
+    members[0].sh('mkdir -p "$PGDATA" && echo 14 >"$PGDATA/PG_VERSION"')
+    members[0].end()
+    members[0].container.start()
+    assert "use an image of version 14" in last_line(members[0])
+
+
+@long
+def test_settings_that_rule_out_standbys_are_refused(members: list[Member]) -> None:
+    members[0].run("-c", "max_wal_senders=1")
+    Arbiter(members).order(members[0], "found")
+    assert "set max_wal_senders to at least 4" in last_line(members[0])
+
+
+# -- changing the primary
+
+
+@long
+def test_handovers_need_no_copy(arbiter: Arbiter) -> None:
+    before = [copies(member) for member in arbiter.members]
+    for row in (2, 3, 4):
+        successors = arbiter.others()
+        arbiter.seal(*arbiter.members)
+        arbiter.elect(*successors)
+        arbiter.follow(*arbiter.others())
+        arbiter.expect(arbiter.primary, "serving")
+        arbiter.primary.sql(f"insert into rows values ({row})")
+    arbiter.catch_up()
+    assert [member.try_sql(ROWS) for member in arbiter.members] == ["1 2 3 4"] * 3
+    assert [copies(member) for member in arbiter.members] == before
+
+
+@long
+def test_a_primary_admits_no_client_until_a_standby_has_confirmed_it(arbiter: Arbiter) -> None:
+    arbiter.seal(*arbiter.members)
+    arbiter.elect(*arbiter.members)
+    primary = arbiter.primary
+    until(lambda: primary.try_sql("select pg_is_in_recovery()") == "f")
+    primary.wait_for_reports(3)
+    assert (primary.report.state, primary.try_sql(ROWS, primary.container.address)) == ("leading", None)
+    arbiter.follow(arbiter.others()[0])
+    arbiter.expect(primary, "serving")
+
+
+@long
+def test_a_primary_whose_backend_crashes_is_sealed_and_does_not_lead_again(arbiter: Arbiter) -> None:
+    primary = arbiter.primary
+    checkpointer = primary.sql("select pid from pg_stat_activity where backend_type = 'checkpointer'")
+    primary.sh(f"kill -KILL {checkpointer}")
+    arbiter.expect(primary, "sealed")
+    primary.wait_for_reports(3)
+    assert (primary.report.state, primary.report.line) == ("sealed", arbiter.line)
+
+
+@long
+def test_a_primary_that_is_left_behind_stops_and_gives_up_its_unconfirmed_rows(arbiter: Arbiter) -> None:
+    former, others, before = arbiter.primary, arbiter.others(), copies(arbiter.primary)
+    arbiter.seal(*others)
+    arbiter.elect(*others)
+    former.sql("set synchronous_commit = local; insert into rows values (2)")
+    former.expect(lambda report: report.state == "sealed")
+    arbiter.follow(*arbiter.others())
+    assert (former.try_sql(ROWS), copies(former)) == ("1", before + 1)
+
+
+@long
+def test_a_standby_forgets_an_epoch_of_which_it_has_no_record(arbiter: Arbiter) -> None:
+    """It has the new timeline's history, and a part of its first segment, when the power fails."""
+    before = arbiter.line
+    arbiter.seal(*arbiter.members)
+    arbiter.elect(*arbiter.members)
+    lost, (torn, third) = arbiter.primary, arbiter.others()
+    offset = torn.report.offset
+    history = until(lambda: lost.sh('cat "$PGDATA/pg_wal/00000003.history" 2>/dev/null || :'))
+    lost.end()
+    arbiter.order(torn, "follow")
+    arbiter.expect(torn, "following")
+    assert torn.end("TERM") == 0
+    segment = f"{offset >> 32:08X}{offset % 2**32 >> 24:08X}"
+    torn.alter_volume(
+        f"cd $PGDATA/pg_wal && echo '{history}' >00000003.history && "
+        f"head -c 8192 00000002{segment} >00000003{segment} && truncate -s 16M 00000003{segment}"
+    )
+    torn.run()
+    torn.expect(lambda report: report.state == "sealed")
+    assert (torn.report.line, torn.report.offset) == (before, offset)
+    arbiter.replace_primary(third, torn)
+    lost.start()
+    arbiter.follow(lost)
+    arbiter.primary.sql("insert into rows values (2)")
+    arbiter.catch_up()
+    assert [member.try_sql(ROWS) for member in arbiter.members] == ["1 2"] * 3
+
+
+@long
+def test_a_container_ends_if_its_postmaster_hangs(arbiter: Arbiter) -> None:
+    arbiter.primary.sh('kill -STOP "$(head -n 1 "$PGDATA/postmaster.pid")"')
+    assert "does not respond" in last_line(arbiter.primary)
+
+
+# -- following
+
+
+@long
+def test_a_standby_says_whether_it_hears_from_an_idle_primary(arbiter: Arbiter) -> None:
+    standby = arbiter.others()[0]
+    assert all("streams=1" in report.words for report in standby.wait_for_reports(12))
+    senders = arbiter.primary.sql("select string_agg(pid::text, ' ') from pg_stat_replication")
+    arbiter.primary.sh(f"kill -STOP {senders}")
+    assert "streams=1" not in standby.wait_for_reports(5)[-1].words
+    arbiter.primary.sh(f"kill -CONT {senders}")
+    standby.expect(lambda report: "streams=1" in report.words)
+
+
+@long
+def test_a_standby_makes_a_copy_if_the_wal_that_it_needs_is_gone(arbiter: Arbiter) -> None:
+    primary, late = arbiter.primary, arbiter.others()[0]
+    before = copies(late)
+    late.end()
+    primary.sql("alter system set max_slot_wal_keep_size = '16MB'; select pg_reload_conf()")
+    primary.sql("insert into rows values (2); select pg_switch_wal();" * 11 + "checkpoint; checkpoint")
+    late.start()
+    arbiter.follow(late)
+    assert (late.try_sql("select count(*) from rows"), copies(late)) == ("12", before + 1)
+
+
+@long
+def test_a_copy_replaces_data_on_which_the_server_cannot_start(arbiter: Arbiter) -> None:
+    damaged = arbiter.others()[0]
+    damaged.alter_volume('rm "$PGDATA/global/pg_filenode.map" && rm -r "$PGDATA/pg_wal"')
+    damaged.run()
+    arbiter.follow(damaged)
+    assert damaged.try_sql(ROWS) == "1"
+
+
+@long
+def test_copies_that_keep_failing_are_reported_until_one_succeeds(members: list[Member]) -> None:
+    founder, second, _ = members
+    founder.run()
+    second.run()
+    arbiter = Arbiter(members)
+    arbiter.found(founder)
+    founder.sh('umask 777 && touch "$PGDATA/unreadable"')
+    arbiter.order(second, "follow")
+    second.expect(lambda report: "trouble=copy" in report.words)
+    founder.sh('rm "$PGDATA/unreadable"')
+    second.expect(lambda report: report.words == ("streams=1",))
+    assert any("copies=1" in report.words for report in second.reports)
+
+
+@long
+def test_standbys_take_the_higher_limits_of_a_new_primary_and_say_so(arbiter: Arbiter) -> None:
+    larger = arbiter.others()[0]
+    larger.end("TERM")
+    larger.run("-c", "max_connections=120")
+    arbiter.follow(larger)
+    arbiter.seal(*arbiter.members)
+    arbiter.elect(larger, *arbiter.members)
+    assert arbiter.primary is larger
+    for member in arbiter.others():
+        arbiter.order(member, "follow")
+    for member in arbiter.others():
+        member.expect(lambda report: report.words == ("streams=1", "trouble=limits"))
+        assert member.try_sql("show max_connections") == "120"
+    arbiter.expect(larger, "serving")
+    assert larger.sql(f"insert into rows values (2); {ROWS}") == "1 2"
+
+
+# -- orders and reports
+
+
+@long
+def test_the_newest_listener_gets_the_reports_and_the_database_needs_none(arbiter: Arbiter) -> None:
+    primary = arbiter.primary
+    primary.connect()
+    assert primary.talks[0].wait(60) == 0
+    primary.wait_for_reports(3)
+    for member in arbiter.members:
+        member.hang_up()
+    assert primary.sql(f"insert into rows values (2); {ROWS}") == "1 2"
+
+
+@long
+def test_orders_for_other_disks_or_earlier_epochs_and_malformed_ones_are_ignored(arbiter: Arbiter) -> None:
+    primary, group, password = arbiter.primary, arbiter.group, arbiter.password
+    me = f"{primary.report.disk} {primary.number}"
+    for order in (
+        f"{group} other {primary.number} 9 seal - - {password}",
+        f"{group} {me} 0 found - - {password}",
+        f"{group} {me} nine seal - - {password}",
+        f"{group} {me} 9 seal - - it's",
+        f"{group} {me} 9 seal",
+        "",
+    ):
+        primary.tell(order)
+        assert primary.wait_for_reports(2)[-1][2:4] == (1, "serving")
