@@ -111,6 +111,8 @@ def _missing(client: Client, drain: Drain, tasks: list[Answer], stays: Staying) 
     databases = [one["service"] for one in stays.members]
     staying = [*stays.services, *databases]
     left = [task for task in tasks if task["node"] == drain.address and task["service"] not in staying]
+    if staying:  # Global services are the last to leave a node.
+        left = [task for task in left if not _is_global(client, task["service"])]
     if left:
         services = list(dict.fromkeys([task["service"] for task in left]))
         yield f"{counted(len(left), 'replica')} of {some(services, 'service')} left"
@@ -122,6 +124,12 @@ def _missing(client: Client, drain: Drain, tasks: list[Answer], stays: Staying) 
             if service and service["mode"] == "replicated" and now + service["completed"] < service["replicas"]:
                 why = printable(f" ({service['reason']})") if service.get("reason") else ""
                 yield f"{now} of {counted(service['replicas'], 'replica')} of {name} running{why}"
+
+
+def _is_global(client: Client, service: str) -> bool:
+    with suppress(NotFound):
+        return bool(client.service(service)["mode"] == "global")
+    return False
 
 
 def _in_the_way(client: Client, drain: Drain, nodes: list[Answer], drained: list[Answer]) -> Iterator[str]:

@@ -14,6 +14,8 @@ from shared_cluster import PATIENCE_S, SharedCluster
 
 from benchmarks._hosts import Host
 
+COPY_S = 400.0
+"""WireGuard in user space needs minutes for the first copies on a busy machine."""
 PSQL = "psql -XqAt 'host=db user=postgres connect_timeout=5'"
 TABLE = "create table if not exists rows (id uuid primary key default gen_random_uuid())"
 INSERT = r"insert into rows default values returning id, extract(epoch from clock_timestamp()) \watch 0.1"
@@ -57,7 +59,7 @@ class Database:
     def open(self) -> None:
         """Deploy it, and wait until all clients write."""
         self.deploy()
-        until(lambda: self.sql(TABLE) is not None, PATIENCE_S)
+        until(lambda: self.sql(TABLE) is not None, COPY_S)
         self.wait_for_writes()
 
     def ask(self, method: str, path: str, body: Any = None) -> Any:
@@ -98,7 +100,7 @@ class Database:
 
     def wait_for_standbys(self) -> None:
         streaming = "select count(*) from pg_stat_replication where state = 'streaming' and sync_state = 'quorum'"
-        until(lambda: self.sql(streaming) == "2", PATIENCE_S)
+        until(lambda: self.sql(streaming) == "2", COPY_S)
 
     def acknowledged(self, host: Host) -> list[tuple[str, float]]:
         """The rows of the client on this host, each with its time of day."""

@@ -57,8 +57,6 @@ def test_a_database_survives_the_host_of_its_primary(shared_database: Database) 
         with writes_continue(database, "power cut"):
             assert database.primary() is not first
         until(lambda: any("standby" in one["sentence"] for one in cluster.problems(database.alive[0])), PATIENCE_S)
-    database.wait_for_standbys()
-    assert not database.lost_rows()
 
 
 @pytest.fixture

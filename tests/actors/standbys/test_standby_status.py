@@ -80,7 +80,9 @@ def test_a_complete_database_survives_any_loss_and_hands_over_for_a_drain():
         assert not [one for one in (database.password, database.id) if one in shown]
         assert "has one primary" in served.run("service scale shop_db=3", 2)
 
-        drained = served.run("node drain node_0 --wait")
+        hosts.deploy(more={"logs": {"image": "logs", "deploy": {"mode": "global"}}})  # It stays with the member.
+        hosts.soon(lambda: len(hosts.running("shop_logs")) == 3)
+        drained = served.run("node drain node_0 --wait --timeout 20")
         assert hosts.primary() not in (None, "a")
         assert "can be rebooted" in drained and "A standby of shop_db stays on node_0" in drained
         hosts.until_complete()
