@@ -111,7 +111,7 @@ def _missing(client: Client, drain: Drain, tasks: list[Answer], stays: Staying) 
     databases = [one["service"] for one in stays.members]
     staying = [*stays.services, *databases]
     left = [task for task in tasks if task["node"] == drain.address and task["service"] not in staying]
-    if staying:  # Global services are the last to leave a node.
+    if stays.services:  # Global services are the last to leave a node.
         left = [task for task in left if not _is_global(client, task["service"])]
     if left:
         services = list(dict.fromkeys([task["service"] for task in left]))

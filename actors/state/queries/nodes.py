@@ -54,11 +54,12 @@ class NodeQueries(TaskQueries):
         return room
 
     def has_others(self, nodes: Mask) -> Mask:
-        """bool[nodes]: which of these have tasks of services that are not global."""
+        """bool[nodes]: which of these have tasks of services that are neither global nor databases with standbys."""
         table, services = self._tables.nodes, self._tables.services.all
 
         def has_other(node: NodeRecord) -> bool:
-            return any(services[one].spec.mode != "global" for one in self.tasks_on(node.name).service_numbers())
+            specs = [services[one].spec for one in self.tasks_on(node.name).service_numbers()]
+            return any(spec.mode != "global" and not spec.standbys for spec in specs)
 
         return table.only([node.number for node in table.among(nodes) if has_other(node)])
 

@@ -80,7 +80,7 @@ def test_a_complete_database_survives_any_loss_and_hands_over_for_a_drain():
         assert not [one for one in (database.password, database.id) if one in shown]
         assert "has one primary" in served.run("service scale shop_db=3", 2)
 
-        hosts.deploy(more={"logs": {"image": "logs", "deploy": {"mode": "global"}}})  # It stays with the member.
+        hosts.deploy(more={"logs": {"image": "logs", "deploy": {"mode": "global"}}})
         hosts.soon(lambda: len(hosts.running("shop_logs")) == 3)
         drained = served.run("node drain node_0 --wait --timeout 20")
         assert hosts.primary() not in (None, "a")
@@ -88,6 +88,16 @@ def test_a_complete_database_survives_any_loss_and_hands_over_for_a_drain():
         hosts.until_complete()
         hosts.run(0.5)
         assert served.run("status").startswith("All is well")
+
+
+def test_a_drain_does_not_wait_for_global_services_beside_a_single_database():
+    with served_database() as served:
+        hosts = served.hosts
+        hosts.deploy(standbys=0, more={"logs": {"image": "logs", "deploy": {"mode": "global"}}})
+        hosts.soon(lambda: len(hosts.running("shop_logs")) == 3 and hosts.running())
+        [home] = hosts.running()
+        drained = served.run(f"node drain node_{'abc'.index(home)} --wait --timeout 5")
+        assert "shop_db, which stays with its data" in drained
 
 
 def test_a_long_copy_is_no_failed_deployment(tmp_path, monkeypatch):
