@@ -138,7 +138,7 @@ def test_a_restore_and_the_loss_of_hosts_for_good(database: Database) -> None:
     node, database.alive = database.node(lost), database.others(lost)
     with writes_continue(database, "loss of a host"):
         lost.end()
-    database.raftyard("host", "remove", node)
+    database.raftyard("host", "remove", node, "--accept-loss")  # For the volume of its client.
     for folder in ("data-8000", "docker/volumes/shop_data/_data"):
         shutil.rmtree(lost.folder / folder)
     (lost.folder / "docker/volumes/shop_data/_data").mkdir()
