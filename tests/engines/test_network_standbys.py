@@ -139,12 +139,13 @@ def test_a_restore_and_the_loss_of_hosts_for_good(database: Database) -> None:
     with writes_continue(database, "loss of a host"):
         lost.end()
     database.raftyard("host", "remove", node, "--accept-loss")  # For the volume of its client.
-    for folder in ("data-8000", "docker/volumes/shop_data/_data"):
-        shutil.rmtree(lost.folder / folder)
-    (lost.folder / "docker/volumes/shop_data/_data").mkdir()
+    shutil.rmtree(lost.folder / "data-8000")
+    lost.restart()
+    lost.run(*MTU)
+    lost.docker("rm", "--force", *lost.docker("ps", "--all", "--quiet").split())
+    lost.docker("network", "prune", "--force")
+    lost.docker("volume", "rm", "shop_data")
     with writes_continue(database, "its successor joins"):
-        lost.restart()
-        lost.run(*MTU)
         token = database.raftyard("host", "token")
         cluster.serve(lost, *token[token.index("raftyard join") :].splitlines()[0].split()[1:])
         database.wait_for_standbys()
