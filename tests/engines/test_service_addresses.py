@@ -114,6 +114,19 @@ def test_clients_wait_for_the_successor_of_the_only_replica_but_not_forever(host
         late.connect((address, PORT))
 
 
+def test_a_waiting_client_that_misses_the_first_attempt_is_reset_by_the_next(hosts: list[ConnectorHost]) -> None:
+    here, there, _ = hosts
+    client, old = here.start("front"), there.start("db")
+    _, waiting, accepted = connect(client, address_of("db", client), old)
+    with waiting, accepted:
+        drop = "tcp sequence 0 numgen inc mod 100 0 drop"
+        client.run("nft", f"table ip once {{ chain in {{ type filter hook input priority 0; {drop}; }}; }}")
+        there.replicas.clear()
+        there.tell()
+        with pytest.raises(ConnectionResetError):
+            waiting.recv(1)
+
+
 def wait_for_report(host: ConnectorHost, client: Replica, name: str) -> Replica:
     """Return a new replica of this name once the client's connector knows it, and so all other changes on its host."""
     new = host.start(name)

@@ -19,7 +19,8 @@ tell each other about these replicas, in a network of their own.
 #   ranks.py               remembers which replica here is a primary
 #   service_addresses.py   which address each service has
 #   balancer.py            the rules that forward these addresses to replicas
-#   flows.py               ends the connections to replicas that are gone
+#   flows.py               the connections that the kernel forwards
+#   resets.py              ends those to replicas that are gone
 #   waiting_clients.py     connects the clients that wait for a primary as soon as there is one
 #   names.py               the addresses to which names lead
 #   dns.py                 requests and responses of DNS

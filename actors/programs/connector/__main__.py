@@ -99,7 +99,7 @@ class Connector:
             self._no_addresses = str(error).partition("\n")[0]
             self._again_s = time.monotonic() + _AGAIN_S
             return
-        self._served, self._again_s = self._balancer.addresses, min(self._again_s, self._balancer.holds_until_s)
+        self._served, self._again_s = self._balancer.addresses, min(self._again_s, self._balancer.again_s)
         without = {one.service.network for one in found if not one.is_direct and one.service not in self._served}
         full = ", ".join(name for name, one in wanted["networks"].items() if str(one["number"]) in without)
         self._no_addresses = full and f"the subnet of {full} has no room for them. Use a larger one"

@@ -17,6 +17,7 @@ from . import flows, netlink
 from .commands import ip, run
 from .links import OWN, own_link
 from .replicas import Member, Service, fittest, nearest
+from .resets import Resets
 from .service_addresses import Addresses, assign, load, store
 from .waiting_clients import WaitingClients
 
@@ -55,14 +56,19 @@ class Balancer:
 
     def __init__(self, file: Path) -> None:
         self.addresses = load(file)
-        self.holds_until_s = float("inf")
-        """When `serve` has to be called again, even if nothing changes."""
+        self._holds_until_s = float("inf")
         self._file = file
         self._rules = ""
         self._routes: set[tuple[str, str, int]] = set()
         self._targets: dict[str, Targets] = {}
         self._empty_since_s: dict[str, float] = {}
         self._waiting = WaitingClients()
+        self._resets = Resets()
+
+    @property
+    def again_s(self) -> float:
+        """When `serve` has to be called again, even if nothing changes."""
+        return min(self._holds_until_s, self._resets.next_s)
 
     def serve(self, networks: Iterable[Mapping[str, str]], found: list[Member], others: Addresses) -> None:
         """Forward to these replicas. `others` are the addresses on other hosts. Raises OSError."""
@@ -99,7 +105,7 @@ class Balancer:
             at: self._empty_since_s.get(at, now_s) for at, replicas in targets.items() if not replicas.chosen
         }
         held = {at: since_s + HOLD_S for at, since_s in self._empty_since_s.items() if now_s < since_s + HOLD_S}
-        self.holds_until_s = min(held.values(), default=float("inf"))
+        self._holds_until_s = min(held.values(), default=float("inf"))
         return list(held)
 
     def _route(self, routes: set[tuple[str, str, int]]) -> None:
@@ -119,6 +125,7 @@ class Balancer:
         """Reset the connections to replicas that are gone, and move clients away from those that are not fit."""
         nobody = Targets([], [], [])
         changes = [(before, targets.get(at, nobody)) for at, before in self._targets.items()]
+        ended = []
         if any({*before.fit} - {*after.fit} or {*before.alive} - {*after.alive} for before, after in changes):
             for flow in flows.forwarded():
                 replicas = targets.get(flow.service, nobody)
@@ -127,7 +134,9 @@ class Balancer:
                 elif flow.replica not in replicas.alive and (
                     flow.is_established or (flow.is_half_open and replicas.has_standbys)
                 ):
-                    flows.reset(flow)
+                    ended.append(flow)
+        self._resets.begin(ended)
+        self._resets.repeat()
         self._targets = targets
 
 
