@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Any
 
 from engine_case import until
@@ -16,6 +16,7 @@ from benchmarks._hosts import Host, three_hosts
 
 PATIENCE_S = 120.0
 LOG_LINES = 60
+CONTAINER = "{{.Names}}: {{.Status}}"
 MTU = ("ip", "link", "set", "lan", "mtu", "1400")
 """Packets are smaller, as in a tunnel of a provider."""
 
@@ -131,8 +132,14 @@ class Lab:
 
 
 def print_logs(hosts: list[Host]) -> None:
-    """The last lines of the servers and engines. pytest shows them with the test that has failed."""
+    """The last lines of the servers, engines and connectors, and the states of all containers. pytest shows them with
+    the test that has failed."""
     for host in hosts:
         for log in sorted(host.folder.glob("*.log")):
             lines = log.read_text(errors="replace").splitlines()
             print(f"--- {host.address}, {log.name}", *lines[-LOG_LINES:], sep="\n")
+        with suppress(subprocess.CalledProcessError):  # The host has no power.
+            print(f"--- {host.address}, containers", host.docker("ps", "--all", "--format", CONTAINER), sep="\n")
+            for connector in host.docker("ps", "--quiet", "--filter", "name=raftyard-connector").split():
+                print(f"--- {host.address}, connector", flush=True)
+                host.docker("logs", "--timestamps", "--tail", "10", connector)  # It writes to standard error.

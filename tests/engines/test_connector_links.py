@@ -1,11 +1,12 @@
-"""What the connector tells the kernel about replicas on other hosts."""
+"""What the connector tells the kernel about its networks, and about replicas on other hosts."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
-from network_hosts import skip_without_namespaces
+from network_hosts import Namespace, skip_without_namespaces
 
 from raftyard.actors.programs.connector.commands import ip, run
 from raftyard.actors.programs.connector.links import Links
@@ -44,3 +45,16 @@ def test_a_successor_keeps_its_fixed_address_when_the_host_that_was_cut_off_retu
         hear(*hosts)
         assert f"{ADDRESS} lladdr {macs[successor]} " in run("ip", "neighbour", "show", "dev", "vx901")
         assert f"{macs[successor]} dst 192.0.2.{successor} " in run("bridge", "fdb", "show", "dev", "vx901")
+
+
+def test_a_network_that_takes_the_number_of_another_one_leaves_nothing_of_it() -> None:
+    """A busy connector misses the moment in between. While it has a route to a subnet, Docker refuses that one."""
+    skip_without_namespaces()
+    with closing(Namespace()) as connector, connector.entered():
+        links = Links()
+        for address in ("172.28.5.253/24", "10.64.130.2/17"):
+            ip("link add eth1 up type veth peer name engine", f"address add {address} dev eth1")
+            links.join({"networks": {address: {"number": 1, "address": address}}})
+            assert run("ip", "-4", "-brief", "address", "show", "own1").split()[2:] == [address]
+            assert "master net1" in run("ip", "link", "show", "eth1")
+            ip("link delete eth1")

@@ -67,11 +67,12 @@ class Links:
     def join(self, wanted: dict[str, Any]) -> None:
         """Give each of the engine's networks a bridge, with a link for the connector itself."""
         links = _links()
-        for name in links:
-            if name.startswith("net") and int(name[3:]) not in _numbers(wanted):
-                if (tunnel := tunnel_name(int(name[3:]))) in links:
-                    self._know(tunnel, set())
-                _remove_bridge(int(name[3:]), links)
+        if gone := _gone(wanted, links):
+            for number in gone:
+                if tunnel_name(number) in links:
+                    self._know(tunnel_name(number), set())
+                _remove_bridge(number, links)
+            links = _links()
         for network in wanted["networks"].values():
             _join_port(network, links)
 
@@ -160,11 +161,21 @@ def _links() -> dict[str, Any]:
     return {link["ifname"]: link for link in json.loads(run("ip", "-json", "address"))}
 
 
+def _gone(wanted: dict[str, Any], links: dict[str, Any]) -> list[int]:
+    """The numbers of the bridges whose networks no longer exist. A new network may have that number by now."""
+    addresses = {network["number"]: network["address"] for network in wanted["networks"].values()}
+    return [
+        number
+        for number in (int(name[3:]) for name in links if name.startswith("net"))
+        if number not in addresses or _addresses(links.get(own_link(number))) - {addresses[number]}
+    ]
+
+
 def _join_port(network: dict[str, Any], links: dict[str, Any]) -> None:
     """Put the port to the engine's network into a bridge, and move its address to the connector's own link."""
     number, address = network["number"], network["address"]
     bridge, own = f"net{number}", own_link(number)
-    port = next((link for link in links.values() if _has(link, address) and link["ifname"] != own), None)
+    port = next((link for link in links.values() if address in _addresses(link) and link["ifname"] != own), None)
     if port is None:
         if bridge not in links:
             raise OSError(f"the engine has not connected {address} yet")
@@ -191,10 +202,12 @@ def _remove_bridge(number: int, links: dict[str, Any]) -> None:
     others = (tunnel_name(number), f"to{own}")
     ports = [name for name, link in links.items() if link.get("master") == bridge and name not in others]
     if own in links:
-        addresses = [f"{one['local']}/{one['prefixlen']}" for one in links[own]["addr_info"] if one["family"] == "inet"]
+        addresses = _addresses(links[own])
         ip(*(f"address replace {one} dev {port}" for port in ports for one in addresses), f"link delete {own}")
     ip(f"link delete {bridge}")
 
 
-def _has(link: dict[str, Any], address: str) -> bool:
-    return any(f"{one['local']}/{one['prefixlen']}" == address for one in link["addr_info"])
+def _addresses(link: dict[str, Any] | None) -> set[str]:
+    """Those of IPv4, with the lengths of their prefixes."""
+    found = link["addr_info"] if link else ()
+    return {f"{one['local']}/{one['prefixlen']}" for one in found if one["family"] == "inet"}
