@@ -150,8 +150,10 @@ class Trial:
             self.cluster.serve(host, "serve")
 
     def recover(self) -> None:
+        """Rows are only counted once all clients write again. Until then, one may still read from a former primary."""
         self.database.wait_for_standbys()
         self.database.wait_for_writes()
+        assert not self.database.lost_rows()
 
     def run(self, fault: Callable, *, is_whole: bool) -> None:
         """is_whole: nothing is left of earlier faults, so the database has to continue during this one."""
@@ -214,10 +216,8 @@ def test_no_acknowledged_row_is_lost(database: Database) -> None:
     faults = [fault for _ in range(0, FAULTS, len(KINDS)) for fault in chance.sample(KINDS, len(KINDS))]
     for number, fault in enumerate(faults[:FAULTS]):
         is_whole = number == 0 or chance.random() < 0.5
-        assert not is_whole or not database.lost_rows()
         print(f"{number + 1}. ", end="")
         trial.run(fault, is_whole=is_whole)
     trial.recover()
-    assert not database.lost_rows()
     trial.check_members()
     print(f"{sum(len(database.acknowledged(host)) for host in trial.hosts)} acknowledged rows are there")
