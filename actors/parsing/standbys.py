@@ -9,15 +9,16 @@ from ..state.specs.volumes import SLOT, staying_mounts
 from ..state.values.standbys import MEMBERS
 from .errors import InvalidCall
 
-_OMIT = "omit it, or `standbys`"
+_OMIT = "remove either this setting or `standbys`"
 
 
 def standby_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
     if not spec.standbys:
         return
     if spec.standbys != MEMBERS - 1:
-        why = f"with {spec.standbys} standbys, a commit could be lost or the database stop with one host"
-        yield InvalidCall("$.standbys", why if spec.standbys == 1 else f"{spec.standbys} standbys", "use 2")
+        too_few = "with only one standby, the loss of a host would stop the database or lose commits"
+        why = too_few if spec.standbys == 1 else f"{spec.standbys} standbys are not supported"
+        yield InvalidCall("$.standbys", why, "set `standbys: 2`")
     if wanted_runtime(spec) != "container":
         yield InvalidCall("$.standbys", "only containers have standbys", "use an image such as postgres:17")
     if spec.mode != "replicated":

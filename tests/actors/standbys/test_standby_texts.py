@@ -40,7 +40,7 @@ def test_other_lines_are_no_reports() -> None:
 @pytest.mark.parametrize(
     ("changed", "reason"),
     [
-        ({"standbys": 1}, "a commit could be lost"),
+        ({"standbys": 1}, "only one standby"),
         ({"standbys": 3}, "3 standbys"),
         ({"deploy": {"replicas": 2}}, "has one primary"),
         ({"deploy": {"mode": "global"}}, "cannot be global"),
