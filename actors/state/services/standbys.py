@@ -1,7 +1,8 @@
 """Keeps a group for each service with standbys, gives its members their hosts, and applies what leaders decide.
 
 A group ends with its service or with the setting. The volume then stays where the last primary was, which has every
-acknowledged commit, so the next group or a single replica continues with that.
+acknowledged commit, so the next group or a single replica continues with that. If that host has lost its disk, the
+setting cannot be removed until there is a new primary.
 """
 
 from __future__ import annotations
@@ -58,10 +59,7 @@ def begin_again(tables: ClusterTables, change: Change, volume: str) -> None:
 def _stop_replicas(tables: ClusterTables, change: Change, service: Service | None) -> None:
     """Members and other replicas never run side by side, because both would take writes."""
     if service is not None:
-        replicas = tables.replicas_of(service)
-        running, lost = replicas.on(tables.nodes.ready), replicas.on(~tables.nodes.ready)
-        tables.release(change, running, "tasks-stopped")
-        tables.lose(change, lost)
+        tables.stop_or_lose(change, tables.replicas_of(service))
     places_changed(tables, change)
 
 
@@ -131,6 +129,11 @@ def decide(tables: ClusterTables, change: Change, command: DecideStandbys) -> Ou
     database = replace(before, group=apply(before.group, decision), secret=before.secret or decision.disk)
     if decision.address and database.group.primary == decision.member:
         database = replace(database, address=decision.address)
+    if database.group.primary is not None:
+        database = replace(database, has_lost_place=False)
+    elif before.group.founder is None and engine in nodes.engines_with(before.volume):
+        has_other_disk = database.group.disks[decision.member] != before.group.disks[decision.member]
+        database = replace(database, has_lost_place=before.has_lost_place or has_other_disk)
     nodes.databases[command.service] = database
     if before.group.primary is None and database.group.primary is not None and engine is not None:
         _place_volume(nodes, database, engine)

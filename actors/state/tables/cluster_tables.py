@@ -341,6 +341,12 @@ class ClusterTables:
         """Replicas on nodes that are down will not continue there."""
         self.release(change, replicas, "tasks-lost")
 
+    def stop_or_lose(self, change: Change, replicas: Tasks) -> None:
+        """These replicas end, whether or not their nodes are down."""
+        running, lost = replicas.on(self.nodes.ready), replicas.on(~self.nodes.ready)
+        self.release(change, running, "tasks-stopped")
+        self.lose(change, lost)
+
     def release(self, change: Change, replicas: Tasks, kind: str, **more: str) -> None:
         """The tasks are no longer needed. Report this."""
         if replicas:

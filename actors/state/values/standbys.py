@@ -104,7 +104,8 @@ class Database(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     without a host is None. The place of the volume is the engine of the last primary.
 
     number: the log entry with which the group began. address: that of the primary's container. secret: from the first
-    disk ID, which only the kernel of a member knew.
+    disk ID, which only the kernel of a member knew. has_lost_place: the last primary has lost its disk, and has no
+    successor yet.
     """
 
     service: str
@@ -114,6 +115,7 @@ class Database(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     engines: tuple[str | None, ...]
     address: str = ""
     secret: str = ""
+    has_lost_place: bool = False
 
     @property
     def id(self) -> str:

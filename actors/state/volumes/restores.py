@@ -72,10 +72,7 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
         is_automatic=command.is_automatic,
     )
     _keep(tables, change, msgspec.structs.replace(record, job=job, restore_problem=""), engine)
-    users = tasks_with(tables, name).desired()
-    running, lost = users.on(nodes.ready), users.on(~nodes.ready)
-    tables.release(change, running, "tasks-stopped")
-    tables.lose(change, lost)
+    tables.stop_or_lose(change, tasks_with(tables, name).desired())
     return Outcome(services=True)
 
 

@@ -198,6 +198,20 @@ def test_what_would_break_the_promise_is_refused() -> None:
             hosts.request(MoveVolume(volume=VOLUME, node="node_2"))
 
 
+def test_standbys_stay_while_the_last_primary_has_no_data_and_no_successor() -> None:
+    with DatabaseHosts() as hosts:
+        primary = hosts.protect()
+        with hosts.dead_host(hosts.standbys()[0]):
+            hosts.lose_disk(primary)
+            assert not hosts.takes_writes(5)
+            with pytest.raises(Conflict, match="has lost its data, so it would start empty without its standbys"):
+                hosts.deploy(standbys=0)
+        hosts.until_written()
+        hosts.deploy(standbys=0)
+        hosts.soon(lambda: not hosts.members())
+        hosts.until_written()
+
+
 def test_a_deployment_waits_until_all_hosts_know_standbys() -> None:
     with DatabaseHosts(rules=9) as hosts:
         for name in "abc":
