@@ -2,7 +2,8 @@
 
 It joins each network of this host to those with the same number on other hosts, through VXLAN, answers DNS requests
 for the replicas in them, and forwards the addresses of services to replicas.
-It uses only the standard library, because it runs with the Python of the machine.
+It uses only the standard library, because it runs with the Python of the machine. It avoids large modules such as
+`pathlib`, `shutil` and `logging`, because every host runs it.
 
     replicas ── the engine's bridge ── [port ── bridge ── VXLAN ── WireGuard] ── other hosts      [ ]: this container
 
@@ -25,5 +26,8 @@ tell each other about these replicas, in a network of their own.
 #   names.py               the addresses to which names lead
 #   dns.py                 requests and responses of DNS
 #   commands.py            runs the network tools of the machine
+#   folder_changes.py      wakes it when wanted.json changes
+#   json_files.py          stores addresses and ranks for the next connector
+#   workers.py             the threads that answer DNS requests
 #   netlink.py             asks the kernel directly
 """

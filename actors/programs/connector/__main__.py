@@ -6,22 +6,21 @@ import json
 import os
 import sys
 import time
-from pathlib import Path
 from threading import Thread
 from typing import Any
 
 from .balancer import Balancer
 from .dns import listen_udp, serve_tcp, serve_udp
+from .folder_changes import watch
 from .links import Links, own_mac
 from .names import Names, engine_resolvers
 from .others import Heard, Others, addresses_in, replicas_in
-from .probes import PROBE_S, Probes
+from .probes import Probes
 from .ranks import Ranks
 from .replicas import Replica, members
 from .service_addresses import Addresses
 from .wireguard import KEY_VARIABLE, WireGuard
 
-_LOOK_S = 0.05
 _AGAIN_S = 1.0
 """The time between attempts after a failure."""
 _FIRST_REPORTS_S = 3.0
@@ -31,7 +30,7 @@ _FIRST_REPORTS_S = 3.0
 class Connector:
     """Corrects the kernel and the names whenever the networks or their replicas change."""
 
-    def __init__(self, addresses: Path) -> None:
+    def __init__(self, addresses: str) -> None:
         self.names, self.others = Names(engine_resolvers()), Others()
         self._wireguard = WireGuard(os.environ.get(KEY_VARIABLE, ""))
         self._links, self._probes, self._balancer = Links(), Probes(), Balancer(addresses)
@@ -49,16 +48,15 @@ class Connector:
         hosts = {"silent": self.others.silent(), "serving": self.others.serving()}
         return {"problem": self._problem, **hosts, "no_addresses": self._no_addresses}
 
-    def follow(self, wanted: dict[str, Any]) -> None:
-        """Called many times per second."""
+    def follow(self, wanted: dict[str, Any]) -> float:
+        """Returns when to call it again if there is no news."""
         now_s = time.monotonic()
         self._begin_s = self._begin_s or now_s
         if now_s >= self._probe_s:
-            self._probes.ask(wanted["networks"].values(), wanted["replicas"])
-            self._probed, self._probe_s = None, now_s + PROBE_S
+            self._probed, self._probe_s = None, self._probes.ask(wanted["networks"].values(), wanted["replicas"], now_s)
         if self._probed is not wanted:
             self._probed, self._here = wanted, self._probes.judge(wanted["replicas"])
-        heard = self.others.heard()
+        changes_s, heard = self.others.changes_s(), self.others.heard()
         is_complete = heard.keys() >= wanted["hosts"].keys() or now_s - self._begin_s > _FIRST_REPORTS_S
         state = (wanted, self._here, heard, is_complete)
         if state != self._applied or now_s >= self._again_s:
@@ -70,6 +68,8 @@ class Connector:
             self._balance(wanted, elsewhere, addresses_in(heard.values()))
             self.others.tell(wanted["me"], [*self._here, _itself(wanted)], self._served)
             self.names.know(self._here, elsewhere, self._served, is_complete=is_complete)
+        complete_s = float("inf") if is_complete else self._begin_s + _FIRST_REPORTS_S
+        return min(self._probe_s, self._again_s, changes_s, complete_s)
 
     def _connect(self, wanted: dict[str, Any], heard: dict[str, Heard]) -> None:
         """Open the connections to the networks here, and to the other hosts."""
@@ -111,36 +111,37 @@ def _itself(wanted: dict[str, Any]) -> Replica:
     return {"at": {network: [address, own_mac(address)] for network, address in own.items()}, "healthy": False}
 
 
-def main(file: Path, addresses: Path) -> None:
+def main(file: str, addresses: str) -> None:
     """`wanted.json` is missing until Raftyard knows what to connect. Raftyard reads the last line of the log."""
-    connector, requests, changed_ns = Connector(addresses), listen_udp(), 0
+    connector, requests, text = Connector(addresses), listen_udp(), b""
     wanted: dict[str, Any] = {}
     said: object = None
-    ranks = Ranks(addresses.parent)
+    ranks = Ranks(os.path.dirname(addresses))
+    watch(os.path.dirname(os.path.abspath(file)), connector.others.news.set)
     while True:
-        if (report := connector.report()) != said:
-            said = report
-            sys.stderr.write(f"{json.dumps(report)}\n")
-        if news := _read(file, changed_ns):
+        if news := _read(file, text):
             if not wanted:
                 Thread(target=serve_udp, args=(connector.names, requests), daemon=True).start()
                 Thread(target=serve_tcp, args=(connector.names,), daemon=True).start()
-            changed_ns, wanted = news[0], ranks.fill_in(news[1])
-        if wanted:
-            connector.follow(wanted)
-        connector.others.news.wait(_LOOK_S)
+            text, wanted = news[0], ranks.fill_in(news[1])
+        next_s = connector.follow(wanted) if wanted else time.monotonic() + _AGAIN_S
+        if (report := connector.report()) != said:
+            said = report
+            sys.stderr.write(f"{json.dumps(report)}\n")
+        connector.others.news.wait(next_s - time.monotonic())
         connector.others.news.clear()
 
 
-def _read(file: Path, known_ns: int) -> tuple[int, dict[str, Any]] | None:
-    """When the file was changed and what it contains, if that is news. An engine on another machine does not write it
-    all at once."""
+def _read(file: str, known: bytes) -> tuple[bytes, dict[str, Any]] | None:
+    """The text of the file and its meaning, if that is news. An engine on another machine does not write it all at
+    once."""
     try:
-        changed_ns = file.stat().st_ctime_ns
-        return None if changed_ns == known_ns else (changed_ns, json.loads(file.read_text()))
+        with open(file, "rb") as opened:
+            text = opened.read()
+        return None if text == known else (text, json.loads(text))
     except (OSError, ValueError):
         return None
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]), Path(sys.argv[2]))
+    main(sys.argv[1], sys.argv[2])

@@ -5,16 +5,14 @@ Replicas answer to the connector, because the source of the packets is translate
 
 from __future__ import annotations
 
-import shutil
 import socket
 import struct
 import time
 from collections.abc import Iterable, Mapping
-from pathlib import Path
 from typing import NamedTuple
 
 from . import flows, netlink
-from .commands import ip, run
+from .commands import ip, is_installed, run
 from .links import OWN, own_link
 from .replicas import Member, Service, fittest, nearest
 from .resets import Resets
@@ -54,7 +52,7 @@ class Targets(NamedTuple):
 class Balancer:
     """What was configured so far. `file` stores the addresses."""
 
-    def __init__(self, file: Path) -> None:
+    def __init__(self, file: str) -> None:
         self.addresses = load(file)
         self._holds_until_s = float("inf")
         self._file = file
@@ -72,7 +70,7 @@ class Balancer:
 
     def serve(self, networks: Iterable[Mapping[str, str]], found: list[Member], others: Addresses) -> None:
         """Forward to these replicas. `others` are the addresses on other hosts. Raises OSError."""
-        if shutil.which("nft") is None:
+        if not is_installed("nft"):
             raise OSError("the program nft is missing. Install nftables")
         by_number = {str(network["number"]): network for network in networks}
         pools = {number: network["services"] for number, network in by_number.items()}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 
 
@@ -11,6 +12,10 @@ def run(*words: str, text: str = "") -> str:
     if ran.returncode:
         raise OSError(f"{' '.join(words)}: {ran.stderr.strip()}")
     return ran.stdout
+
+
+def is_installed(program: str) -> bool:
+    return any(os.access(os.path.join(folder, program), os.X_OK) for folder in os.get_exec_path())
 
 
 def ip(*commands: str) -> None:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import socket
 import struct
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from .names import Names
+from .workers import Workers
 
 _A = 1
 _KEEP_S = 1
@@ -119,9 +120,9 @@ def serve_udp(names: Names, server: socket.socket) -> None:
     def respond(query: bytes, client: tuple[str, int]) -> None:
         _respond(names, query, client[0], _ask_udp, _PACKET_BYTES, lambda told: server.sendto(told, client))
 
-    with ThreadPoolExecutor(32) as pool:
-        while True:
-            pool.submit(respond, *server.recvfrom(4096))
+    workers = Workers(32)
+    while True:
+        workers.run(partial(respond, *server.recvfrom(4096)))
 
 
 def serve_tcp(names: Names) -> None:
@@ -140,7 +141,8 @@ def serve_tcp(names: Names) -> None:
                 lambda told: connection.sendall(struct.pack(">H", len(told)) + told),
             )
 
-    with socket.create_server(("", _PORT)) as server, ThreadPoolExecutor(8) as pool:
+    workers = Workers(8)
+    with socket.create_server(("", _PORT)) as server:
         while True:
             connection, (client, _) = server.accept()
-            pool.submit(respond, connection, client)
+            workers.run(partial(respond, connection, client))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import random
+import os
 import re
 import time
 from collections.abc import Iterable
@@ -95,7 +95,7 @@ class Names:
                 found = self._successors(meant, asking)
             elif not found and self._has_standbys(meant, asking):
                 found = self._successors(meant, asking)
-        return random.sample(found, len(found)), ()
+        return sorted(found, key=lambda _: os.urandom(4)), ()
 
     def _found(self, meant: list[str], asking: _Client) -> list[str] | None:
         """The addresses of the first of these names that somebody has."""

@@ -46,7 +46,7 @@ class Heard(NamedTuple):
 
 
 class Others:
-    """`news` is set when one of them has reported something new."""
+    """`news` is set when one of them has reported something new, or is no longer late."""
 
     def __init__(self) -> None:
         self.news = Event()
@@ -98,7 +98,9 @@ class Others:
         """A report from the connector with this address."""
         before = self._reports.get(address)
         if before is not None and before.message == message:
-            self._reports[address] = before._replace(at_s=time.monotonic())
+            self._reports[address] = now = before._replace(at_s=time.monotonic())
+            if now.at_s - before.at_s > _late_s(before.told):
+                self.news.set()
             return
         with suppress(ValueError, zlib.error):
             told = json.loads(zlib.decompress(message))
@@ -113,12 +115,18 @@ class Others:
             str(told["host"]): Heard(
                 told["replicas"],
                 told.get("services", []),
-                is_late=now_s - at_s > told.get("every_s", _OLDER_TELL_S) + _LATE_S,
+                is_late=now_s - at_s > _late_s(told),
                 is_silent=now_s - at_s > _SILENT_S,
             )
             for _, (at_s, _, told) in sorted(self._reports.copy().items())
             if now_s - at_s < _GONE_S
         }
+
+    def changes_s(self) -> float:
+        """When `heard` changes next if no report arrives."""
+        now_s, reports = time.monotonic(), self._reports.copy().values()
+        times_s = [at_s + age_s for at_s, _, told in reports for age_s in (_late_s(told), _SILENT_S, _GONE_S)]
+        return min([at_s for at_s in times_s if at_s >= now_s], default=float("inf"))
 
     def serving(self) -> list[str]:
         """The hosts that report on time, and have a healthy replica that answers."""
@@ -135,6 +143,11 @@ class Others:
         return [
             host for host, since_s in self._since_s.items() if now_s - max(since_s, heard_s[host]) > _PATIENCE_S
         ]
+
+
+def _late_s(told: dict[str, Any]) -> float:
+    """The age at which a report is late."""
+    return float(told.get("every_s", _OLDER_TELL_S)) + _LATE_S
 
 
 def replicas_in(heard: Iterable[Heard]) -> list[Replica]:

@@ -7,13 +7,11 @@ host, so it does no harm if two hosts choose differently.
 
 from __future__ import annotations
 
-import json
 import zlib
 from collections.abc import Collection, Iterable, Mapping
-from contextlib import suppress
 from ipaddress import IPv4Address, IPv4Network
-from pathlib import Path
 
+from .json_files import read_json, store_json
 from .replicas import Member, Service
 
 Addresses = dict[Service, str]
@@ -62,17 +60,13 @@ def from_rows(rows: Iterable[list[str]]) -> Addresses:
     return {Service(network, name): address for network, name, address in rows}
 
 
-def load(file: Path) -> Addresses:
+def load(file: str) -> Addresses:
     """Those of the previous connector, which replicas still use."""
     try:
-        return from_rows(json.loads(file.read_text()))
+        return from_rows(read_json(file))
     except (OSError, ValueError):
         return {}
 
 
-def store(file: Path, addresses: Addresses) -> None:
-    """A full disk must not keep services from getting addresses."""
-    with suppress(OSError):
-        new = file.with_suffix(".new")
-        new.write_text(json.dumps(as_rows(addresses)))
-        new.replace(file)
+def store(file: str, addresses: Addresses) -> None:
+    store_json(file, as_rows(addresses))

@@ -7,11 +7,10 @@ keys.
 from __future__ import annotations
 
 import os
-import shutil
 import socket
 from typing import Any
 
-from .commands import ip, run
+from .commands import ip, is_installed, run
 
 KEY_VARIABLE = "RAFTYARD_NETWORK_KEY"
 _LINK = "wg0"
@@ -61,7 +60,7 @@ class WireGuard:
                 self._peers[key] = endpoint, address
 
     def _open(self, me: int, port: int, mtu: int) -> None:
-        if shutil.which("wg") is None:
+        if not is_installed("wg"):
             raise OSError(
                 f"networks between hosts are encrypted with WireGuard, which is missing. {_INSTALL}"
             )
@@ -75,7 +74,7 @@ class WireGuard:
         _protect_tunnels()
 
     def _start_program(self) -> None:
-        if shutil.which("wireguard-go") is None:
+        if not is_installed("wireguard-go"):
             raise OSError(f"the kernel has no WireGuard, which encrypts networks between hosts. {_INSTALL}")
         if not os.path.exists("/dev/net/tun"):
             raise OSError("wireguard-go needs /dev/net/tun. Load the kernel's module tun, or WireGuard")

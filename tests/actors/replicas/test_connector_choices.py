@@ -71,9 +71,9 @@ def test_a_service_gives_way_to_a_replica_with_the_same_fixed_address() -> None:
 
 def test_the_next_connector_finds_the_addresses(tmp_path: Path) -> None:
     addresses = assign({}, running("web", "db"), TWO, {})
-    assert load(tmp_path / "addresses.json") == {}
-    store(tmp_path / "addresses.json", addresses)
-    assert load(tmp_path / "addresses.json") == addresses
+    assert load(f"{tmp_path}/addresses.json") == {}
+    store(f"{tmp_path}/addresses.json", addresses)
+    assert load(f"{tmp_path}/addresses.json") == addresses
 
 
 @pytest.mark.parametrize(
@@ -122,9 +122,9 @@ def test_a_member_keeps_its_rank_while_raftyard_does_not_know_it(tmp_path: Path)
         assert web == replica("web")
         return [(one["rank"], one["healthy"]) for one in found]
 
-    first = Ranks(tmp_path)
+    first = Ranks(str(tmp_path))
     assert filled_in(first, a="1", b=None) == filled_in(first, a=None, b="") == [("1", True), ("", False)]
-    successor = Ranks(tmp_path)
+    successor = Ranks(str(tmp_path))
     assert filled_in(successor, a=None) == [("1", True)]
     assert filled_in(successor, a="") == filled_in(successor, a=None) == [("", False)]
 

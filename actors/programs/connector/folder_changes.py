@@ -1,0 +1,35 @@
+"""Notices changes in a folder without polling. It uses dnotify, because Python has no binding for inotify."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import signal
+import time
+from collections.abc import Callable
+from threading import Thread
+
+_POLL_S = 0.05
+"""For kernels without dnotify."""
+
+
+def watch(folder: str, changed: Callable[[], None]) -> None:
+    """Call `changed` whenever a file may have been written. Other threads must be started later: they inherit that
+    the kernel's signal is blocked, which would end the process."""
+    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGIO})
+    try:
+        events = fcntl.DN_CREATE | fcntl.DN_MODIFY | fcntl.DN_RENAME | fcntl.DN_MULTISHOT
+        fcntl.fcntl(os.open(folder, os.O_RDONLY), fcntl.F_NOTIFY, events)
+        is_notified = True
+    except OSError:
+        is_notified = False
+
+    def follow() -> None:
+        while True:
+            if is_notified:
+                signal.sigwait({signal.SIGIO})
+            else:
+                time.sleep(_POLL_S)
+            changed()
+
+    Thread(target=follow, daemon=True).start()

@@ -1,0 +1,31 @@
+"""Threads that are started when they are needed. `concurrent.futures` would take a megabyte more."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from queue import SimpleQueue
+from threading import Semaphore, Thread
+
+
+class Workers:
+    """At most this many threads. One other thread gives them their jobs."""
+
+    def __init__(self, most: int) -> None:
+        self._unstarted = most
+        self._idle = Semaphore(0)
+        self._jobs: SimpleQueue[Callable[[], object]] = SimpleQueue()
+
+    def run(self, job: Callable[[], object]) -> None:
+        """Returns at once. The job waits if all threads are busy."""
+        self._jobs.put(job)
+        if not self._idle.acquire(blocking=False) and self._unstarted:
+            self._unstarted -= 1
+            Thread(target=self._work, daemon=True).start()
+
+    def _work(self) -> None:
+        while True:
+            # A job fails alone, and silently, because the log is reserved for reports.
+            with suppress(Exception):
+                self._jobs.get()()
+            self._idle.release()
