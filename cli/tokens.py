@@ -11,10 +11,8 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from secrets import token_urlsafe
 from urllib.parse import urlsplit
 
-from raftyard.actors.storage.durable_files import make_folder, replace_file
 from raftyard.actors.storage.text_files import decoded
 
 FILE = ".token"
@@ -29,6 +27,8 @@ def stored_token(data: Path | None, port: int) -> tuple[str, Path]:
     """(the token, the file that contains it while the server runs). With a data directory, it is the same after a
     restart. Raises TokenNotStored, StorageBroken."""
     # Imported here, because every command of the client loads this module.
+    from secrets import token_urlsafe
+
     from raftyard.actors.storage.base import StorageDamaged
     from raftyard.actors.storage.checked_file import broken
 
@@ -101,6 +101,8 @@ def _read(file: Path) -> str:
 
 
 def _written(file: Path, token: str) -> str:
+    from raftyard.actors.storage.durable_files import make_folder, replace_file  # See `stored_token`.
+
     try:
         make_folder(file.parent, 0o700)
         replace_file(file, f"{token}\n".encode("ascii"))

@@ -6,20 +6,19 @@ import json
 import re
 import ssl
 import time
-import urllib.error
-import urllib.request
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from copy import copy
-from http.client import HTTPException
+from http.client import HTTPException, HTTPResponse
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 from urllib.parse import quote, urlencode
 
 from raftyard.actors import errors
 
 from ..errors import error_class
+from .exchange import HttpRequest, send_once
 from .kept_connections import KeptConnections
-from .trust import Handler, only, proven_certificate
+from .trust import only, proven_certificate
 
 if TYPE_CHECKING:
     from raftyard.actors.requests import Request
@@ -30,7 +29,7 @@ TIMEOUT_S = 60.0
 PAGE = 1000
 """The maximum number of results in one response of the server."""
 _URL = re.compile(r"(?P<server>https?://[^\s/]+(?:/\S*?)??)(?:/clusters(?:/(?P<cluster>[^\s/]+))?)?")
-_UNAUTHORIZED = 401
+_FIRST_FAILURE, _UNAUTHORIZED = 300, 401
 _AGAIN_S = 0.2
 
 
@@ -145,8 +144,14 @@ class HttpClient:
         headers = {"Content-Type": "application/json"}
         if self.token:
             headers["Authorization"] = f"Bearer {self.token}"
-        request = urllib.request.Request(f"{self.url}/{place}", data, headers, method=method)
-        return self._read(lambda: self._sent(request, timeout_s))
+        request = HttpRequest(method, f"{self.url}/{place}", headers, data)
+        response = self._read(lambda: self._sent(request, timeout_s))
+        if response.status < _FIRST_FAILURE:
+            return response
+        text = b""
+        with response, suppress(OSError, HTTPException):
+            text = response.read()
+        raise _rejection(response.status, text)
 
     def keeping_connections(self) -> Self:
         """The same client for many requests in a short time. Each may be sent twice."""
@@ -154,31 +159,23 @@ class HttpClient:
         kept._kept = KeptConnections()
         return kept
 
-    def _sent(self, request: urllib.request.Request, timeout_s: float | None) -> Any:
+    def _sent(self, request: HttpRequest, timeout_s: float | None) -> HTTPResponse:
         if self._kept is not None:
             return self._kept.send(request, timeout_s, self._trusted)
-        # Without a proxy, because proxies cannot reach the ports of this machine.
-        handlers = [urllib.request.ProxyHandler({}), Handler(self._trusted)]
         try:
-            return urllib.request.build_opener(*handlers).open(request, timeout=timeout_s)
-        except urllib.error.URLError as error:
-            # A handshake that failed has sent nothing of the request.
-            if isinstance(error.reason, ssl.SSLCertVerificationError) and self._trusted is None:
-                self._trusted = only(proven_certificate(self.url, self.token, self.timeout_s))
-                return self._sent(request, timeout_s)
-            raise
+            return send_once(request, timeout_s, self._trusted)
+        except ssl.SSLCertVerificationError:
+            if self._trusted is not None:
+                raise
+        # A handshake that failed has sent nothing of the request.
+        self._trusted = only(proven_certificate(self.url, self.token, self.timeout_s))
+        return send_once(request, timeout_s, self._trusted)
 
     def _read(self, read: Callable[[], Any]) -> Any:
         try:
             return read()
-        except urllib.error.HTTPError as error:
-            text = b""
-            with suppress(OSError, HTTPException):
-                text = error.read()
-            raise _rejection(error.code, text) from None
         except (OSError, ValueError, HTTPException) as error:
-            cause = getattr(error, "reason", error)
-            reason = getattr(cause, "strerror", None) or cause
+            reason = getattr(error, "strerror", None) or error
             hint = "check that the server runs and the URL is correct"
             raise NoServer(f"no server answers at {self.url} ({reason})", hint=hint) from None
 

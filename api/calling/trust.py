@@ -5,9 +5,8 @@ from __future__ import annotations
 import hmac
 import json
 import ssl
-from http.client import HTTPException, HTTPResponse, HTTPSConnection
+from http.client import HTTPException, HTTPSConnection
 from urllib.parse import urlsplit
-from urllib.request import HTTPSHandler, Request
 
 from raftyard.actors import errors
 
@@ -40,18 +39,6 @@ class Connection(HTTPSConnection):
             raise Untrusted(f"{address} does not answer HTTPS", hint=hint) from None
         self.timeout = patience_s
         self.sock.settimeout(patience_s)
-
-
-class Handler(HTTPSHandler):
-    """Makes such connections for urllib. context: None for a certificate that an authority has confirmed."""
-
-    def __init__(self, context: ssl.SSLContext | None) -> None:
-        super().__init__(context=context)
-        self._trusted = context
-
-    def https_open(self, req: Request) -> HTTPResponse:
-        """Raises Untrusted, OSError."""
-        return self.do_open(Connection, req, context=self._trusted)
 
 
 def _is_no_tls(error: OSError) -> bool:

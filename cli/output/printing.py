@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import sys
 import textwrap
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -88,7 +87,11 @@ def _aligned(columns: Sequence[Column], rows: Iterable[Answer]) -> list[str]:
 
 def terminal_width() -> int | None:
     """The columns of the terminal. None if the output goes to a file or another program."""
-    return shutil.get_terminal_size().columns if sys.stdout.isatty() else None
+    if not sys.stdout.isatty():
+        return None
+    from shutil import get_terminal_size  # Imported here, because it loads all modules for compression.
+
+    return get_terminal_size().columns
 
 
 class Rows(NamedTuple):
