@@ -118,7 +118,7 @@ class DomainPublisher(Actor):
     def on_receive(self, message: Any) -> None:
         """Handle a message according to its class."""
         match message:
-            case ClusterSites():
+            case ClusterSites() if message.sites != self._sites.get(message.cluster):
                 for site in self._sites.get(message.cluster, ()):
                     if site not in message.sites:
                         self._before.pop((site.domain, site.path), None)
@@ -133,10 +133,12 @@ class DomainPublisher(Actor):
             case PortsOpen():
                 keys = [(port.cluster, port.service, port.port) for port in message.ports]
                 # While the proxy restarts, its ports have no number.
-                self._ports = {
+                ports = {
                     key: port.number or self._ports.get(key, 0) for key, port in zip(keys, message.ports, strict=True)
                 }
-                self._poll_after(0)
+                if ports != self._ports:
+                    self._ports = ports
+                    self._poll_after(0)
             case DescribeDomains():
                 answer = NodeAnswer(ref=message.ref, node=message.name, value=self._report_of(message.cluster))
                 self.context.send(message.reply_to, answer)

@@ -11,14 +11,17 @@ from typing import Any
 
 from .client.api import EngineApi
 
-_POLL_S = 1.0
+_POLL_S = 0.95
+"""A little less than the interval of the Engine, which would otherwise ask for a list of its own in between."""
 _LISTED_S = 0.05
 """The delay before the list is read again after an event, which doubles each time. Docker reports the end of a
 container some tenths of a second before its list does."""
 _SETTLED_S = 3.0
 """A list that was read this long after the last change is used again."""
-_KEPT_S = 5.0
-"""But not for longer than this, so that an engine that hangs is noticed."""
+_KEPT_S = 30.0
+"""But not for longer than this, in case an event was lost."""
+_ASKED_S = 5.0
+"""Meanwhile, a short list is requested this often, so that an engine that hangs is noticed."""
 _OF_COMMANDS = ("exec", "health_status")
 """How the events begin that each health check causes. They never change the list."""
 
@@ -30,24 +33,28 @@ class ContainerList:
         self._api = api
         self._label = label
         self._rows: list[Mapping[str, Any]] = []
-        self._listed_s = -math.inf
+        self._listed_s = self._asked_s = -math.inf
         self._event_s = math.inf
         """When the engine last reported a change. Infinite while nobody listens."""
 
     def rows(self, client: Any) -> list[Mapping[str, Any]]:
-        """As the engine lists them. Podman and engines on other machines may lose events, and are always asked."""
+        """As the engine lists them. Podman and engines on other machines may lose events, and are always asked. A list
+        that is used again is the same object."""
         api, now_s = self._api, time.monotonic()
         is_settled = self._listed_s > max(self._event_s, api.changed_s) + _SETTLED_S
         if not is_settled or now_s > self._listed_s + _KEPT_S or api.is_remote or api.is_podman:
             self._listed_s = -math.inf  # After a failure, the next call asks again.
             self._rows = client.containers(all=True, filters={"label": [self._label]})
-            self._listed_s = now_s
+            self._listed_s = self._asked_s = now_s
+        elif now_s > self._asked_s + _ASKED_S:
+            client.containers(limit=1)
+            self._asked_s = now_s
         return self._rows
 
     def events(self) -> Iterator[None]:
         """See `Runtime`."""
         with self._api.client() as client:
-            stream = client.events(filters={"type": "container"}, decode=True)
+            stream = client.events(filters={"type": ["container", "network"]}, decode=True)
         self._event_s = time.monotonic()
         news: SimpleQueue[bool] = SimpleQueue()
 

@@ -23,10 +23,11 @@ class Api:
 
     def __init__(self, *actions: str) -> None:
         self._actions = actions
-        self.changed_s, self.lists = 0.0, 0
+        self.changed_s, self.lists, self.short_lists = 0.0, 0, 0
 
-    def containers(self, **_: object) -> list:
-        self.lists += 1
+    def containers(self, limit: int = 0, **_: object) -> list:
+        self.lists += not limit
+        self.short_lists += bool(limit)
         return []
 
     @contextmanager
@@ -59,7 +60,7 @@ def test_after_an_event_the_list_is_looked_at_again_soon_and_then_less_often(mon
     for _ in Queue.news:
         next(events)
     events.close()
-    assert Queue.waits == [1, 1, 1, 0.05, 0.05, 0.1, 0.2, 0.4, 0.8, 1, 1]
+    assert Queue.waits == [0.95, 0.95, 0.95, 0.05, 0.05, 0.1, 0.2, 0.4, 0.8, 0.95, 0.95]
 
 
 def test_health_checks_are_no_reason_to_look_at_the_list(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -71,9 +72,9 @@ def test_health_checks_are_no_reason_to_look_at_the_list(monkeypatch: pytest.Mon
 @pytest.mark.parametrize(
     ("event_s", "changes", "lists"),
     [
-        (0.0, {}, 2),
-        (100.0, {}, 6),
-        (0.0, {"changed_s": 100.0}, 6),
+        (0.0, {}, 1),
+        (100.0, {}, 5),
+        (0.0, {"changed_s": 100.0}, 5),
         (math.inf, {}, 12),
         (0.0, {"is_podman": True}, 12),
         (0.0, {"is_remote": True}, 12),
@@ -91,3 +92,13 @@ def test_an_engine_at_rest_is_asked_less_often(
         monkeypatch.setattr(container_list, "time", SimpleNamespace(monotonic=lambda now_s=now_s: now_s))
         containers.rows(api)
     assert api.lists == lists
+
+
+def test_an_engine_at_rest_still_has_to_answer_and_lost_events_are_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+    api = Api()
+    containers = container_list.ContainerList(api, "home")
+    containers._event_s = 0.0
+    for now_s in range(100, 132):
+        monkeypatch.setattr(container_list, "time", SimpleNamespace(monotonic=lambda now_s=now_s: now_s))
+        containers.rows(api)
+    assert (api.lists, api.short_lists) == (2, 5)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Iterable
+from functools import cache
 from hashlib import sha256
 from pathlib import Path
 from posixpath import dirname
@@ -35,6 +36,7 @@ _TUN = "/dev/net/tun"
 _FILTERS = "net.bridge.bridge-nf-call-iptables"
 
 
+@cache
 def program_of(folder: Path) -> str:
     """Identifies the program in this directory."""
     found = sha256()

@@ -64,6 +64,8 @@ class SpanningNetworks:
         """Those here by ID, in the format of `programs/connector/replicas.py`."""
         self._listed: set[str] | None = None
         """The containers in the previous list. `health` says nothing about others yet."""
+        self._known_rows: object = None
+        """A list that would yield the same replicas again."""
         self._withdrawn_s = 0.0
         """When a replica was last taken out of service."""
         self._engine_names = EngineNames()
@@ -180,10 +182,19 @@ class SpanningNetworks:
         """Report the containers here, as the engine lists them."""
         if self.addresses is not None:
             with self._lock, suppress(EngineAway, EngineConflict, EngineFailure, OSError):
-                self._tell(rows, self.addresses)  # The next look repeats it.
+                if rows is self._known_rows and self._joined and time.monotonic() < self._again_s:
+                    self._repeat()  # The engine has had no event, so the connector still runs.
+                else:
+                    self._tell(rows, self.addresses)  # The next look repeats it.
+
+    def _repeat(self) -> None:
+        """Only the health of the replicas and the other hosts may have changed."""
+        self._set_replicas({id: one | {"healthy": True} for id, one in self._replicas.items()})
+        self._write()
 
     def _tell(self, rows: Sequence[Mapping[str, Any]], addresses: SharedAddresses) -> None:
         replicas, engine_names, self._is_asked = {}, EngineNames(), False
+        self._known_rows, is_final = None, self._listed == {row["Id"] for row in rows}
         for row in rows:
             if row["State"] not in ("running", "paused", "stopping"):
                 continue
@@ -198,6 +209,7 @@ class SpanningNetworks:
                 ):
                     with self.api.client() as client:  # from before a restart of this program
                         self._joined[name] = given_subnet(client.inspect_network(name), place)
+            is_final = is_final and names.keys() <= self._joined.keys()
             there = {
                 str(self._joined[name].network): [at["IPAddress"], at["MacAddress"], *names[name]]
                 for name, at in row["NetworkSettings"]["Networks"].items()
@@ -211,6 +223,7 @@ class SpanningNetworks:
         if self._joined:
             self._try_to_reach()
             self._write()
+        self._known_rows = rows if is_final else None
 
     def _set_replicas(self, replicas: Mapping[str, dict[str, Any]]) -> None:
         """With their current health and ranks."""
@@ -351,7 +364,7 @@ class SpanningNetworks:
                 "first_id": FIRST_ID,
                 "hosts": hosts,
                 "networks": networks,
-                "replicas": sorted(self._replicas.values(), key=str),
+                "replicas": [one for _, one in sorted(self._replicas.items())],
             }
         )
 
