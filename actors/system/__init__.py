@@ -20,6 +20,7 @@
 # callables.py  functions that do not run when called   wall.py   the time of day
 # forked.py     objects in forked processes         long_work.py   one piece of long work at a time
 # testkit.py    probes that expect messages         pykka_bridge.py   Pykka's references and proxies
+# child_calls.py   calls in a short-lived process
 """
 
 from .actor import Actor

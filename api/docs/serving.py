@@ -9,7 +9,7 @@ import falcon
 from falcon import Request, Response
 
 from ..page.assets import assets
-from ..page.serving import PageFiles, PageMode, read_files
+from ..page.serving import PageFiles, PageMode, page_files
 
 SWAGGER_UI = ("swagger_bundle.js", "swagger_style.css")
 POLICY = "; ".join(
@@ -33,6 +33,6 @@ def add_docs(app: falcon.App[Request, Response], mode: PageMode) -> None:
     if mode == "off" or package is None or package.origin is None:
         return
     swagger_ui = {name: Path(package.origin).with_name(name) for name in SWAGGER_UI}
-    contents = read_files(assets(Path(__file__).parent) | swagger_ui, mode, POLICY)
+    contents = page_files(assets(Path(__file__).parent) | swagger_ui, mode, POLICY)
     app.add_route("/docs", PageFiles(contents))
     app.add_route("/docs/{name}", PageFiles(contents))

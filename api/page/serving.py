@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cached_property
 from hashlib import sha256
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
@@ -55,32 +56,37 @@ def is_page(environ: WSGIEnvironment) -> bool:
 
 def add_page(app: falcon.App[Request, Response], mode: PageMode, *, needs_token: bool = False) -> None:
     """Add `/` and the files that it loads. With the mode `off`, `/` still returns the index for programs."""
-    contents = {} if mode == "off" else read_files(assets(), mode, POLICY, needs_token=needs_token)
+    contents = {} if mode == "off" else page_files(assets(), mode, POLICY, needs_token=needs_token)
     index = _Index(contents.pop("index.html", None))
     app.add_route("/", index)
     if contents:
         app.add_route(f"{FOLDER}{{name:path}}", PageFiles(contents))
 
 
-def read_files(
+def page_files(
     files: Mapping[str, Path], mode: PageMode, policy: str, *, needs_token: bool = False
 ) -> dict[str, PageFile]:
     """These files as browsers get them, by name."""
     settings = f'data-mode="{mode}" data-token="{"required" if needs_token else ""}"'.encode()
-    return {
-        name: PageFile(file.read_bytes().replace(_SETTINGS, settings), TYPES[file.suffix], policy)
-        for name, file in files.items()
-    }
+    return {name: PageFile(file, settings, policy) for name, file in files.items()}
 
 
 class PageFile:
-    """A file, and the permissions of a page in it."""
+    """A file, and the permissions of a page in it. It is read when it is first requested."""
 
-    def __init__(self, data: bytes, content_type: str, policy: str) -> None:
+    def __init__(self, file: Path, settings: bytes, policy: str) -> None:
+        self._file = file
+        self._settings = settings
         self._policy = policy
-        self._data = data
-        self._type = content_type
-        self._etag = f'"{sha256(data).hexdigest()[:32]}"'
+        self._type = TYPES[file.suffix]
+
+    @cached_property
+    def _data(self) -> bytes:
+        return self._file.read_bytes().replace(_SETTINGS, self._settings)
+
+    @cached_property
+    def _etag(self) -> str:
+        return f'"{sha256(self._data).hexdigest()[:32]}"'
 
     def send(self, req: Request, resp: Response) -> None:
         """The file, or 304 if the browser has it."""

@@ -330,7 +330,7 @@ def _write(outcome: Outcome, wanted: dict[str, Path]) -> None:
 
 def _page(events: Sequence[Event], messages: Sequence[Sent] = (), *, title: str, told: str = "") -> bytes:
     from raftyard.actors.scenarios.reports import main_cluster
-    from raftyard.api.page import recorded_page
+    from raftyard.api.page.embedding import recorded_page
 
     arrows = [(sent.sent_ns, sent.received_ns, sent.source, sent.target, sent.kind) for sent in messages]
     return recorded_page(events, arrows, title=title, told=told, cluster=main_cluster(events)).encode()

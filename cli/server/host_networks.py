@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from base64 import b64encode
 from collections.abc import Mapping, Sequence
 from hashlib import sha256
 from pathlib import Path
 from secrets import token_bytes
-
-from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 
 from raftyard.actors import Live
 from raftyard.actors.frontdoor.nodes.admission import ChangeAddresses
@@ -27,10 +24,12 @@ from raftyard.actors.state.values.commands import ClaimAddresses, ReleaseAddress
 from raftyard.actors.storage.base import StorageDamaged
 from raftyard.actors.storage.checked_file import broken
 from raftyard.actors.storage.durable_files import replace_file
+from raftyard.actors.system.child_calls import call_in_child
 from raftyard.actors.transport.host_table import HostTable
 from raftyard.actors.transport.interface import split
 
 from ..settings import Settings, peer_port
+from .wireguard_keys import key_pair
 
 _KEY_BYTES = 32
 
@@ -78,10 +77,8 @@ class HostNetworks:
     ) -> None:
         self.mode = settings.stack_network
         self.port = peer_port(settings)
-        key = X25519PrivateKey.from_private_bytes(sha256(secret + machine.encode()).digest())
-        self.private_key = b64encode(key.private_bytes_raw()).decode()
-        is_encrypted = self.mode == "encrypted"
-        self._public_key = b64encode(key.public_key().public_bytes_raw()).decode() if is_encrypted else ""
+        self.private_key, public_key = call_in_child(key_pair, sha256(secret + machine.encode()).digest())
+        self._public_key = public_key if self.mode == "encrypted" else ""
         self._system = system
         self._table = table
         self._range = settings.stack_addresses

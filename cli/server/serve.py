@@ -41,6 +41,7 @@ from ..setting_values import ALL_ADDRESSES
 from ..settings import Settings, own_ports, page_mode, published_at
 from ..stop_signals import StopRequest
 from ..tokens import TokenNotStored, findable_token, stored_token
+from . import memory
 from .encryption_key import KeyUnusable, open_cipher
 from .hosts import Found, Join, open_host
 from .machine_resources import share_of_machine
@@ -193,7 +194,8 @@ def _serve(
                 host.announce(stop)
             # Everything that was loaded is permanent, so the garbage collector can skip it.
             gc.freeze()
-            stop.wait()
+            while not stop.wait(memory.RELEASE_S):
+                memory.release()
             print_line("stopping: waiting for requests in progress")
             if isinstance(system, Live) and runtimes.engines and table.connected:
                 announce_restart(system, runtimes.engines.values())

@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple, Protocol
 
 from ...state.values.certificates import CertificateRecord, Source, best_for
+from ...system.child_calls import call_in_child
 
 
 class Obtained(NamedTuple):
@@ -44,14 +45,18 @@ class LocalIssuer:
         missing = due(domains, known, "local", now_s)
         if not missing:
             return Obtained()
-        # Only imported when needed, because it takes 16 MiB.
-        from .authority import issue, new_authority, record_of
+        authority = next((one.pem for one in known if one.source == "authority"), "")
+        return call_in_child(_issued, authority, missing, now_s)
 
-        authority = next((one for one in known if one.source == "authority"), None)
-        if authority is None:
-            return Obtained(((record_of(new_authority(now_s), "authority"), ""),))
-        made = [record_of(issue(authority.pem, domain, now_s), "local") for domain in missing]
-        return Obtained(tuple([(one, missing[one.name]) for one in made]))
+
+def _issued(authority: str, missing: dict[str, str], now_s: float) -> Obtained:
+    """Certificates for these domains or, if there is no authority yet, only its own."""
+    from .authority import issue, new_authority, record_of  # See `call_in_child`.
+
+    if not authority:
+        return Obtained(((record_of(new_authority(now_s), "authority"), ""),))
+    made = [record_of(issue(authority, domain, now_s), "local") for domain in missing]
+    return Obtained(tuple([(one, missing[one.name]) for one in made]))
 
 
 def due(

@@ -8,16 +8,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Generator
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 
 from ...messages import DescribeState, Message, NodeAnswer, PlanRebalance
 from ...scheduling.placement.measured_usage import Measured
-from ...scheduling.preview.effects import Planned, ServicePlanned, plan_slices
 from ...scheduling.preview.plan_requests import LossPlanRequest, StackPlanRequest, SurvivalPlanRequest
-from ...scheduling.preview.survival import Survival, survival_slices
-from ...scheduling.rebalancing.cluster_plan import even_slices
 from ...state.forks import fork_slices
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
@@ -30,6 +27,10 @@ from .rebalancing import even_plan_view
 from .standby_plans import survival_with_standbys, with_standbys
 from .standbys import conditions
 from .state_copies import BackupCopies
+
+if TYPE_CHECKING:
+    from ...scheduling.preview.effects import Planned, ServicePlanned
+    from ...scheduling.preview.survival import Survival
 
 MOST_WAITING = 8
 """The maximum number of plans in the queue. Each needs a copy of the state, so they are computed one after the other.
@@ -98,6 +99,11 @@ class Previews:
             self._leader.context.send(asked.reply_to, answer)
 
     def _make(self, asked: DescribeState | PlanRebalance) -> Generator[None, None, Value]:
+        # Imported on first use, because most servers are never asked for a plan.
+        from ...scheduling.preview.effects import plan_slices
+        from ...scheduling.preview.survival import survival_slices
+        from ...scheduling.rebalancing.cluster_plan import even_slices
+
         leader = self._leader
         if isinstance(asked, PlanRebalance):
             plan = yield from even_slices(leader.state, asked.max_moves)

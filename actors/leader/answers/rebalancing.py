@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
 from ...messages import Question
-from ...scheduling.rebalancing.cluster_plan import EvenPlan
 from ...state.machine import ClusterState
 from ...state.tables.rebalance import Rebalance
 from ...state.values.commands import RebalanceMove
 from ...state.views import Address
 from .kinds import QuestionKind, Source, Value
+
+if TYPE_CHECKING:
+    from ...scheduling.rebalancing.cluster_plan import EvenPlan
 
 
 def even_plan_view(plan: EvenPlan, state: ClusterState, address: Address) -> dict[str, Any]:

@@ -1,0 +1,31 @@
+"""Calls a function in a short-lived process, so that the libraries it imports do not stay in the server's memory."""
+
+from __future__ import annotations
+
+import pickle
+import subprocess
+import sys
+from collections.abc import Callable
+from typing import TypeVar, TypeVarTuple
+
+Arguments = TypeVarTuple("Arguments")
+Result = TypeVar("Result")
+_LONGEST_S = 60.0
+_CODE = "import pickle as p, sys; call, given = p.load(sys.stdin.buffer); p.dump(call(*given), sys.stdout.buffer)"
+
+
+def call_in_child(function: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
+    """The result of a function without side effects. If the child fails, the function is called in this process, and
+    raises its errors here. Arguments are passed through a pipe, so they may be secrets."""
+    try:
+        ended = subprocess.run(
+            [sys.executable, "-P", "-c", _CODE],
+            input=pickle.dumps((function, arguments)),
+            capture_output=True,
+            timeout=_LONGEST_S,
+            check=True,
+        )
+        result: Result = pickle.loads(ended.stdout)
+    except (OSError, subprocess.SubprocessError, pickle.UnpicklingError):
+        return function(*arguments)
+    return result

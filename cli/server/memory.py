@@ -1,0 +1,36 @@
+"""Keeps the memory of a server small. These settings concern the whole process, so the library leaves them alone."""
+
+from __future__ import annotations
+
+import ctypes
+import mimetypes
+import os
+import sys
+import warnings
+from collections.abc import Callable
+from typing import Any, cast
+
+RELEASE_S = 10.0
+_M_ARENA_MAX = -8
+
+
+def prepare() -> None:
+    """Must be called before the server's modules are imported, and before its threads start."""
+    # Only one thread runs Python at a time, so further heaps would only hold more free memory.
+    if "MALLOC_ARENA_MAX" not in os.environ:
+        _of_libc("mallopt")(_M_ARENA_MAX, 1)
+    # The docker SDK uses requests, which would load tables to guess encodings. Engines always answer in UTF-8.
+    for name in ("chardet", "charset_normalizer"):
+        sys.modules.setdefault(name, cast("Any", None))
+    warnings.filterwarnings("ignore", "Unable to find acceptable character detection")
+    mimetypes.knownfiles.clear()  # Falcon would read the system's tables, for static routes that are not used.
+
+
+def release() -> None:
+    """Return free memory to the system. The C library only does that for the end of its heap."""
+    _of_libc("malloc_trim")(0)
+
+
+def _of_libc(name: str) -> Callable[..., object]:
+    """A function of the GNU C library. With other libraries, it does nothing."""
+    return getattr(ctypes.CDLL(None), name, lambda *_: None)
