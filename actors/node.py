@@ -209,8 +209,10 @@ class Node(Member):
             )
             self.look_again()
 
-    def look_again(self) -> None:
-        """Request a round of the control loop. Several requests result in a single round."""
+    def look_again(self, *, is_news: bool = True) -> None:
+        """Request a round of the control loop. Several requests result in a single round. News also ends its rest."""
+        if is_news and self.loop is not None:
+            self.loop.wake()
         if not self._reconcile_sent:
             self._reconcile_sent = True
             self.to_self(_Reconcile())

@@ -43,7 +43,7 @@ from ..state.values.records import CallRecord, NodeRecord, Outcome
 from ..state.values.task_states import TaskState
 from ..units import NS_PER_MS
 from .grace_periods import GracePeriods
-from .liveness import DOWN_AFTER_MS, TICK_MS, Liveness
+from .liveness import DOWN_AFTER_MS, Liveness
 from .membership import VOTER_LOST_S, next_change
 from .progress_events import ProgressEvents
 from .reports import confirms_running, is_awaited, news_in, updates_of
@@ -54,6 +54,7 @@ from .services.image_preparation import ImagePreparation
 from .services.spreader import Spreader
 from .services.standbys import Standbys
 from .services.usage_rounds import UsageRounds
+from .ticks import Ticks
 from .volumes.backups import VolumeBackups
 from .volumes.directories import DirectorySearch
 from .volumes.moves import VolumeMoves
@@ -75,12 +76,6 @@ VIEW_EVERY_TICKS = 10
 IMAGES_EVERY_TICKS = 10
 UNREPORTED_KEPT = 16
 """After this many entries, the state is told which events it no longer has to keep."""
-
-
-class ControlTick(Message, frozen=True, kw_only=True, gc=False):
-    """To the leader itself, every TICK_MS of its term."""
-
-    term: int
 
 
 class ControlBeat(Message, frozen=True, kw_only=True, gc=False):
@@ -134,7 +129,7 @@ class ControlLoop:
         self.standbys = Standbys(leader, term)
         self._is_watching = False
         """Whether any service is measured, autoscaled or scheduled. Most clusters have none."""
-        self._ticks = 0
+        self._ticks = Ticks(leader.context, term)
         self._progress = ProgressEvents(leader, term)
         self._scores = Scores(self.usage.measured)
         self._view: LeaderView | None = None
@@ -154,30 +149,45 @@ class ControlLoop:
         return tuple([node for node, has_engine in self._has_engine.items() if not has_engine])
 
     def start(self) -> None:
-        self._leader.context.after_ns(TICK_MS * NS_PER_MS, ControlTick(term=self.term))
+        self._ticks.wait()
+
+    def wake(self) -> None:
+        """There is news, which ends a rest."""
+        self._ticks.wake()
+
+    def _is_at_rest(self) -> bool:
+        """Whether one tick per second is enough. A part that needs more has to be listed here."""
+        state = self._leader.state
+        table = state.node_table()
+        # Other nodes have to be contacted, and their silence has to be noticed.
+        is_alone = len(state.nodes()) == 1 and not self._leader.raft.peers and table.has_real
+        if not is_alone or not self._ticks.is_calm or not table.ready.all():
+            return False
+        is_working = self._proposal or self._images.is_waiting or self.grace.in_doubt or not self.usage.has_ended
+        return not (is_working or table.has_draining or table.databases or state.has_deadlines())
 
     # -- incoming messages -----------------------------------------------------------------------------------
 
     def tick(self) -> None:
         """Time has passed: contact the workers, check which nodes are silent, and repeat what was not confirmed."""
         leader = self._leader
-        self._ticks += 1
+        passed = self._ticks.passed()
         self._assigns_all = True
         if self._repairs_wait:
             self._repairs, self._repairs_wait = RepairQueue(), False
         self._repair = None
         self._liveness.tick(leader.context.now_ns())
         self._repairs.look_again(leader.state)
-        if self._images.is_waiting and self._ticks % IMAGES_EVERY_TICKS == 0:
+        if self._images.is_waiting and self._ticks.count % IMAGES_EVERY_TICKS == 0:
             self._prepare_again()
-        if self._ticks % IMAGES_EVERY_TICKS == 0:
+        if self._ticks.count % IMAGES_EVERY_TICKS == 0:
             for node in self.backups.waiting_nodes():
                 self._assign_again(node)
             for node in self._directories.waiting_nodes(leader.state):
                 self._assign_again(node)
         for node in self._directories.update(leader.state):
             self._assign_again(node)
-        if self._ticks % BEAT_EVERY_TICKS == 0:
+        if self._ticks.count % BEAT_EVERY_TICKS == 0:
             self.beat(0)
             for node in self.grace.in_doubt:
                 if node not in self.grace.silent:
@@ -187,12 +197,12 @@ class ControlLoop:
         if (was_watching or self._is_watching) and leader.applied >= self.first_index:
             self.autoscaler.tick()
             self.cron.tick()
-            self.backups.tick()
+            self.backups.tick(passed)
         self._progress.tick(self.shown_ms())
-        if self._ticks % VIEW_EVERY_TICKS == 0:
+        if self._ticks.count % VIEW_EVERY_TICKS == 0:
             self._view = None
-        leader.look_again()
-        leader.context.after_ns(TICK_MS * NS_PER_MS, ControlTick(term=self.term))
+        leader.look_again(is_news=False)
+        self._ticks.wait(is_at_rest=self._is_at_rest())
 
     def _prepare_again(self) -> None:
         """Plans wait for images. Ask the nodes again, because their answers may have been lost, and plan again."""

@@ -150,6 +150,7 @@ def enter(raft: "Raft", membership: Membership) -> None:
         for member in membership.members:
             if member != raft.member and member not in raft.peers:
                 raft.peers[member] = Progress(raft.log.last_index + 1, raft.now_ns)
+                raft.timer_ns = min(raft.timer_ns, raft.now_ns + raft.config.heartbeat_ms * 1_000_000)
         replication.count_voters(raft)
         # Reads that waited for the leaving member no longer have to.
         read_index.confirm(raft)

@@ -223,7 +223,9 @@ def _send_heartbeats(raft: "Raft") -> None:
 
 
 def restart_heartbeat(raft: "Raft") -> None:
-    raft.timer_ns = raft.now_ns + raft.config.heartbeat_ms * 1_000_000
+    """A leader without other members has nobody to send heartbeats to, and rarely wakes up."""
+    beats = 1 if raft.peers or raft.config.lease_reads else 10
+    raft.timer_ns = raft.now_ns + beats * raft.config.heartbeat_ms * 1_000_000
 
 
 def on_leader_deadline(raft: "Raft") -> None:

@@ -64,10 +64,10 @@ class VolumeBackups:
         self._next: dict[tuple[str, str, int], int | None] = {}
         """The next scheduled time, by schedule, time zone and last handled time."""
 
-    def tick(self) -> None:
-        """Time has passed."""
-        self._ticks += 1
-        if self._ticks % LOOK_TICKS == 0:
+    def tick(self, passed: int) -> None:
+        """This many ticks have passed."""
+        self._ticks += passed
+        if self._ticks % LOOK_TICKS < passed:
             self._is_due = True
 
     def reported(self, node: str, statuses: tuple[VolumeJobStatus, ...]) -> bool:

@@ -86,6 +86,12 @@ class Queries(ServiceQueries, NodeQueries):
             waits_for_its_beginning(service) for service in tables.services.loaded()
         )
 
+    def has_deadlines(self) -> bool:
+        """Whether a service may need a decision at any moment although nothing changes."""
+        services = self._tables.services
+        is_scheduled = services.limited() or services.crons() or services.autoscaled() or services.loaded()
+        return bool(is_scheduled or services.unsettled())
+
     def depends_on_time(self) -> bool:
         """Whether a plan may change with time although the state does not, because of restarts, updates, drains or
         failures of nodes."""
