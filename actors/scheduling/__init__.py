@@ -10,7 +10,15 @@ from .reconcile import plan_call, plan_repair
 
 if TYPE_CHECKING:
     from .rebalancing.cluster_plan import EvenPlan, even_plan
-    from .rebalancing.reassignment import Balance, Move, Reassignment, RebalancePlan, even_fleet, plan_rebalance, steps
+    from .rebalancing.reassignment import (
+        Balance,
+        Move,
+        Reassignment,
+        RebalancePlan,
+        even_fleet,
+        plan_rebalance,
+        steps,
+    )
 else:
 
     def __getattr__(name):  # Rebalancing is loaded on first use, because most servers never need it.

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from hashlib import sha256
 from pathlib import Path
 
-from ...programs.proxy.sticky import GROUPS, SOURCES
+from ...programs.proxy.agreed import GROUPS, SOURCES
 from ...state.specs.domains import wildcard_of
 from ...state.specs.service import Domain
 from .haproxy_routes import PLAIN, ROUTES, backend_of, description_of, usual_spelling

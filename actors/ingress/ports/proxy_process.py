@@ -27,14 +27,13 @@ from typing import Any
 import msgspec
 
 from ...messages import Gate
-from ...programs.proxy.control import ENCRYPTS, UNDERSTOOD
+from ...programs.proxy.agreed import ENCRYPTS, UNDERSTOOD
 from ...storage.durable_files import replace_file
 from ...storage.expendable_files import read_expendable
 from ...system.child_calls import call_in_child
 from ..daemon import DaemonFolder, detach, spawn, wait_until_ready
 from .free_ports import preferred_number
 from .gate_certificate import new_certificate
-from .handover import hand_over
 from .proxy_interface import Backend, PortKey, PortStatus, ProxyAway, ProxyState, PublishedPort, port_key
 
 _FOLDER = ".proxy"
@@ -293,6 +292,8 @@ class ProxyProcess:
     def _replace(self, ports: tuple[PublishedPort, ...]) -> None:
         """Start a proxy that takes over the ports of one with an earlier version, whose clients stay connected to it.
         Raises ProxyAway."""
+        from .handover import hand_over  # Imported here, because it loads most of the proxy.
+
         assert self._control is not None and self._wanted_gate is not None
         needed = [(host, self._number(port), port.port.protocol) for port in ports for host in self._hosts(port)]
         needed += [(self._wanted_gate.host, self._wanted_gate.port, protocol) for protocol in ("tcp", "udp")]

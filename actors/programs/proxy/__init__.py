@@ -6,6 +6,7 @@ second, stays small, and continues while the program restarts. `ingress/ports/` 
 # General layout:
 #   main.py          the process: its lock, its folder, its end
 #   control.py       the messages of the program, one JSON object per line
+#   agreed.py        the constants that the program needs, too
 #   listeners.py     published ports: the sockets that listen, and the replicas behind them
 #   connections.py   TCP: a client and its replica
 #   dialing.py       TCP: a client whose replica is not connected yet

@@ -26,6 +26,7 @@ import socket
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from .agreed import VERSION
 from .connections import Shared
 from .datagrams import DatagramPort
 from .gate import HostGate, Keys, PortsHere
@@ -35,12 +36,6 @@ from .next_replica import Address, Pass
 from .probes import ROUND_S
 from .traffic import Traffic
 
-VERSION = 5
-UNDERSTOOD = (3, 4, VERSION)
-"""Versions of this protocol. A program replaces a proxy with any other one, and clients are refused meanwhile. Since
-version 4, web programs learn the client's address."""
-ENCRYPTS = 5
-"""The first version that encrypts what it forwards to other hosts."""
 _SWEEP_S = 1.0
 _UNUSED_SWEEPS = 10
 """After this time, a proxy without ports and without a connection to the program ends by itself."""

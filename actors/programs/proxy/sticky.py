@@ -9,12 +9,10 @@ from __future__ import annotations
 import socket
 from zlib import crc32
 
+from .agreed import SOURCES
 from .forwarding import Forwarded
 from .next_replica import Endpoint, Replica
 
-SOURCES = "127.82.89."
-"""What the addresses of groups begin with. On Linux, every program can use them."""
-GROUPS = 128
 _INTRODUCED = f"PROXY TCP4 {SOURCES}".encode()
 
 

@@ -119,6 +119,8 @@ class DockerRuntime:
         self._output = output or OutputStore(self._folder / OUTPUT)
         self._gateway: str | None = None
         self._list = ContainerList(self._api, f"{LABEL}home={home}")
+        self._seen: tuple[object, tuple[ObservedReplica, ...]] = None, ()
+        """The last list of the engine, and the replicas in it."""
 
     @property
     def health(self) -> Mapping[str, bool | None]:
@@ -164,12 +166,24 @@ class DockerRuntime:
                 self._gateway = self._gateway_of(client)
                 self.volumes.backups.clear()
             rows = self._list.rows(client)
-        self.networks.tell(rows)
+        if not self.networks.tell(rows) and self._is_unchanged(rows):
+            return self._seen[1]
         if self._api.is_podman:
             self._resume_removals(rows)
         by_id = {row["Id"]: row for row in rows}
         found = [self._see(row, by_id) for row in rows if row["State"] != "removing"]
-        return tuple(sorted((one for one in found if one is not None), key=lambda one: (one.key, one.id)))
+        replicas = tuple(sorted((one for one in found if one is not None), key=lambda one: (one.key, one.id)))
+        self._seen = rows, replicas
+        return replicas
+
+    def _is_unchanged(self, rows: list[Mapping[str, Any]]) -> bool:
+        """Whether `_see` would find the same as last time. It inspects containers that have only been created."""
+        known, replicas = self._seen
+        return (
+            rows is known
+            and all(row["State"] != "created" for row in rows)
+            and all(one.start_problem == self._start_commands.problem(one.id) for one in replicas)
+        )
 
     def _resume_removals(self, rows: list[Mapping[str, Any]]) -> None:
         """Podman does not resume a removal after a crash, so the container would keep its name and volumes."""

@@ -27,7 +27,7 @@ from raftyard.actors.ingress.domains.haproxy_config import PROOF, WebAddresses
 from raftyard.actors.ingress.domains.strict_routes import beside_guards, with_strictness
 from raftyard.actors.ingress.domains.web_server import Route, WebServerAway
 from raftyard.actors.parsing.specs import read_spec
-from raftyard.actors.programs.proxy.sticky import SOURCES
+from raftyard.actors.programs.proxy.agreed import SOURCES
 from raftyard.actors.state.specs.domains import sites_of
 
 pytestmark = [

@@ -16,7 +16,8 @@ from raftyard.actors.ingress.ports.proxy_interface import Backend
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.actors.messages import Gate
 from raftyard.actors.programs.proxy import next_replica
-from raftyard.actors.programs.proxy.sticky import GROUPS, SOURCES, replica_of
+from raftyard.actors.programs.proxy.agreed import GROUPS, SOURCES
+from raftyard.actors.programs.proxy.sticky import replica_of
 
 REQUEST, ANSWER = b"POST / HTTP/1.1\r\n\r\n", b"HTTP/1.1 204 No Content\r\n\r\n"
 FIRST, SECOND = "127.0.0.1", "127.0.0.2"

@@ -12,9 +12,12 @@ from __future__ import annotations
 import io
 import json
 import shutil
+import subprocess
+import sys
 import tarfile
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 from posixpath import dirname
@@ -209,6 +212,8 @@ class ConnectorContainer:
                 client.create_network(self._way_out, driver="bridge", labels={LABEL: self._home})
             id = str(client.create_container_from_config(body, f"{self._name}-next")["Id"])
             self._write(id, {f"connector/{file.name}": file.read_bytes() for file in _SOURCE.glob("*.py")})
+            if folder is not None:
+                _compile(folder / "connector")
             for kept in (ADDRESSES, RANKS):
                 if stored := self._stored(kept):
                     client.put_archive(id, dirname(kept), stored)
@@ -247,6 +252,12 @@ def _program(addresses: SharedAddresses) -> str:
     """Identifies the program, and how it is started."""
     key = sha256(addresses.private_key.encode()).hexdigest()[:8]
     return f"{program_of(_SOURCE)} {addresses.mode} {addresses.port} {key}"
+
+
+def _compile(folder: Path) -> None:
+    """The connector cannot store bytecode, and would keep a megabyte from compiling. It also works without any."""
+    with suppress(OSError):
+        subprocess.run([sys.executable, "-I", "-S", "-m", "compileall", str(folder)], capture_output=True, check=False)
 
 
 def _archive(files: Mapping[str, bytes]) -> bytes:

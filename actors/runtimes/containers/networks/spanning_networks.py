@@ -178,19 +178,23 @@ class SpanningNetworks:
 
     # -- replicas --------------------------------------------------------------------------------------------
 
-    def tell(self, rows: Sequence[Mapping[str, Any]]) -> None:
-        """Report the containers here, as the engine lists them."""
-        if self.addresses is not None:
-            with self._lock, suppress(EngineAway, EngineConflict, EngineFailure, OSError):
-                if rows is self._known_rows and self._joined and time.monotonic() < self._again_s:
-                    self._repeat()  # The engine has had no event, so the connector still runs.
-                else:
-                    self._tell(rows, self.addresses)  # The next look repeats it.
+    def tell(self, rows: Sequence[Mapping[str, Any]]) -> bool:
+        """Report the containers here, as the engine lists them. Returns whether their problems may have changed."""
+        if self.addresses is None:
+            return False
+        with self._lock, suppress(EngineAway, EngineConflict, EngineFailure, OSError):
+            if rows is self._known_rows and self._joined and time.monotonic() < self._again_s:
+                self._repeat(self.addresses)  # The engine has had no event, so the connector still runs.
+                return False
+            self._tell(rows, self.addresses)  # The next look repeats it.
+        return True
 
-    def _repeat(self) -> None:
-        """Only the health of the replicas and the other hosts may have changed."""
-        self._set_replicas({id: one | {"healthy": True} for id, one in self._replicas.items()})
-        self._write()
+    def _repeat(self, addresses: SharedAddresses) -> None:
+        """Only the health and the ranks of the replicas, and the other hosts may have changed."""
+        before = self._replicas
+        self._set_replicas({id: one | {"healthy": True} for id, one in before.items()})
+        if self._replicas != before or addresses.has_others():
+            self._write()
 
     def _tell(self, rows: Sequence[Mapping[str, Any]], addresses: SharedAddresses) -> None:
         replicas, engine_names, self._is_asked = {}, EngineNames(), False

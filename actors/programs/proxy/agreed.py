@@ -1,0 +1,11 @@
+"""What the proxy and the server that controls it both have to know. The server does not load the rest of the proxy."""
+
+VERSION = 5
+UNDERSTOOD = (3, 4, VERSION)
+"""Versions of the protocol in `control.py`. A program replaces a proxy with any other one, and clients are refused
+meanwhile. Since version 4, web programs learn the client's address."""
+ENCRYPTS = 5
+"""The first version that encrypts what it forwards to other hosts."""
+SOURCES = "127.82.89."
+"""What the addresses of the groups in `sticky.py` begin with. On Linux, every program can use them."""
+GROUPS = 128
