@@ -36,9 +36,9 @@ def test_after_news_the_ticks_continue_as_if_none_had_been_left_out() -> None:
     seen: list[tuple[int, int]] = []
     with Virtual(seed=1) as system:
         system.spawn(Sleeper, "sleeper", seen)
-        system.run_for(4.35)
+        system.run(4.35)
         system.send("sleeper", "news")
-        system.run_for(4.0)
+        system.run(4.0)
     counts = [*range(1, 21), 30, 40, *range(44, 65), 70, 80]
     assert seen == [(100 * count, count) for count in counts]
 
@@ -59,6 +59,6 @@ def handled_in_ten_seconds(yard: EngineYard) -> int:
     ids=["alone", "with another node", "with a schedule"],
 )
 def test_only_a_single_node_without_deadlines_rests(nodes: int, spec: dict[str, Any], rests: bool) -> None:
-    yard = EngineYard(nodes=nodes)
-    yard.serve(**spec)
-    assert (handled_in_ten_seconds(yard) < 50) == rests
+    with EngineYard(nodes=nodes) as yard:
+        yard.serve(**spec)
+        assert (handled_in_ten_seconds(yard) < 50) == rests
