@@ -1,7 +1,8 @@
 """The types of the actors' answers, which are plain dicts, ready for JSON. mypy checks the code that creates them,
-and /openapi.json contains them."""
+and /openapi.json contains them.
 
-from __future__ import annotations
+Annotations are not postponed here, because TypedDict would compile each of them, which takes a megabyte.
+"""
 
 from typing import Annotated, Any, Literal, NotRequired, TypedDict
 
@@ -176,6 +177,33 @@ class StandbysView(TypedDict):
     members: list[MemberView]
     survives_failure: bool
     """Whether it would continue after the failure of any one host."""
+
+
+class ProblemView(TypedDict):
+    """Something that is wrong, or about to be. `service`, `nodes` and `cluster` are what is affected."""
+
+    kind: str
+    """For programs: `crashing`, `port-closed`, … New versions can add more."""
+    severity: Literal["error", "warning", "notice"]
+    """error: clients are not served, or something fails repeatedly. notice: good to know, while all is well."""
+    sentence: str
+    reason: str
+    command: str
+    """The command that helps, or shows more. Can be empty."""
+    service: NotRequired[str]
+    nodes: NotRequired[list[str]]
+    cluster: NotRequired[str]
+    """Another cluster of the same server."""
+    output: NotRequired[str]
+    """The last lines of the last replica that ended."""
+    age_s: NotRequired[float]
+    """How long ago the event was from which the problem is known. Without it, the problem exists now."""
+    fails_after_s: NotRequired[float]
+    """How long a deployment waits for this problem to pass before it counts as failed."""
+    stops: NotRequired[Literal["clients", "service"]]
+    """Marks an outage. clients: ports or domains are not served. service: another service has no working replica."""
+    about: NotRequired[str]
+    """What distinguishes it from other problems of its kind, such as the name of a certificate."""
 
 
 class ServiceSummary(TypedDict):
@@ -1262,33 +1290,6 @@ class ClusterList(TypedDict):
 
     metadata: Metadata
     results: list[ClusterView]
-
-
-class ProblemView(TypedDict):
-    """Something that is wrong, or about to be. `service`, `nodes` and `cluster` are what is affected."""
-
-    kind: str
-    """For programs: `crashing`, `port-closed`, … New versions can add more."""
-    severity: Literal["error", "warning", "notice"]
-    """error: clients are not served, or something fails repeatedly. notice: good to know, while all is well."""
-    sentence: str
-    reason: str
-    command: str
-    """The command that helps, or shows more. Can be empty."""
-    service: NotRequired[str]
-    nodes: NotRequired[list[str]]
-    cluster: NotRequired[str]
-    """Another cluster of the same server."""
-    output: NotRequired[str]
-    """The last lines of the last replica that ended."""
-    age_s: NotRequired[float]
-    """How long ago the event was from which the problem is known. Without it, the problem exists now."""
-    fails_after_s: NotRequired[float]
-    """How long a deployment waits for this problem to pass before it counts as failed."""
-    stops: NotRequired[Literal["clients", "service"]]
-    """Marks an outage. clients: ports or domains are not served. service: another service has no working replica."""
-    about: NotRequired[str]
-    """What distinguishes it from other problems of its kind, such as the name of a certificate."""
 
 
 class HealthView(TypedDict):

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import difflib
 from datetime import UTC, datetime, timedelta, tzinfo
-from zoneinfo import ZoneInfo, available_timezones
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -42,6 +41,8 @@ def existing_ms(local: datetime, zone: tzinfo | None) -> int:
 def _zone(name: str) -> tzinfo:
     if name == "UTC":
         return UTC  # Needs no time zone data.
+    from zoneinfo import ZoneInfo, available_timezones  # Imported here, because most servers only use UTC.
+
     try:
         return ZoneInfo(name)
     except (ValueError, OSError, LookupError):

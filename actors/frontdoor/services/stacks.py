@@ -9,10 +9,8 @@ import msgspec
 
 from ...leader import check_schedules
 from ...leader.answers.stacks import STACK, STACK_DOCUMENT, STACKS
-from ...parsing.compose.credentials import without_credentials
 from ...parsing.compose.document import StackSpec, read_stack
 from ...parsing.compose.text import text_and_variables
-from ...parsing.compose.writer import compose_file
 from ...requests import ChangeStack, DescribeStack, DescribeStackDocument, DescribeStacks
 from ...state.rules import Rules
 from ...state.specs.credentials import hidden_values
@@ -49,6 +47,8 @@ class Stacks(Part):
     @handles(DescribeStackDocument)
     def document(self, question: DescribeStackDocument) -> Promise:
         """The Compose file as it was deployed. Without one, it is written from the specs."""
+        from ...parsing.compose.writer import compose_file  # Imported here, because it loads YAML.
+
         stack = question.stack
 
         def written(found: dict[str, Any]) -> dict[str, Any]:
@@ -88,4 +88,7 @@ class Stacks(Part):
         can_keep = self._sender.has_rules(commands.NEWER["PutStack.document"])
         if not can_keep or not isinstance(body, str) or "secrets" in body:
             return ""
+        # Imported here, because it loads YAML.
+        from ...parsing.compose.credentials import without_credentials
+
         return without_credentials(body, stack, dict(read.services), variables)

@@ -6,7 +6,6 @@ import re
 from collections.abc import Mapping
 
 from ..errors import InvalidCall, within
-from ..yaml_document import Document, InvalidYaml
 from .values import kind_of, pairs
 from .variables import WrongVariable, with_variables
 
@@ -39,6 +38,9 @@ class ComposeText:
     InvalidCall."""
 
     def __init__(self, text: str, variables: Mapping[str, str]) -> None:
+        # Imported here, because the command line sends JSON, and so most servers never need YAML.
+        from ..yaml_document import Document, InvalidYaml
+
         if len(text) > LONGEST:
             raise InvalidCall("$", f"the file has {len(text):,} characters, more than {LONGEST:,}", LOCAL)
         try:
