@@ -14,9 +14,11 @@ _LONGEST_S = 60.0
 _CODE = "import pickle as p, sys; call, given = p.load(sys.stdin.buffer); p.dump(call(*given), sys.stdout.buffer)"
 
 
-def call_in_child(function: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
-    """The result of a function without side effects. If the child fails, the function is called in this process, and
-    raises its errors here. Arguments are passed through a pipe, so they may be secrets."""
+def call_without_loading(library: str, function: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
+    """The result of a function without side effects, from a child unless this process has the library anyway. If the
+    child fails, the function is called here, and raises its errors. Arguments pass a pipe, so they may be secrets."""
+    if library in sys.modules:
+        return function(*arguments)
     try:
         ended = subprocess.run(
             [sys.executable, "-P", "-c", _CODE],

@@ -24,7 +24,7 @@ from raftyard.actors.state.values.commands import ClaimAddresses, ReleaseAddress
 from raftyard.actors.storage.base import StorageDamaged
 from raftyard.actors.storage.checked_file import broken
 from raftyard.actors.storage.durable_files import replace_file
-from raftyard.actors.system.child_calls import call_in_child
+from raftyard.actors.system.child_calls import call_without_loading
 from raftyard.actors.transport.host_table import HostTable
 from raftyard.actors.transport.interface import split
 
@@ -77,7 +77,8 @@ class HostNetworks:
     ) -> None:
         self.mode = settings.stack_network
         self.port = peer_port(settings)
-        self.private_key, public_key = call_in_child(key_pair, sha256(secret + machine.encode()).digest())
+        seed = sha256(secret + machine.encode()).digest()
+        self.private_key, public_key = call_without_loading("cryptography", key_pair, seed)
         self._public_key = public_key if self.mode == "encrypted" else ""
         self._system = system
         self._table = table

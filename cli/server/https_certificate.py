@@ -15,7 +15,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from raftyard.actors.storage.durable_files import make_folder, replace_file
-from raftyard.actors.system.child_calls import call_in_child
+from raftyard.actors.system.child_calls import call_without_loading
 from raftyard.api.listening.encrypted_connection import ServerCertificate
 
 from ..errors import Invalid
@@ -52,7 +52,7 @@ def _opened(file: Path, address: str) -> ServerCertificate:
         if not text or (address not in ALL_ADDRESSES and address not in known):
             names = _names(address)
             make_folder(file.parent, 0o700)
-            created = call_in_child(_created, names, text)
+            created = call_without_loading("cryptography", _created, names, text)
             replace_file(file, f"{NAMES}{' '.join(names)}\n{created}".encode("ascii"))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.options |= ssl.OP_NO_RENEGOTIATION

@@ -7,7 +7,9 @@ from base64 import b64encode
 
 def key_pair(seed: bytes) -> tuple[str, str]:
     """The private and the public key for 32 secret bytes, in the format of WireGuard."""
-    from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey  # See `call_in_child`.
+    from cryptography.hazmat.primitives.asymmetric.x25519 import (
+        X25519PrivateKey,  # See `call_without_loading`.
+    )
 
     key = X25519PrivateKey.from_private_bytes(seed)
     return b64encode(key.private_bytes_raw()).decode(), b64encode(key.public_key().public_bytes_raw()).decode()

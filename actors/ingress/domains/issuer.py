@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple, Protocol
 
 from ...state.values.certificates import CertificateRecord, Source, best_for
-from ...system.child_calls import call_in_child
+from ...system.child_calls import call_without_loading
 
 
 class Obtained(NamedTuple):
@@ -46,12 +46,12 @@ class LocalIssuer:
         if not missing:
             return Obtained()
         authority = next((one.pem for one in known if one.source == "authority"), "")
-        return call_in_child(_issued, authority, missing, now_s)
+        return call_without_loading("cryptography", _issued, authority, missing, now_s)
 
 
 def _issued(authority: str, missing: dict[str, str], now_s: float) -> Obtained:
     """Certificates for these domains or, if there is no authority yet, only its own."""
-    from .authority import issue, new_authority, record_of  # See `call_in_child`.
+    from .authority import issue, new_authority, record_of  # See `call_without_loading`.
 
     if not authority:
         return Obtained(((record_of(new_authority(now_s), "authority"), ""),))

@@ -30,7 +30,7 @@ from ...messages import Gate
 from ...programs.proxy.agreed import ENCRYPTS, UNDERSTOOD
 from ...storage.durable_files import replace_file
 from ...storage.expendable_files import read_expendable
-from ...system.child_calls import call_in_child
+from ...system.child_calls import call_without_loading
 from ..daemon import DaemonFolder, detach, spawn, wait_until_ready
 from .free_ports import preferred_number
 from .gate_certificate import new_certificate
@@ -85,7 +85,7 @@ class ProxyProcess:
         else:
             key = self._wanted_gate.key
         if self._wanted_gate is None:
-            certificate, self._private_key = call_in_child(new_certificate)
+            certificate, self._private_key = call_without_loading("cryptography", new_certificate)
         else:
             certificate = self._wanted_gate.certificate
         self._wanted_gate, self._admitted = Gate(host=host, port=port, key=key, certificate=certificate), hosts

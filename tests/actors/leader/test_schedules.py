@@ -114,8 +114,8 @@ def test_a_machine_without_time_zones_says_so_and_knows_utc(monkeypatch: pytest.
     def no_data(name: str) -> None:
         raise LookupError(name)
 
-    monkeypatch.setattr(wall, "ZoneInfo", no_data)
-    monkeypatch.setattr(wall, "available_timezones", set)
+    monkeypatch.setattr("zoneinfo.ZoneInfo", no_data)
+    monkeypatch.setattr("zoneinfo.available_timezones", set)
     check_schedule(cron("* * * * *"))
     with pytest.raises(InvalidCall) as caught:
         check_schedule(cron("* * * * *", BERLIN))
