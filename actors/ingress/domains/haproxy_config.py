@@ -121,12 +121,13 @@ _DROP_OTHERS = [f"http-request del-header {name}" for name in ("x_forwarded -m b
 _TLS = f"ssl crt-list {CERTIFICATES} strict-sni alpn h2,http/1.1"
 # A buffer holds 32 KiB of headers and what is added. Larger ones cost time, because each is copied for retries. The
 # window is how much a visitor can upload with HTTP/2 in one round trip. Without a default backend, a route whose
-# backend this process lacks is not served.
+# backend this process lacks is not served. HAProxy's own HTTP client is not used, and would load all authorities.
 _CONFIG = """\
 global
   stats socket unix@CONTROL mode 600 level admin expose-fd listeners
   noreuseport
   fd-hard-limit 40000
+  httpclient.ssl.verify none
   tune.bufsize 34816
   tune.http.maxhdr 200
   tune.h2.initial-window-size 4194304
