@@ -139,15 +139,16 @@ def test_a_restore_and_the_loss_of_hosts_for_good(database: Database) -> None:
     with writes_continue(database, "loss of a host"):
         lost.end()
     database.raftyard("host", "remove", node, "--accept-loss")  # For the volume of its client.
-    shutil.rmtree(lost.folder / "data-8000")
     lost.restart()
     lost.run(*MTU)
     lost.docker("rm", "--force", *lost.docker("ps", "--all", "--quiet").split())
     lost.docker("network", "prune", "--force")
-    lost.docker("volume", "rm", "shop_data")
+    lost.docker("volume", "rm", *lost.docker("volume", "ls", "--quiet").split())
+    shutil.rmtree(lost.folder / "data-8000")  # Not earlier: the engine creates what its containers mount.
     with writes_continue(database, "its successor joins"):
         token = database.raftyard("host", "token")
         cluster.serve(lost, *token[token.index("raftyard join") :].splitlines()[0].split()[1:])
+        until(lambda: cluster.is_complete(lost), PATIENCE_S)
         database.wait_for_standbys()
 
     database.alive = list(cluster.hosts)
