@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import sys
 import textwrap
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -87,11 +88,14 @@ def _aligned(columns: Sequence[Column], rows: Iterable[Answer]) -> list[str]:
 
 def terminal_width() -> int | None:
     """The columns of the terminal. None if the output goes to a file or another program."""
-    if not sys.stdout.isatty():
-        return None
+    return terminal_size().columns if sys.stdout.isatty() else None
+
+
+def terminal_size() -> os.terminal_size:
+    """That of a usual one if there is no terminal."""
     from shutil import get_terminal_size  # Imported here, because it loads all modules for compression.
 
-    return get_terminal_size().columns
+    return get_terminal_size()
 
 
 class Rows(NamedTuple):

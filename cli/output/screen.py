@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import select
-import shutil
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -14,6 +13,8 @@ from contextlib import contextmanager
 import click
 
 from raftyard.actors.errors import RaftyardError
+
+from .printing import terminal_size
 
 HOME, CLEAR_LINE, CLEAR_BELOW = "\x1b[H", "\x1b[K", "\x1b[J"
 OTHER_SCREEN, THIS_SCREEN = "\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"
@@ -28,7 +29,7 @@ def keep_showing(render: Callable[[int], list[str]], interval_s: float = 1.0) ->
     Raises RaftyardError if the first call does.
     """
     with interruptible():
-        lines = render(shutil.get_terminal_size().lines)
+        lines = render(terminal_size().lines)
         if sys.stdin.isatty() and sys.stdout.isatty():
             _draw(render, lines, interval_s)
         while True:
@@ -36,7 +37,7 @@ def keep_showing(render: Callable[[int], list[str]], interval_s: float = 1.0) ->
             before = lines
             while lines == before:
                 time.sleep(interval_s)
-                lines = render(shutil.get_terminal_size().lines)
+                lines = render(terminal_size().lines)
 
 
 @contextmanager
@@ -54,7 +55,7 @@ def _draw(render: Callable[[int], list[str]], lines: list[str], interval_s: floa
     first = 0
     with _other_screen(), _keys() as keys_within:
         while True:
-            width, height = shutil.get_terminal_size()
+            width, height = terminal_size()
             page = max(1, height - 1)
             last = max(0, len(lines) - page)
             start = min(first, last)

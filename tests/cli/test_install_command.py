@@ -32,7 +32,7 @@ def test_equal_programs_become_equal_wheels_with_everything_that_is_needed(tmp_p
     folder = f"raftyard-{version('raftyard')}.dist-info"
     with ZipFile(wheel) as opened:
         names = set(opened.namelist())
-        assert b"raftyard = raftyard.cli:main" in opened.read(f"{folder}/entry_points.txt")
+        assert b"raftyard = raftyard.command:main" in opened.read(f"{folder}/entry_points.txt")
         record = opened.read(f"{folder}/RECORD").decode().splitlines()
     assert {line.split(",")[0] for line in record} == names
     assert {

@@ -1,0 +1,11 @@
+"""Starts the installed command `raftyard`. Programs use `raftyard.cli.main`, which leaves their settings alone."""
+
+import gc
+
+
+def main() -> None:
+    """What a command loads is permanent, so looking for garbage in it would only cost time."""
+    gc.set_threshold(100_000)
+    from raftyard import cli
+
+    cli.main()
