@@ -24,9 +24,9 @@ def check_standbys(
     for name, spec in specs.items():
         if spec.standbys:
             _check_database(tables, stack, name, spec)
-        elif (database := tables.nodes.databases.get(name)) is not None and database.has_lost_place:
+        elif (before := tables.nodes.databases.get(name)) is not None and before.has_lost_place:
             why = f"the last primary of {name} has lost its data, so it would start empty without its standbys"
-            other = f"continue with one copy: raftyard volume use {database.volume} NODE --accept-loss"
+            other = f"continue with one copy: raftyard volume use {before.volume} NODE --accept-loss"
             raise Refused("busy", f"{why}; wait until one of them has taken over, or {other}")
     others = [one for one in tables.services if one.name not in specs and one.name not in leaving]
     mounted = {one.name: one.volumes for one in others if not is_temporary(one.spec)}
