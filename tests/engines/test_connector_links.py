@@ -58,3 +58,18 @@ def test_a_network_that_takes_the_number_of_another_one_leaves_nothing_of_it() -
             assert run("ip", "-4", "-brief", "address", "show", "own1").split()[2:] == [address]
             assert "master net1" in run("ip", "link", "show", "eth1")
             ip("link delete eth1")
+
+
+def test_packets_to_other_hosts_do_not_leave_through_a_port_that_podman_has_just_added() -> None:
+    skip_without_namespaces()
+
+    def connect(port: int, subnet: str) -> None:
+        ip(f"link add eth{port} up type veth peer name engine{port}", f"link set engine{port} up")
+        ip(f"address add {subnet}.2/24 dev eth{port}", f"route prepend default via {subnet}.1 metric 100")
+
+    with closing(Namespace()) as connector, connector.entered():
+        connect(0, "10.89.0")
+        connect(1, "10.128.4")
+        Links().join({"networks": {}})
+        connect(2, "10.128.132")
+        assert " dev eth0 " in run("ip", "route", "get", "10.0.0.1")

@@ -18,6 +18,8 @@ from .wireguard import VXLAN_PORT, tunnel_address
 CONTROL = -1
 """In place of the number of a network: the VXLAN of the connectors."""
 OWN = "own"
+_WAY_OUT = "eth0"
+"""In Podman, the port to the connector's own network."""
 _ARP_REPLY = struct.pack(">3H2BH", 0x0806, 1, 0x0800, 6, 4, 2)
 """The type of the frame, and the header of a reply for IPv4 on Ethernet (RFC 826)."""
 
@@ -66,6 +68,7 @@ class Links:
 
     def join(self, wanted: dict[str, Any]) -> None:
         """Give each of the engine's networks a bridge, with a link for the connector itself."""
+        _keep_way_out()
         links = _links()
         if gone := _gone(wanted, links):
             for number in gone:
@@ -155,6 +158,15 @@ def _hosts(wanted: dict[str, Any]) -> dict[str, str]:
         for number, host in wanted["hosts"].items()
         if bool(host["key"]) == is_encrypted
     }
+
+
+def _keep_way_out() -> None:
+    """Podman gives each new port a default route, which is used until the port is in its bridge. Other hosts would keep
+    answering to that port, through which wireguard-go can then send nothing. These routes have a metric (from
+    netavark 1.3 on), so one without a metric takes precedence. Docker has a single one without, and moves it itself."""
+    for route in json.loads(run("ip", "-json", "route", "show", "default")):
+        if route.get("dev") == _WAY_OUT and route.get("metric"):
+            ip(f"route replace default via {route['gateway']} dev {_WAY_OUT}")
 
 
 def _links() -> dict[str, Any]:
