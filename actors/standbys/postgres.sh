@@ -680,11 +680,11 @@ end_job() {
 
 # Asks the primary in the background whether this member's slot is free. Succeeds once for each yes, and sets $offered
 # to the primary's system identifier.
-is_offered() {
+is_offered() { # [CONDITION]
     if [ -z "$job" ]; then
         [ $ticks -lt $next_attempt ] || start_job psql -XqAt -c "select system_identifier
             from pg_control_system(), pg_replication_slots
-            where slot_name = '$slots$member' and not active and not pg_is_in_recovery()"
+            where slot_name = '$slots$member' and not active and not pg_is_in_recovery() and ${1:-true}"
         return 1
     fi
     ! runs "$job" || return 1
@@ -705,10 +705,12 @@ refuse_copy() {
 }
 
 # The present data stays until the copy is complete, because the next election may need it.
+# A standby that is too far behind has moved its slot back. The copy's checkpoint would invalidate that slot, which
+# PostgreSQL 18 then refuses, so the primary has to renew it first.
 copy() {
     if [ -n "$copies" ]; then
         runs "$job" || finish_copy
-    elif is_offered; then
+    elif is_offered "wal_status is distinct from 'lost'"; then
         ! is_foreign "$offered" || { refuse_copy && return; }
         [ "$trouble" != foreign ] || trouble=''
         claim_volume
