@@ -1,8 +1,9 @@
 """Keeps a group for each service with standbys, gives its members their hosts, and applies what leaders decide.
 
 A group ends with its service or with the setting. The volume then stays where the last primary was, which has every
-acknowledged commit, so the next group or a single replica continues with that. If that host has lost its disk, the
-setting cannot be removed until there is a new primary.
+acknowledged commit, so the next group or a single replica continues with that. Once that host is known to have lost
+its disk, the setting cannot be removed until there is a new primary. A loss that nobody has noticed yet counts as one
+after the removal.
 """
 
 from __future__ import annotations

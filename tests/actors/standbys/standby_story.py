@@ -53,7 +53,9 @@ class StandbyStory:
             hosts.network.copy_s = chance.choice((0.2, 3))
             hosts.repositories.takes_s["backup"] = chance.choice((0, 4))
             hosts.replace_after(chance.choice((1, 30)))
-            hosts.deploy(**self.file | {"standbys": chance.choice((0, 2))})
+            at_first = chance.choice((0, 2))
+            # A rollback would remove standbys that were added later.
+            hosts.deploy(**self.file | {"standbys": 2 if self.lose_disk in self.steps else at_first})
             self.pass_time(chance.choice((0.5, 4)))
             hosts.deploy(**self.file)
             try:
