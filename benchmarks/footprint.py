@@ -27,7 +27,7 @@ from .hosts import Swarm
 WEB = ("httpd", "-f", "-p", "80", "-h", "/etc")
 WEB_REPLICAS, PER_SERVICE = 2, 4
 SETTLE_S = 15
-COMMAND_RUNS = 9
+COMMAND_RUNS = 25
 
 
 def services(containers: int) -> Iterator[tuple[str, tuple[str, ...], int]]:
@@ -95,24 +95,22 @@ def idle(hosts: list[Host], for_s: int) -> tuple[Counter[str], float]:
     return percent, memory_mib
 
 
-def command_ms(*command: str, **environment: str) -> int:
-    """The median of its CPU time."""
-
-    def once() -> float:
-        before_s = cpu_s()
-        ran = subprocess.run(command, env=os.environ | environment, stdout=subprocess.DEVNULL, check=False)
-        if ran.returncode:
-            raise RuntimeError(f"{' '.join(command)} failed")
-        return cpu_s() - before_s
-
-    return round(1_000 * statistics.median(once() for _ in range(COMMAND_RUNS)))
+def command_ms(command: tuple[str, ...], environment: dict[str, str]) -> float:
+    """Its CPU time."""
+    before_s = cpu_s()
+    if subprocess.run(command, env=os.environ | environment, stdout=subprocess.DEVNULL, check=False).returncode:
+        raise RuntimeError(f"{' '.join(command)} failed")
+    return 1_000 * (cpu_s() - before_s)
 
 
 def commands(host: Host) -> dict[str, int]:
+    """Medians. The commands take turns, because the speed of a shared machine changes within seconds."""
     program = str(Path(sys.executable).with_name("raftyard"))
     server = {"RAFTYARD_API": f"http://{host.address}:8000", "TOKEN": "benchmark", "PYTHONDONTWRITEBYTECODE": ""}
-    ours = {f"raftyard_{name}_cpu_ms": command_ms(program, name, **server) for name in ("ps", "status")}
-    return ours | {"docker_ps_cpu_ms": command_ms("docker", "--host", host.engine_url, "ps")}
+    named: dict[str, tuple[str, ...]] = {f"raftyard_{name}_cpu_ms": (program, name) for name in ("ps", "status")}
+    named["docker_ps_cpu_ms"] = ("docker", "--host", host.engine_url, "ps")
+    rounds = [{name: command_ms(command, server) for name, command in named.items()} for _ in range(COMMAND_RUNS)]
+    return {name: round(statistics.median(one[name] for one in rounds)) for name in named}
 
 
 def run(options: Options) -> dict[str, Any]:

@@ -4,7 +4,8 @@ import gc
 
 
 def main() -> None:
-    """What a command loads is permanent, so looking for garbage in it would only cost time."""
+    """What a command loads is permanent, so looking for garbage in it would only cost time. The server sets its
+    own thresholds."""
     gc.set_threshold(100_000)
     from raftyard import cli
 

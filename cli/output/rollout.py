@@ -6,7 +6,6 @@ On a terminal, the lines are updated in place. Elsewhere, each change is printed
 from __future__ import annotations
 
 import re
-import shutil
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -20,6 +19,7 @@ from raftyard.actors.parsing.printable import printable
 from raftyard.api.client import Client
 
 from .health import ask_health, described
+from .printing import terminal_size
 from .screen import interruptible
 from .standbys import progress_of
 
@@ -328,7 +328,7 @@ class Screen:
         width = max(len(one.service) for one in standings)
         lines = [f"{one.service.ljust(width)}  {one.text}" for one in standings]
         if self._is_terminal:
-            columns = shutil.get_terminal_size().columns - 1
+            columns = terminal_size().columns - 1
             # Move up to the first line, and rewrite each line.
             up = f"\x1b[{len(self._shown)}F" if self._shown else ""
             click.echo(up + "\n".join(f"{line[:columns]}\x1b[K" for line in lines) + "\x1b[J", color=True)
