@@ -16,7 +16,7 @@ from ..state.values.number_runs import Mask
 from ..state.values.records import NodeRecord
 from ..transport.host_table import ReplicaSign
 from ..units import NS_PER_MS, NS_PER_S
-from .liveness import DOWN_AFTER_MS, Liveness
+from .liveness import Liveness
 
 SILENT_AFTER_MS = 2_000
 """From then on, plans are made without the node."""
@@ -57,7 +57,7 @@ class GracePeriods:
         if not table.count(has_grace):
             return None
         spared = has_grace.copy()
-        is_quiet = self._liveness.silent(now_ns, DOWN_AFTER_MS) | ~table.ready
+        is_quiet = self._liveness.silent(now_ns, self._liveness.down_after_ms) | ~table.ready
         for node in table.among(has_grace & table.is_present & is_quiet):
             silence_ms = self._liveness.silence_ms(now_ns, node.number)
             sign = None if node.engine else self._replica_sign(node.host_id)

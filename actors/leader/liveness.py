@@ -22,7 +22,9 @@ NEVER = -1
 class Liveness:
     """When the last message of each node arrived, in nanoseconds of the leader's clock."""
 
-    def __init__(self, now_ns: int) -> None:
+    def __init__(self, now_ns: int, heartbeat_ms: int = TICK_MS) -> None:
+        self.down_after_ms = DOWN_AFTER_MS + max(0, heartbeat_ms - TICK_MS)
+        """Rarer heartbeats may be just as late."""
         self._heard: Ints = np.zeros(0, dtype=np.int64)
         self._known: Ints = np.zeros(0, dtype=np.int64)
         """Silence before this time does not count."""
@@ -42,9 +44,10 @@ class Liveness:
         if number < self._heard.size and at_ns > self._heard[number]:
             self._heard[number] = at_ns
 
-    def tick(self, now_ns: int) -> None:
-        """Called every TICK_MS. If a tick is late, this process was busy, and the silence of nodes does not count."""
-        late_ns = now_ns - self._ticked_ns - TICK_MS * NS_PER_MS
+    def tick(self, now_ns: int, passed: int = 1) -> None:
+        """Called after `passed` times TICK_MS. If that is late, this process was busy, and the silence of nodes does
+        not count."""
+        late_ns = now_ns - self._ticked_ns - passed * TICK_MS * NS_PER_MS
         self._ticked_ns = now_ns
         if late_ns > TICK_MS * NS_PER_MS:
             self._since_ns = now_ns
@@ -56,13 +59,14 @@ class Liveness:
     ) -> tuple[list[int], list[int]]:
         """The nodes that are down and those that are ready, if this differs from the record, in the order in which
         they joined. spared: those whose grace period has not ended."""
-        if self._heard.size and now_ns - int(self._heard.min()) < DOWN_AFTER_MS * NS_PER_MS and is_ready.all():
+        limit_ns = self.down_after_ms * NS_PER_MS
+        if self._heard.size and now_ns - int(self._heard.min()) < limit_ns and is_ready.all():
             return [], []  # The usual case: all nodes are ready and respond. Small arrays cost as much as large ones.
         since = np.maximum(np.maximum(self._heard, self._known), self._since_ns)
-        is_silent = now_ns - since >= DOWN_AFTER_MS * NS_PER_MS
+        is_silent = now_ns - since >= limit_ns
         if spared is not None:
             is_silent &= ~spared
-        answers = (self._heard != NEVER) & (now_ns - self._heard < DOWN_AFTER_MS * NS_PER_MS // 2)
+        answers = (self._heard != NEVER) & (now_ns - self._heard < limit_ns // 2)
         down = np.flatnonzero(is_ready & is_silent)
         ready = np.flatnonzero(is_present & ~is_ready & answers)
         return down.tolist(), ready.tolist()

@@ -43,7 +43,7 @@ from ..state.values.records import CallRecord, NodeRecord, Outcome
 from ..state.values.task_states import TaskState
 from ..units import NS_PER_MS
 from .grace_periods import GracePeriods
-from .liveness import DOWN_AFTER_MS, Liveness
+from .liveness import Liveness
 from .membership import VOTER_LOST_S, next_change
 from .progress_events import ProgressEvents
 from .reports import confirms_running, is_awaited, news_in, updates_of
@@ -92,7 +92,7 @@ class ControlLoop:
         self.term = term
         self._leader = leader
         self._since_ns = leader.context.now_ns()
-        self._liveness = Liveness(self._since_ns)
+        self._liveness = Liveness(self._since_ns, leader.raft.config.heartbeat_ms)
         self.first_index = leader.raft.last_index
         """Everything that was committed before this leader is applied once its own first entry is."""
         self._logged_index = 0
@@ -159,12 +159,19 @@ class ControlLoop:
         """Whether one tick per second is enough. A part that needs more has to be listed here."""
         state = self._leader.state
         table = state.node_table()
-        # Other nodes have to be contacted, and their silence has to be noticed.
-        is_alone = len(state.nodes()) == 1 and not self._leader.raft.peers and table.has_real
-        if not is_alone or not self._ticks.is_calm or not table.ready.all():
+        if not table.has_real or not self._ticks.is_calm or not self._nodes_allow_rest():
             return False
         is_working = self._proposal or self._images.is_waiting or self.grace.in_doubt or not self.usage.has_ended
         return not (is_working or table.has_draining or table.databases or state.has_deadlines())
+
+    def _nodes_allow_rest(self) -> bool:
+        """Workers need frequent messages, and the silence of a node without a grace period has to be noticed at once.
+        Raft contacts its members by itself."""
+        state, raft = self._leader.state, self._leader.raft
+        table, nodes = state.node_table(), len(state.nodes())
+        if table.count(table.ready) != nodes or nodes != 1 + len(raft.peers) or raft.membership.learners:
+            return False
+        return nodes == 1 or table.count(state.with_grace_period()) == nodes == len(self._answering_members())
 
     # -- incoming messages -----------------------------------------------------------------------------------
 
@@ -176,7 +183,7 @@ class ControlLoop:
         if self._repairs_wait:
             self._repairs, self._repairs_wait = RepairQueue(), False
         self._repair = None
-        self._liveness.tick(leader.context.now_ns())
+        self._liveness.tick(leader.context.now_ns(), passed)
         self._repairs.look_again(leader.state)
         if self._images.is_waiting and self._ticks.count % IMAGES_EVERY_TICKS == 0:
             self._prepare_again()
@@ -236,6 +243,8 @@ class ControlLoop:
             return
         self._assigning.confirmed(number, report.version)
         self._has_engine[report.node] = not report.has_lost_engine
+        if report.has_lost_engine:
+            self.wake()
         if self._images.reported(report.node, report.images):
             self._repairs = RepairQueue()
             self._leader.look_again()
@@ -588,8 +597,8 @@ class ControlLoop:
         return frozenset((self._leader.node, *map(name_of, self._answering())))
 
     def _answering(self) -> list[str]:
-        raft, since_ns = self._leader.raft, self._leader.context.now_ns() - DOWN_AFTER_MS * NS_PER_MS
-        return [member for member, its in raft.peers.items() if its.last_heard_ns > since_ns]
+        since_ns = self._leader.context.now_ns() - self._liveness.down_after_ms * NS_PER_MS
+        return [member for member, its in self._leader.raft.peers.items() if its.last_heard_ns > since_ns]
 
     def _change_membership(self, nodes: tuple[NodeRecord, ...]) -> None:
         leader = self._leader

@@ -56,8 +56,8 @@ class BlockedThreads:
 
     def look(self, *, is_stalled: bool = False) -> None:
         """Must be called every PROBE_NS. is_stalled: no thread could run for some time, so no handler is to blame."""
-        if not self.cells and self._queue.empty():
-            return  # Nothing runs, so a probe would only wake a thread.
+        if self._queue.empty() and any(one.ident not in self.cells and one.is_alive() for one in self._threads):
+            return  # A thread is idle, and a probe would only wake it.
         if self._probe is None or self._probe.is_taken:
             self._probe, self._turns = _Probe(), self._present_turns()
             self._queue.put(self._probe)

@@ -41,7 +41,7 @@ REDIAL_MS = 1_000
 FORMER_MS = 3_000
 CONNECT_MS = 2_000
 """The delay before reconnecting to a peer that rejected this process's key."""
-HEARTBEAT_MS, SILENCE_MS = 1_000, 4_000
+HEARTBEAT_MS, SILENCE_MS = 2_000, 4_000
 """A host that has lost power does not close its connections."""
 GUEST_FRAME = 4_096
 SENDERS, REASONS = 10_000, 1_000

@@ -57,9 +57,9 @@ if TYPE_CHECKING:
     from raftyard.api.listening.encrypted_connection import ServerCertificate
 
 GRACE_S = 5.0
-RAFT_BETWEEN_HOSTS = RaftConfig(election_min_ms=1_000, election_max_ms=2_000)
-"""Real replicas compete with their server for the processors, which should not cause elections. A leader whose process
-ends is still replaced at once, because its connections close."""
+RAFT_BETWEEN_HOSTS = RaftConfig(heartbeat_ms=250, election_min_ms=1_150, election_max_ms=2_000)
+"""Real replicas compete with their server for the processors, so heartbeats are rare, and may be 0.9 s late. A leader
+whose process ends is still replaced at once, because its connections close."""
 ELECTION_S = 5.0
 SLOTS = 100
 """For each node whose processors and memory are measured."""

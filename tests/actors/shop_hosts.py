@@ -33,6 +33,9 @@ class WebServer:
     def serve(self, routes: tuple[Any, ...], certificates: Mapping[str, str]) -> Mapping[str, str]:
         return {}
 
+    def is_running(self) -> bool:
+        return True
+
     def publish_authority(self, certificate: str) -> None:
         """Nobody needs it."""
 

@@ -1,4 +1,4 @@
-"""A single node at rest leaves out ticks, and nothing happens later because of that."""
+"""A leader at rest leaves out ticks, and nothing happens later because of that."""
 
 from __future__ import annotations
 
@@ -6,10 +6,13 @@ from typing import Any
 
 import pytest
 from engine_yard import EngineYard
+from failing_hosts import FailingHosts
 
 from raftyard.actors import Actor, Virtual
 from raftyard.actors.leader.ticks import ControlTick, Ticks
+from raftyard.actors.requests import ChangeService, DescribeHealth
 from raftyard.actors.units import NS_PER_MS
+from raftyard.cli.server.serve import RAFT_BETWEEN_HOSTS
 
 
 class Sleeper(Actor):
@@ -58,7 +61,46 @@ def handled_in_ten_seconds(yard: EngineYard) -> int:
     [(1, {}, True), (2, {}, False), (1, {"mode": "cron", "schedule": "0 0 1 1 *"}, False)],
     ids=["alone", "with another node", "with a schedule"],
 )
-def test_only_a_single_node_without_deadlines_rests(nodes: int, spec: dict[str, Any], rests: bool) -> None:
+def test_on_one_host_only_a_single_node_without_deadlines_rests(nodes: int, spec: dict[str, Any], rests: bool) -> None:
     with EngineYard(nodes=nodes) as yard:
         yard.serve(**spec)
         assert (handled_in_ten_seconds(yard) < 50) == rests
+
+
+class RestingHosts(FailingHosts):
+    """Three hosts with the timeouts of real ones, and a replica on each. The first one leads."""
+
+    raft = RAFT_BETWEEN_HOSTS
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.ask("a", ChangeService(service="web", body={"image": "web", "replicas": 3}))
+        self.run(15)
+        assert self.leader("a") == "node_0"
+
+    def statuses(self) -> list[str]:
+        return [node.status for node in self.node("a", "node_0").state.nodes()]
+
+
+@pytest.mark.slow
+def test_the_leader_of_three_hosts_rests() -> None:
+    with RestingHosts() as hosts:
+        cell = hosts.node("a", "node_0").context.cell
+        before = cell.handled
+        hosts.run(10)
+        assert cell.handled - before < 200, "Raft's heartbeats and their answers are 120 of them"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("phase_s", [0.0, 0.3, 0.6])
+def test_a_leader_at_rest_notices_a_lost_host_in_time(phase_s: float) -> None:
+    with RestingHosts() as hosts:
+        hosts.run(phase_s)
+        lost_s = hosts.now_s
+        with hosts.dead_host("c"):
+            hosts.run(2.2)
+            assert [one["kind"] for one in hosts.ask("a", DescribeHealth())["problems"]] == ["nodes-silent"]
+            hosts.run(lost_s + 9.5 - hosts.now_s)
+            assert hosts.statuses() == ["ready", "ready", "ready"]
+            hosts.run(0.8)
+            assert hosts.statuses() == ["ready", "ready", "down"]

@@ -27,6 +27,8 @@ from ..base.part import Part, PartContext, handles
 
 FULL_MATRIX_NODES = 50
 CONFIGURE_S = 0.01
+RESTORED_S = 10.0
+"""Once no link here has been cut for this long, the other hosts are only told at this interval."""
 ANY = "*"
 MOST_AT_ONCE = 10_000
 
@@ -52,6 +54,8 @@ class LinkTable(Part):
         super().__init__(shared)
         self._next_ref = 0
         self._waiting: dict[int, tuple[Verb, Callable[[LinkStatus], object]]] = {}
+        self._cut_s = self._told_s = -RESTORED_S
+        """When a link here was last known to be cut, and when the other hosts were last told."""
 
     # -- reading ---------------------------------------------------------------------------------------------
 
@@ -196,9 +200,12 @@ class LinkTable(Part):
 
     def _tell_cuts(self) -> None:
         """Let the other hosts know; again and again, as it may be lost on its way."""
-        hosts = self._directory.hosts
-        if hosts.others:
-            cuts = tuple([pair for pair in self._directory.cuts if self._directory.is_here(pair[0])])
+        hosts, now_s = self._directory.hosts, self._door.context.now()
+        cuts = tuple([pair for pair in self._directory.cuts if self._directory.is_here(pair[0])])
+        if cuts:
+            self._cut_s = now_s
+        if now_s < self._cut_s + RESTORED_S or now_s >= self._told_s + RESTORED_S:
+            self._told_s = now_s
             for host in hosts.others:
                 self._door.context.send(f"{self._door.context.name}@{host}", LinksCut(host=hosts.me, cuts=cuts))
 

@@ -68,6 +68,7 @@ class HAProxy:
         self._addresses = addresses or WebAddresses()
         self._owner = owner
         self._keepers: list[subprocess.Popen[bytes]] = []
+        self._pid = 0
 
     def served(self) -> tuple[Route, ...]:
         return routes_in(self._read(ROUTES), self._read(_CONFIG)) if self.pid() else ()
@@ -78,7 +79,8 @@ class HAProxy:
             self.end()
             return {}
         config = config_of(self._addresses, routes, is_root=os.geteuid() == 0)
-        if self.pid() and self._read(_CONFIG) == config:
+        self._pid = self.pid()
+        if self._pid and self._read(_CONFIG) == config:
             refused = self._change_certificates(certificates)
             self._change_routes(map_of(routes))
             return refused
@@ -86,6 +88,9 @@ class HAProxy:
         self._daemon.create()
         self._write(ROUTES, map_of(routes))
         return self._start_with(config, certificates)
+
+    def is_running(self) -> bool:
+        return os.path.exists(f"/proc/{self._pid}")
 
     def end(self) -> bool:
         """End the process, even with open connections. Returns whether there was one."""

@@ -32,6 +32,8 @@ from .web_server import Route, WebServer, WebServerAway
 __all__ = ["DOMAIN_PUBLISHER", "DomainPublisher", "Websites"]
 
 _POLL_S, _SOON_S = 1.0, 0.2
+_RESTS_S = 5.0
+"""While all is well and there is no news, polls only check whether the web server runs, for this long."""
 _BACKOFF = Backoff(first_s=(1.0, 3.0, 7.0, 15.0), longest_s=15.0)
 """Each attempt to start the web server is a process, which fails while, for example, another program has its port."""
 _KNOWN_S = 15.0
@@ -100,6 +102,7 @@ class DomainPublisher(Actor):
         self._lacks = ""
         """The program that has to be installed."""
         self._timer: Timer | None = None
+        self._rests_until_ns = 0
 
     def on_start(self) -> None:
         """The web server may still run since before a restart."""
@@ -143,12 +146,16 @@ class DomainPublisher(Actor):
                 answer = NodeAnswer(ref=message.ref, node=message.name, value=self._report_of(message.cluster))
                 self.context.send(message.reply_to, answer)
             case _Poll():
-                self._timer = None
-                self._poll()
+                if self.context.now_ns() < self._rests_until_ns and self._server.is_running():
+                    self._timer = self.context.after(_POLL_S, _Poll())
+                else:
+                    self._poll()
 
     def _poll_after(self, delay_s: float) -> None:
+        """This also ends a rest."""
         if self._timer is not None:
             self._timer.cancel()
+        self._rests_until_ns = 0
         self._timer = self.context.after(delay_s, _Poll())
 
     def _poll(self) -> None:
@@ -170,6 +177,8 @@ class DomainPublisher(Actor):
             problems = {name: why for name, why in missing.items() if name not in self._renewals} | problems
         self._report(problems)
         self._poll_after(_SOON_S if PENDING in problems.values() else _POLL_S)
+        if not (problems or self._renewals or self._unstored or self._before):
+            self._rests_until_ns = self.context.now_ns() + ns_from_s(_RESTS_S)
 
     def _serve(self, routes: tuple[Route, ...], domains: tuple[str, ...], known: KnownCertificates) -> None:
         self._tried, self._away = routes, ""

@@ -47,6 +47,10 @@ class WebServer(Protocol):
         routes, the web server ends. Returns why it has refused certificates, by domain; the others are served."""
         ...
 
+    def is_running(self) -> bool:
+        """Whether the process that the last `serve` has found still exists. Much cheaper than asking it."""
+        ...
+
     def publish_authority(self, certificate: str) -> None:
         """Store the certificate of the cluster's own authority where users find it."""
         ...

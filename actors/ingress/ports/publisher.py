@@ -50,7 +50,7 @@ __all__ = [
 ]
 
 _LEAVING_S = 0.05
-_CHECK_S = 0.5
+_CHECK_S = 1.0
 _RETRY_S = 2.0
 _OFFER_S = 1.0
 _HEARD_S = 5.0

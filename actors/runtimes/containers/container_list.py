@@ -20,8 +20,8 @@ _SETTLED_S = 3.0
 """A list that was read this long after the last change is used again."""
 _KEPT_S = 30.0
 """But not for longer than this, in case an event was lost."""
-_ASKED_S = 5.0
-"""Meanwhile, a short list is requested this often, so that an engine that hangs is noticed."""
+_ASKED_S = 6.0
+"""Meanwhile, a short list is requested after this long without any answer, so that an engine that hangs is noticed."""
 _OF_COMMANDS = ("exec", "health_status")
 """How the events begin that each health check causes. They never change the list."""
 
@@ -33,7 +33,7 @@ class ContainerList:
         self._api = api
         self._label = label
         self._rows: list[Mapping[str, Any]] = []
-        self._listed_s = self._asked_s = -math.inf
+        self._listed_s = -math.inf
         self._event_s = math.inf
         """When the engine last reported a change. Infinite while nobody listens."""
 
@@ -45,10 +45,9 @@ class ContainerList:
         if not is_settled or now_s > self._listed_s + _KEPT_S or api.is_remote or api.is_podman:
             self._listed_s = -math.inf  # After a failure, the next call asks again.
             self._rows = client.containers(all=True, filters={"label": [self._label]})
-            self._listed_s = self._asked_s = now_s
-        elif now_s > self._asked_s + _ASKED_S:
+            self._listed_s = now_s
+        elif now_s > api.answered_s + _ASKED_S:
             client.containers(limit=1)
-            self._asked_s = now_s
         return self._rows
 
     def events(self) -> Iterator[None]:

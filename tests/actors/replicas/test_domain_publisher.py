@@ -54,9 +54,11 @@ class SimulatedWebServer:
         self.routes, self.certificates = routes, certificates
         return {domain: "its key is too small" for domain, pem in certificates.items() if pem in self.weak}
 
+    def is_running(self) -> bool:
+        return bool(self.routes)
+
     def close(self) -> None:
         """It continues."""
-
 
     def publish_authority(self, certificate: str) -> None:
         """Users would find it."""
@@ -166,6 +168,20 @@ def test_a_web_server_that_cannot_start_is_tried_less_and_less_often() -> None:
         assert system.run_until(lambda: server.attempts > tried, 0.1), "something has changed"
         server.away = ""
         assert system.run_until(lambda: server.routes == (ROUTE,), 16.0)
+
+
+def test_a_web_server_is_rarely_asked_while_all_is_well_but_restarted_within_a_second() -> None:
+    server = SimulatedWebServer()
+    with Virtual(seed=1) as system:
+        door = start(system, server)
+        door.send(DOMAIN_PUBLISHER, SITES)
+        door.send(DOMAIN_PUBLISHER, OPEN)
+        system.run(60.5)
+        assert 10 < server.attempts < 20
+        server.routes = ()
+        assert system.run_until(lambda: server.routes == (ROUTE,), 1.0)
+        door.send(DOMAIN_PUBLISHER, KnownCertificates(certificates=(certificate("shop.test", "own"),)))
+        assert system.run_until(lambda: server.certificates["shop.test"].startswith("own"), 0.1)
 
 
 def test_a_full_disk_is_reported_and_forgotten_once_there_is_room() -> None:

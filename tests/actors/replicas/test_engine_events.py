@@ -23,9 +23,10 @@ class Api:
 
     def __init__(self, *actions: str) -> None:
         self._actions = actions
-        self.changed_s, self.lists, self.short_lists = 0.0, 0, 0
+        self.changed_s, self.answered_s, self.lists, self.short_lists = 0.0, 0.0, 0, 0
 
     def containers(self, limit: int = 0, **_: object) -> list:
+        self.answered_s = container_list.time.monotonic()
         self.lists += not limit
         self.short_lists += bool(limit)
         return []
@@ -101,4 +102,4 @@ def test_an_engine_at_rest_still_has_to_answer_and_lost_events_are_noticed(monke
     for now_s in range(100, 132):
         monkeypatch.setattr(container_list, "time", SimpleNamespace(monotonic=lambda now_s=now_s: now_s))
         containers.rows(api)
-    assert (api.lists, api.short_lists) == (2, 5)
+    assert (api.lists, api.short_lists) == (2, 4)

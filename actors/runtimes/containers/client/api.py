@@ -100,6 +100,8 @@ class EngineApi:
         self._lock = Lock()
         self.changed_s = 0.0
         """When something was last changed through this connection, on the monotonic clock."""
+        self.answered_s = 0.0
+        """When the engine last answered a question about a container."""
         self.version = ""
         """`Docker 20.10.24`, once it has responded."""
         self.is_podman = False
@@ -164,14 +166,17 @@ class EngineApi:
                 self.version = f"{'Podman' if self.is_podman else 'Docker'} {info['ServerVersion']}"
                 out_of_reach = "127.0.0.1" if self._is_out_of_reach(info) else ""
                 self.publishes_at = machine_address(self._address) or out_of_reach
-                client.hooks["response"].append(self._note_change)
+                client.hooks["response"].append(self._note_answer)
                 if self.is_podman:
                     client.hooks["response"].append(repeat_failed_read)
                 self._client = client
             return self._client
 
-    def _note_change(self, response: Any, **_: Any) -> None:
-        if response.request.method != "GET" and "/exec" not in response.request.path_url:
+    def _note_answer(self, response: Any, **_: Any) -> None:
+        path = response.request.path_url
+        if "/containers/" in path:
+            self.answered_s = time.monotonic()
+        if response.request.method != "GET" and "/exec" not in path:
             self.changed_s = time.monotonic()
 
     def _identify(self, info: Mapping[str, Any]) -> None:

@@ -106,7 +106,10 @@ class ConnectorContainer:
     def report(self) -> ConnectorReport:
         """What it says about itself."""
         with self._api.client() as client:
-            lines = client.logs(self._name, tail=1).decode(errors="replace").splitlines()
+            # `logs` of the SDK would also inspect the container, to learn that it has no terminal.
+            url = client._url("/containers/{0}/logs", self._name)
+            answer = client._get(url, params={"stdout": 1, "stderr": 1, "tail": 1})
+            lines = client._get_result_tty(False, answer, False).decode(errors="replace").splitlines()
         try:
             return msgspec.json.decode(lines[-1], type=ConnectorReport) if lines else ConnectorReport()
         except msgspec.DecodeError:

@@ -183,9 +183,12 @@ class SpanningNetworks:
         if self.addresses is None:
             return False
         with self._lock, suppress(EngineAway, EngineConflict, EngineFailure, OSError):
-            if rows is self._known_rows and self._joined and time.monotonic() < self._again_s:
+            now_s = time.monotonic()
+            is_due = now_s >= self._again_s
+            if rows is self._known_rows and self._joined and not (is_due and self._failure):
                 self._repeat(self.addresses)  # The engine has had no event, so the connector still runs.
-                return False
+                self._read_report_if_due(now_s)
+                return is_due
             self._tell(rows, self.addresses)  # The next look repeats it.
         return True
 
@@ -313,14 +316,16 @@ class SpanningNetworks:
         assert self.addresses is not None
         self._connector.reach(self.addresses, self._joined)
         self._failure = ""
-        if now_s >= self._again_s:
-            self._report = self._connector.report()
-            self._problem = self._problem_in(self._report, now_s)
-            self.hear_serving(self._report.serving)
-            lacks_server = any(not one.responds for place in self._joined.values() for one in place.others.values())
-            self._again_s = now_s + (
-                _SOON_S if self._problem or self._report.no_addresses or lacks_server else _AGAIN_S
-            )
+        self._read_report_if_due(now_s)
+
+    def _read_report_if_due(self, now_s: float) -> None:
+        if now_s < self._again_s:
+            return
+        self._report = self._connector.report()
+        self._problem = self._problem_in(self._report, now_s)
+        self.hear_serving(self._report.serving)
+        lacks_server = any(not one.responds for place in self._joined.values() for one in place.others.values())
+        self._again_s = now_s + (_SOON_S if self._problem or self._report.no_addresses or lacks_server else _AGAIN_S)
 
     def _problem_in(self, told: ConnectorReport, now_s: float) -> str:
         """The problem that the connector has."""
