@@ -45,9 +45,12 @@ class PortsElsewhere:
         self._superseded: dict[str, set[PortKey]] = {}
         """The ports of each silent host that others have served since. They close when those others close them."""
 
-    def hear(self, host: str, offer: OfferPorts, now_ns: int) -> None:
+    def hear(self, host: str, offer: OfferPorts, now_ns: int) -> bool:
+        """Returns whether that is news."""
+        heard_ns, before = self._heard.get(host, (0, None))
         self._heard[host] = now_ns, offer
         self._superseded.pop(host, None)
+        return offer != before or now_ns - heard_ns > ns_from_s(SILENT_S)
 
     def has_heard(self, hosts: tuple[str, ...]) -> bool:
         return all(host in self._heard for host in hosts)

@@ -180,8 +180,8 @@ class PortPublisher(Actor):
                     self._hosts = message
                     self._offer()
             case OfferPorts():
-                self._elsewhere.hear(message.reply_to.rpartition("@")[2], message, self.context.now_ns())
-                self._compare()
+                if self._elsewhere.hear(message.reply_to.rpartition("@")[2], message, self.context.now_ns()):
+                    self._compare()
             case _Offer():
                 self._offer()
             case AskMetrics():

@@ -25,7 +25,8 @@ START_MS = 600_000
 """A move is given up if its replica does not run after this time."""
 RETRY_MS = 600_000
 """The time until the next move of a service after one has failed. It doubles with each failure."""
-EVERY_MS = 2_000
+EVERY_MS, RARELY_MS = 2_000, 10_000
+"""How often services are examined. Rarely if nothing has changed for twice CALM_MS."""
 AT_ONCE = 4
 """The maximum number of services with a move in progress."""
 
@@ -43,7 +44,9 @@ class Spreader:
 
     def __init__(self, term: int) -> None:
         self._term = term
-        self._looked_ms = 0
+        self._looked_ms = self._changed_ms = 0
+        self._basis: tuple[int, list[int]] = 0, []
+        """The applied index and the available nodes since the last change."""
         self._available_ms: dict[int, int] = {}
         """Since when each node has answered and accepted replicas, by its number."""
         self._moves: dict[str, _Move] = {}
@@ -70,8 +73,11 @@ class Spreader:
         self._end_moves(state, now_ms)
         available = [node.number for node in table.among(table.open) if node.name not in silent]
         self._available_ms = {node: self._available_ms.get(node, now_ms) for node in available}
+        if (state.applied_index, available) != self._basis:
+            self._basis, self._changed_ms = (state.applied_index, available), now_ms
+        every_ms = RARELY_MS if now_ms > self._changed_ms + 2 * CALM_MS else EVERY_MS
         rebalance = state.rebalance()
-        if now_ms < self._looked_ms + EVERY_MS or silent or (rebalance is not None and rebalance.is_under_way):
+        if now_ms < self._looked_ms + every_ms or silent or (rebalance is not None and rebalance.is_under_way):
             return []
         self._looked_ms = now_ms
         self._evening_out = {name: at_ms for name, at_ms in self._evening_out.items() if now_ms < at_ms + STOP_MS}

@@ -186,17 +186,20 @@ class SpanningNetworks:
             now_s = time.monotonic()
             is_due = now_s >= self._again_s
             if rows is self._known_rows and self._joined and not (is_due and self._failure):
-                self._repeat(self.addresses)  # The engine has had no event, so the connector still runs.
+                # The engine has had no event, so the connector still runs.
+                self._known_rows = None  # If this fails, the next look checks everything.
+                self._repeat(is_due=is_due)
                 self._read_report_if_due(now_s)
+                self._known_rows = rows
                 return is_due
             self._tell(rows, self.addresses)  # The next look repeats it.
         return True
 
-    def _repeat(self, addresses: SharedAddresses) -> None:
-        """Only the health and the ranks of the replicas, and the other hosts may have changed."""
+    def _repeat(self, *, is_due: bool) -> None:
+        """Only the health and the ranks of the replicas, the other hosts, and rarely the MTU may have changed."""
         before = self._replicas
         self._set_replicas({id: one | {"healthy": True} for id, one in before.items()})
-        if self._replicas != before or addresses.has_others():
+        if self._follow_hosts() or self._replicas != before or is_due:
             self._write()
 
     def _tell(self, rows: Sequence[Mapping[str, Any]], addresses: SharedAddresses) -> None:
@@ -344,12 +347,19 @@ class SpanningNetworks:
         ]
         return _blocked(silent, self.addresses, has_user_chain=self.api.has_user_chain) if silent else ""
 
+    def _follow_hosts(self) -> bool:
+        """There may be other hosts by now. Returns whether anything has changed."""
+        assert self.addresses is not None
+        before = dict(self._joined)
+        for name, known in before.items():
+            if (place := self.addresses.place_of(original_name(name))) is not None:
+                self._joined[name] = replace(place, given=known.given)
+        return self._joined != before
+
     def _write(self) -> None:
         """Tell the connector what has changed."""
         assert self.addresses is not None
-        for name, before in self._joined.items():  # There may be other hosts by now.
-            if (place := self.addresses.place_of(original_name(name))) is not None:
-                self._joined[name] = replace(place, given=before.given)
+        self._follow_hosts()
         last = next(iter(self._joined.values()))
         hosts = {
             number: {"address": other.address, "port": other.port, "key": other.key}
