@@ -32,7 +32,7 @@ class Connector:
 
     def __init__(self, addresses: str) -> None:
         self.names, self.others = Names(engine_resolvers()), Others()
-        self._wireguard = WireGuard(os.environ.get(KEY_VARIABLE, ""))
+        self._wireguard = WireGuard(os.environ.get(KEY_VARIABLE, ""), self.others.news.set)
         self._links, self._probes, self._balancer = Links(), Probes(), Balancer(addresses)
         self._here: list[Replica] = []
         self._served: Addresses = {}
@@ -56,6 +56,8 @@ class Connector:
             self._probed, self._probe_s = None, self._probes.ask(wanted["networks"].values(), wanted["replicas"], now_s)
         if self._probed is not wanted:
             self._probed, self._here = wanted, self._probes.judge(wanted["replicas"])
+        if self._wireguard.has_ended:
+            self._connected, self._again_s = None, min(self._again_s, now_s + _AGAIN_S)
         changes_s, heard = self.others.changes_s(), self.others.heard()
         is_complete = heard.keys() >= wanted["hosts"].keys() or now_s - self._begin_s > _FIRST_REPORTS_S
         state = (wanted, self._here, heard, is_complete)

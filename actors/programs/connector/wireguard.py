@@ -8,12 +8,16 @@ from __future__ import annotations
 
 import os
 import socket
+from collections.abc import Callable
+from contextlib import suppress
+from threading import Thread
 from typing import Any
 
 from .commands import ip, is_installed, run
 
 KEY_VARIABLE = "RAFTYARD_NETWORK_KEY"
 _LINK = "wg0"
+_CONTROL_SOCKET = f"/var/run/wireguard/{_LINK}.sock"
 VXLAN_BYTES = 50
 """What VXLAN adds to each packet."""
 _KEEP_ALIVE_S = 25
@@ -34,13 +38,18 @@ def _endpoint(address: str, port: int) -> str:
 class WireGuard:
     """Its only link, and the peers that it knows."""
 
-    def __init__(self, key: str) -> None:
-        self._key = key
+    def __init__(self, key: str, on_end: Callable[[], None]) -> None:
+        """Another thread calls `on_end` when wireguard-go has ended."""
+        self.has_ended = False
+        """The link has disappeared with wireguard-go. `connect` opens it again."""
+        self._key, self._on_end = key, on_end
         self._peers: dict[str, tuple[str, ...]] = {}
         self._is_open = False
 
     def connect(self, wanted: dict[str, Any]) -> None:
         """Open the link, and correct its peers. Raises OSError, and says what to install."""
+        if self.has_ended:
+            self.has_ended, self._is_open, self._peers = False, False, {}
         if not self._is_open:
             self._open(wanted["me"], wanted["port"], wanted["mtu"] + VXLAN_BYTES)
             self._is_open = True
@@ -79,6 +88,15 @@ class WireGuard:
         if not os.path.exists("/dev/net/tun"):
             raise OSError("wireguard-go needs /dev/net/tun. Load the kernel's module tun, or WireGuard")
         run("wireguard-go", _LINK)
+        Thread(target=self._watch_program, daemon=True).start()
+
+    def _watch_program(self) -> None:
+        """It detaches itself, and never closes a silent connection to its control socket while it runs."""
+        with suppress(OSError), socket.socket(socket.AF_UNIX) as control:
+            control.connect(_CONTROL_SOCKET)
+            control.recv(1)
+        self.has_ended = True
+        self._on_end()
 
 
 def _protect_tunnels() -> None:
