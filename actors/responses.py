@@ -564,9 +564,11 @@ class VolumeCopy(TypedDict):
 
     nodes: list[str]
     """Those that use this engine."""
-    data: Literal["current", "standby", "other", "undecided", "old"]
-    """current: replicas use it. standby: a standby of the database keeps it up to date. undecided: several copies
-    exist, and none has been chosen. old: the volume has moved away, and no replica has run with the new copy yet."""
+    data: Literal["current", "other", "undecided", "old"]
+    """current: replicas use it. undecided: several copies exist, and none has been chosen. old: the volume has moved
+    away, and no replica has run with the new copy yet."""
+    is_standby: NotRequired[bool]
+    """A standby of the database keeps this other copy up to date."""
     is_reachable: bool
     age_s: NotRequired[float | None]
     """Since it was created."""

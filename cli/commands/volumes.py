@@ -34,7 +34,7 @@ def _list(client: Client) -> Answer:
 def _details(shown: Answer) -> list[str | Rows]:
     users = ", ".join(shown["services"]) or "no service"
     where = f"The data of {shown['name']} is {shown['where']}. It belongs to {users}."
-    if standbys := [copy["nodes"][0] for copy in shown["copies"] if copy["data"] == "standby" and copy["nodes"]]:
+    if standbys := [copy["nodes"][0] for copy in shown["copies"] if copy.get("is_standby") and copy["nodes"]]:
         where += f" Its standbys keep their own copies, on {some(standbys)}."
     move = [] if shown.get("move") is None else [described(shown["move"])]
     return [where, *move, Rows(VOLUMES, copies_of([shown]))]
@@ -99,7 +99,7 @@ def _use(client: Client, name: str, node: str, accept_loss: bool) -> None:
     if all(node != one["id"] for one in client.nodes()):
         node = client.node(node)["id"]  # It is another name of its machine.
     chosen = next((copy for copy in known["copies"] if node in copy["nodes"]), None)
-    loses = chosen is None or chosen["data"] in ("other", "old")
+    loses = chosen is None or (chosen["data"] in ("other", "old") and not chosen.get("is_standby"))
     if loses and not accept_loss:
         has = "another copy, which may be older" if chosen else "no copy of it"
         if chosen is None and is_directory(name):

@@ -98,7 +98,8 @@ _DATA = {"other": "other copy", "undecided": "not chosen yet", "old": "old copy"
 
 
 def _data(copy: Answer) -> str:
-    return f"{_DATA.get(copy['data'], copy['data'])}{'' if copy['is_reachable'] else ', unreachable'}"
+    data = "standby" if copy.get("is_standby") else _DATA.get(copy["data"], copy["data"])
+    return f"{data}{'' if copy['is_reachable'] else ', unreachable'}"
 
 
 VOLUMES = Table(
@@ -133,7 +134,7 @@ def copies_of(volumes: list[Answer]) -> list[Answer]:
     rows = []
     for volume in volumes:
         for copy in volume["copies"]:
-            services = volume["services"] if copy["data"] in ("current", "standby") else []
+            services = volume["services"] if copy["data"] == "current" or copy.get("is_standby") else []
             rows.append(copy | {"name": volume["name"], "users": copy.get("users") or services})
     return rows
 

@@ -40,8 +40,8 @@ def _mark_foreign(views: list[responses.VolumeSummary], database: Condition) -> 
     """The host of a standby may have a volume of the same name with the data of another database."""
     foreign = [one.node for one in database.members if one.trouble == "foreign"]
     for copy in [copy for view in views for copy in view["copies"]]:
-        if copy["data"] == "standby" and any(node in foreign for node in copy["nodes"]):
-            copy["data"] = "other"
+        if any(node in foreign for node in copy["nodes"]):
+            copy.pop("is_standby", None)
 
 
 def _losses(source: Source, question: Question) -> list[str] | None:

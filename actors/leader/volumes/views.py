@@ -52,13 +52,15 @@ def volume_view(
     is_missing = name in table.without_data
     for engine in (*[one for one in table.copies(name) if not (is_missing and one in used)], *old):
         names = [node.name for node in table.with_engine(engine)]
-        data: Literal["current", "standby", "other", "undecided", "old"]
-        data = "current" if engine in used else "standby" if engine in members else "other"
+        # Released clients fail on any further value.
+        data: Literal["current", "other", "undecided", "old"] = "current" if engine in used else "other"
         if engine in old:
             data = "old"
         elif table.is_undecided(name):
             data = "undecided"
         copies.append({"nodes": names, "data": data, "is_reachable": table.is_reachable(engine)})
+        if data == "other" and engine in members:
+            copies[-1]["is_standby"] = True
     there = {node: None for copy in copies if copy["data"] == "current" for node in copy["nodes"]}
     view: responses.VolumeSummary = {
         "name": name,

@@ -88,7 +88,7 @@ export class Volumes {
 
   /** What there is to say besides the name of its host. */
   #place(volume) {
-    const {copies, move} = volume, standbys = copies.filter(({data}) => data === 'standby'), others = copies.length - inUse(volume).length - standbys.length;
+    const {copies, move} = volume, standbys = copies.filter((copy) => copy.is_standby), others = copies.length - inUse(volume).length - standbys.length;
     if (isMoving(volume)) return h('small', null, `moving to ${this.#hostOf(move.node)}${move.total_mib ? `: ${bytes(move.done_mib)} of ${bytes(move.total_mib)}` : ''}`);
     if (isAway(volume)) return h('small', {class: 'bad'}, inUse(volume).length ? 'unreachable' : 'no data');
     const more = [standbys.length > 0 && `${standbys.length > 1 ? 'standbys' : 'a standby'} on ${some(standbys.map(({nodes}) => this.#hostOf(nodes[0])))}`,

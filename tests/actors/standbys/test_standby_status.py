@@ -73,6 +73,9 @@ def test_a_complete_database_survives_any_loss_and_hands_over_for_a_drain():
             "current",
             *["standby"] * 2,
         ]
+        # Released clients fail on values that they do not know.
+        copies = served.client.ask("GET", f"volumes/{VOLUME}")["copies"]
+        assert [copy["data"] for copy in copies] == ["current", "other", "other"]
         metrics = urlopen(f"{served.url}/metrics").read().decode()
         assert 'raftyard_database_survives_failure{cluster="0",service="shop_db"} 1.0' in metrics
         assert metrics.count("\nraftyard_database_lag_bytes{") == 2
