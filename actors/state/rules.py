@@ -103,3 +103,6 @@ class Rules(IntEnum):
 
     DATABASES_HAVE_STANDBYS = 10
     """A service can be a database with standbys (`services/standbys.py`)."""
+
+    REMOVALS_CAN_BE_UNDONE = 11
+    """The definition and the anonymous volumes of a removed service are kept for seven days."""
