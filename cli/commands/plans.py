@@ -17,9 +17,11 @@ from raftyard.api.client import Client
 from ..client.declaring import as_json, name_of, with_client, with_node_names
 from ..compose.sources import Sources
 from ..output.printing import echo_json
+from ..stacks.document import compose_document
+from ..stacks.file_messages import echo_warnings, naming
+from ..stacks.options import with_sources
 from .nodes import with_pace
 from .service_options import ServiceChange, version_option, with_change
-from .stacks import compose_document, echo_warnings, naming, with_sources
 
 _WAITS = 1
 NODES_SHOWN = 20

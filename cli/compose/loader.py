@@ -25,7 +25,7 @@ from .plain import read_plain, variables_of
 from .seccomp import add_profiles
 from .secrets import add_contents, variables_in
 from .sources import (
-    NAMES,
+    NO_FILE,
     Sources,
     compose_files,
     notes_on_withheld,
@@ -69,7 +69,7 @@ class Loaded(msgspec.Struct, frozen=True, kw_only=True):
 def load(sources: Sources, stack: str) -> Loaded:
     """Load the files as one document. Raises WrongFile."""
     if not sources.files and not compose_files(sources):
-        raise WrongFile(f"there is no {' or '.join(NAMES[::2])} here; change to its directory, or specify the file")
+        raise WrongFile(NO_FILE)
     command = reference_loader()
     notes = notes_on_withheld(sources)
     try:

@@ -25,6 +25,7 @@ from .file import WrongFile
 CONNECTION = ("DEFAULT_HOST", "PORT", "TOKEN")
 """The settings with which a client finds the server."""
 NAMES = tuple([f"{name}.{end}" for name in ("compose", "docker-compose") for end in ("yaml", "yml")])
+NO_FILE = f"there is no {' or '.join(NAMES[::2])} here; change to its directory, or specify the file"
 
 
 class Sources(msgspec.Struct, frozen=True, kw_only=True):
@@ -41,7 +42,7 @@ class Sources(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def label(self) -> str:
         """The files as named in messages."""
-        return ", ".join(self.files) or "compose.yaml"
+        return ", ".join(self.files or [file.name for file in compose_files(self)]) or "compose.yaml"
 
     def options(self, stack: str) -> list[str]:
         """These sources as options of `docker compose`."""

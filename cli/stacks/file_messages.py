@@ -1,0 +1,41 @@
+"""Shows the server's errors and warnings about a document with the names of the user's files."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import click
+
+from raftyard.actors.errors import InvalidRequest
+
+from ..compose.lines import located
+from ..compose.sources import Sources
+from ..errors import failed_by
+
+_OF_SERVICE = re.compile(r"services\.(?P<service>[^.]+)\.(?P<key>.+?)(?:\[\d+\].*)?", re.DOTALL)
+_MOST_SHOWN = 20
+
+
+@contextmanager
+def naming(label: str, sources: Sources | None = None) -> Iterator[None]:
+    """Add the names of the files to the errors that the server reports, and the line if there are `sources`."""
+    try:
+        yield
+    except InvalidRequest as error:
+        raise failed_by(error, label if sources is None else located(sources, error.path)) from None
+
+
+def echo_warnings(warnings: list[dict[str, str]], label: str) -> None:
+    """One line that lists everything in the files that has no effect. `--json` includes the reasons."""
+    if not warnings:
+        return
+    places: dict[str, list[str]] = {}
+    for warning in warnings:
+        path = warning["path"].removeprefix("$.")
+        found = _OF_SERVICE.fullmatch(path)
+        places.setdefault(found["key"] if found else path, []).extend([found["service"]] if found else [])
+    keys = [f"{key} ({', '.join(dict.fromkeys(names))})" if names else key for key, names in places.items()]
+    more = f" and {len(keys) - _MOST_SHOWN} more" if len(keys) > _MOST_SHOWN else ""
+    click.echo(f"raftyard: {label}: ignored: {', '.join(keys[:_MOST_SHOWN])}{more}", err=True)

@@ -1,0 +1,128 @@
+"""The options that select the files of a Compose project, and the options of all deployments."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, TypeVar
+
+import click
+
+from ..client.volume_import import IMAGE
+from ..compose.file import WrongFile
+from ..compose.project_names import find_project_name
+from ..compose.sources import Sources
+from ..errors import Invalid
+
+_Command = TypeVar("_Command", bound=Callable[..., Any])
+_DEPLOYMENT_OPTIONS = (
+    click.option(
+        "--version",
+        type=click.IntRange(min=0),
+        help="Fail unless the stack has this version (0 = it does not exist).",
+    ),
+    click.option(
+        "--import-data", is_flag=True, help="First copy mounted directories that contain data to new volumes."
+    ),
+    click.option(
+        "--import-image",
+        default=IMAGE,
+        show_default=True,
+        metavar="IMAGE",
+        help="Image for --import-data; it needs tar.",
+    ),
+    click.option("-y", "--yes", "is_agreed", is_flag=True, help="Answer yes to all questions."),
+)
+
+
+def with_deployment_options(command: _Command) -> _Command:
+    """Add the options that `up` and `stack deploy` share. Each is a field of `Deployment`."""
+    for option in reversed(_DEPLOYMENT_OPTIONS):
+        command = option(command)
+    return command
+
+
+def with_sources(command: _Command) -> _Command:
+    """Add the arguments `[FILE] NAME` and the options of Compose for reading files. The command receives `sources`
+    and `name`."""
+
+    @click.argument("file", required=False, metavar="[FILE]")
+    @click.argument("name", required=False, metavar="NAME")
+    @_with_file_options
+    @functools.wraps(command)
+    def wrapped(*arguments: Any, file: str | None, name: str | None, **options: Any) -> Any:
+        if file is None:
+            raise click.UsageError("expected [FILE] NAME: an optional Compose file and the name of the stack")
+        if name is not None:
+            options["files"] = (file, *options["files"])
+        elif Path(file).is_file():
+            raise click.UsageError(f"the name of the stack is missing; write for example: {file} shop")
+        else:
+            name = file
+        sources = _pop_sources(options)
+        return command(*arguments, sources=sources, name=name, **options)
+
+    return wrapped  # type: ignore[return-value]
+
+
+def with_project(command: _Command) -> _Command:
+    """Add the options with which Compose selects a project. The command receives `sources` and `name`."""
+
+    @click.option(
+        "-p", "--project-name", "name", metavar="NAME", help="Name of the stack [default: as in Docker Compose]."
+    )
+    @_with_file_options
+    @functools.wraps(command)
+    def wrapped(*arguments: Any, name: str | None, **options: Any) -> Any:
+        sources = _pop_sources(options)
+        try:
+            name = name or find_project_name(sources)
+        except WrongFile as error:
+            raise Invalid(str(error)) from None
+        return command(*arguments, sources=sources, name=name, **options)
+
+    return wrapped  # type: ignore[return-value]
+
+
+def _with_file_options(command: _Command) -> _Command:
+    @click.option(
+        "-f",
+        "--file",
+        "-c",
+        "--compose-file",
+        "files",
+        multiple=True,
+        metavar="FILE",
+        help="Compose file; repeat to merge several [default: compose.yaml with its override].",
+    )
+    @click.option("--profile", "profiles", multiple=True, help="Also deploy the services of this profile.")
+    @click.option(
+        "--env-file",
+        "env_files",
+        multiple=True,
+        metavar="FILE",
+        help="Read variables from FILE instead of .env; later files win.",
+    )
+    @click.option(
+        "--project-directory",
+        default="",
+        metavar="DIR",
+        help="Resolve relative paths and find .env in DIR instead of beside the first file.",
+    )
+    @functools.wraps(command)
+    def wrapped(*arguments: Any, **options: Any) -> Any:
+        return command(*arguments, **options)
+
+    return wrapped  # type: ignore[return-value]
+
+
+def _pop_sources(options: dict[str, Any]) -> Sources:
+    """Remove the file options from a command's options, and check that the files exist."""
+    sources = Sources(**{key: options.pop(key) for key in ("files", "env_files", "profiles", "project_directory")})
+    for file in (*sources.files, *sources.env_files):
+        if file != "-" and not Path(file).is_file():
+            raise click.UsageError(f"the file {file} does not exist")
+    if sources.project_directory and not Path(sources.project_directory).is_dir():
+        raise click.UsageError(f"the directory {sources.project_directory} does not exist")
+    return sources
