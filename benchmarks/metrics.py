@@ -8,7 +8,7 @@ from raftyard.actors import OrchestratorSettings, Virtual, start_orchestrator
 from raftyard.actors.messages import cluster_actor
 from raftyard.actors.requests import ChangeService
 from raftyard.api.resources.metrics import text_of
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 from . import Options, number, sample, talk
 from .growth import cpu_us

@@ -12,6 +12,7 @@ import click
 
 from raftyard.actors import errors
 from raftyard.api.calling.http_client import NoServer, Rejected
+from raftyard.server.errors import CannotStart, KeyUnusable
 
 _CLUSTER = r"(?:…|/clusters/[^/\s]+)"
 _REQUEST = re.compile(r"\b(?:GET|PUT|POST|PATCH|DELETE) (?:\{.{0,200}\} to )?[/…][^\s;,]*")
@@ -49,6 +50,17 @@ class Invalid(Failed):
         super().__init__(message, _WRONG)
 
 
+class ReportingGroup(click.Group):
+    """Commands that report errors in the settings or data of a server like their own."""
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run the selected command."""
+        try:
+            return super().invoke(ctx)
+        except CannotStart as error:
+            raise failed_by(error) from None
+
+
 def failed_by(error: errors.RaftyardError, label: str = "") -> Failed:
     """The error that corresponds to this response. `label` names the file that was sent."""
     text, hint = f"{label}: {error}" if label else str(error), _hint(error)
@@ -73,7 +85,9 @@ def _hint(error: errors.RaftyardError) -> str:
 
 def _exit_code(error: errors.RaftyardError) -> int:
     match error:
-        case errors.InvalidRequest():
+        case KeyUnusable():
+            return _REFUSED
+        case errors.InvalidRequest() | CannotStart():
             return _WRONG
         case errors.Unavailable():
             return _LATE

@@ -32,11 +32,11 @@ from raftyard.actors.storage.folder import ClusterFolder, DataFolder, HomeFile, 
 from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.actors.storage.sqlite import SqliteStorage, copy_storage
 from raftyard.api.calling.http_client import NoServer
+from raftyard.server import plain_http
 
 from ..client.connection import connect
 from ..client.installed_server import settings_of_installed_server
 from ..errors import Failed
-from ..server import plain_http
 from .hosts import Copy, copy_clusters, in_one_process
 from .installed_data import is_installed_data
 

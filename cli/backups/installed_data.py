@@ -7,8 +7,9 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from raftyard.server.settings import Settings, load
+
 from ..installed_paths import DATA, SETTINGS
-from ..settings import Settings, load
 
 
 def is_installed_data(folder: Path) -> bool:

@@ -11,7 +11,8 @@ TIMEOUT_S = 60.0
 
 def connect(url: str | None, cluster: str | None, timeout_s: float = TIMEOUT_S) -> Client:
     """The server at `url` or from the environment, with its token. Raises Failed and InvalidRequest."""
-    from ..tokens import find_token
+    from raftyard.server.tokens import find_token
+
     from .installed_server import settings_of_installed_server
     from .server_address import load_for_client
 

@@ -26,9 +26,8 @@ def settings_of_installed_server() -> dict[str, str]:
     if not os.access(SETTINGS, os.R_OK):
         return {}
     from raftyard.actors.storage.text_files import read_text
-
-    from ..setting_values import read_variables
-    from ..tokens import FILE
+    from raftyard.server.setting_values import read_variables
+    from raftyard.server.tokens import FILE
 
     found = {name: value for name, value in read_variables(SETTINGS).items() if value}
     generated = DATA / FILE

@@ -8,8 +8,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from raftyard.api.formats.addresses import in_url
-
-from ..setting_values import (
+from raftyard.server.setting_values import (
     ALL_ADDRESSES,
     MAX_PORT,
     PORT,

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 import click
 
 from raftyard.actors.problems.words import counted
+from raftyard.server.user_engine import user_engine
 
 from ..errors import Failed
 from ..output.printing import echo_table
-from ..user_engine import user_engine
 
 if TYPE_CHECKING:
     from raftyard.actors.runtimes.containers.client.api import EngineApi
@@ -127,8 +127,7 @@ def _end_unused(folders: Iterable[str], *, keep_volumes: bool) -> None:
     """An installation without replicas, such as a host that has left, may still have a connector and networks."""
     from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
     from raftyard.actors.runtimes.leftovers import remove_unused
-
-    from ..server.installation_id import stored_id
+    from raftyard.server.installation_id import stored_id
 
     for folder in folders:
         try:

@@ -8,9 +8,9 @@ from typing import Any
 
 from raftyard.actors.errors import NotPermitted
 from raftyard.api.client import Client
+from raftyard.server.user_engine import user_engine
 
 from ..errors import Invalid
-from ..user_engine import user_engine
 from .loader import reference_loader
 from .sources import Sources, project_name, readable
 

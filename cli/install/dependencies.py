@@ -11,8 +11,9 @@ from typing import Literal, NamedTuple
 
 import click
 
+from raftyard.server.settings import Settings
+
 from ..errors import Failed
-from ..settings import Settings
 from .system_command import run, succeeds
 
 SEARCHED = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"

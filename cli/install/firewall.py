@@ -8,10 +8,10 @@ from typing import Literal, NamedTuple
 
 from raftyard.actors.programs.connector.wireguard import VXLAN_PORT
 from raftyard.api.security import is_loopback
+from raftyard.server.setting_values import ALL_ADDRESSES
+from raftyard.server.settings import Settings, peer_port, published_at
 
 from ..errors import Failed
-from ..setting_values import ALL_ADDRESSES
-from ..settings import Settings, peer_port, published_at
 from .dependencies import SEARCHED
 from .system_command import run, succeeds
 

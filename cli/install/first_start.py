@@ -12,11 +12,11 @@ from raftyard.actors.storage.durable_files import replace_file
 from raftyard.actors.storage.folder import DataFolder
 from raftyard.api.client import Client
 from raftyard.api.security import is_loopback
+from raftyard.server.setting_values import ALL_ADDRESSES
+from raftyard.server.settings import Settings
 
 from ..errors import Failed
 from ..installed_paths import DATA, FIRST_START
-from ..setting_values import ALL_ADDRESSES
-from ..settings import Settings
 from .settings_file import cipher_of, write_settings
 
 INVITATION = "invitation.env"

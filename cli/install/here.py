@@ -8,8 +8,9 @@ from typing import NamedTuple
 
 import click
 
+from raftyard.server.settings import Settings
+
 from ..installed_paths import FIRST_START, USER
-from ..settings import Settings
 from .dependencies import Consent, provide_dependencies
 from .firewall import active_firewall, ports_to_open
 from .first_start import accept, found_cluster

@@ -9,6 +9,7 @@ from contextlib import suppress
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.storage.durable_files import replace_file
+from raftyard.server.setting_values import SettingError
 
 from ..client.installed_server import installed_client
 from ..commands.replicas import end_replicas
@@ -24,7 +25,6 @@ from ..installed_paths import (
     UNIT,
     USER,
 )
-from ..setting_values import SettingError
 from .settings_file import KEPT
 from .system_command import run, succeeds
 

@@ -12,12 +12,13 @@ import click
 
 from raftyard.actors.storage.durable_files import make_folder, replace_file
 from raftyard.actors.storage.text_files import read_text
+from raftyard.server.encryption_key import open_cipher
+from raftyard.server.errors import KeyUnusable
+from raftyard.server.setting_values import SettingError
+from raftyard.server.settings import Settings, load
 
 from ..errors import Invalid
 from ..installed_paths import DATA, HOME, SETTINGS, UNIT
-from ..server.encryption_key import KeyUnusable, open_cipher
-from ..setting_values import SettingError
-from ..settings import Settings, load
 from .earlier_settings import with_values_kept
 from .settings_text import variables_in, with_setting
 
@@ -51,7 +52,7 @@ def write_settings(given: Mapping[str, str]) -> Settings:
 def cipher_of(settings: Settings) -> Cipher | None:
     """Also creates a missing KEY_FILE, because the server may not write beside its settings. Raises Invalid."""
     try:
-        return open_cipher(settings.key_file, DATA)
+        return open_cipher(settings.key_file, DATA, click.echo)
     except KeyUnusable as error:
         raise Invalid(str(error)) from None
 

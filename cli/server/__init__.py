@@ -1,1 +1,1 @@
-"""`raftyard serve`: assembles the actors, the runtimes and the web server."""
+"""`raftyard serve`: what concerns the whole process of a server, such as its signals, limits and output."""

@@ -9,9 +9,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from threading import Event, Thread
 
-from ..settings import Settings
+from raftyard.server.errors import CannotStart
+from raftyard.server.settings import Settings
+
 from ..stop_signals import StopRequest
-from .serve import CannotStart
 
 MOST = 9
 REST, PEERS = 10, 20

@@ -14,6 +14,7 @@ from importlib.util import find_spec
 from random import randrange
 from shlex import quote
 from threading import Event
+from time import monotonic
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -35,38 +36,36 @@ from raftyard.actors.units import NS_PER_MS
 from raftyard.api import PortInUse, Problem, Server, UnsafeAddress, create_server
 from raftyard.api.formats.addresses import canonical_host, in_url
 from raftyard.api.security import is_loopback
+from raftyard.server.encryption_key import open_cipher
+from raftyard.server.errors import CannotStart, KeyUnusable
+from raftyard.server.hosts import Found, Join, open_host
+from raftyard.server.machine_resources import share_of_machine
+from raftyard.server.plain_http import PlainHttp, plain_http
+from raftyard.server.rest_to_actors import ActorClusters, PortKeeper
+from raftyard.server.restart_notice import announce_restart
+from raftyard.server.runtimes import Runtimes, describe, open_runtimes
+from raftyard.server.setting_values import ALL_ADDRESSES
+from raftyard.server.settings import Settings, own_ports, page_mode, published_at
+from raftyard.server.simulated_time import SimulatedTime
+from raftyard.server.tokens import TokenNotStored, findable_token, stored_token
 
-from ..errors import Invalid
-from ..setting_values import ALL_ADDRESSES
-from ..settings import Settings, own_ports, page_mode, published_at
 from ..stop_signals import StopRequest
-from ..tokens import TokenNotStored, findable_token, stored_token
 from . import memory
-from .encryption_key import KeyUnusable, open_cipher
-from .hosts import Found, Join, open_host
-from .machine_resources import share_of_machine
 from .open_files import raise_open_files
-from .output import WithoutFirstElection, print_line
-from .plain_http import PlainHttp, plain_http
-from .rest_to_actors import ActorClusters, PortKeeper
-from .restart_notice import announce_restart
-from .runtimes import Runtimes, describe, open_runtimes
-from .simulated_time import SimulatedTime
+from .output import WithoutFirstElection, print_line, prints_to_journal
 
 if TYPE_CHECKING:
     from raftyard.api.listening.encrypted_connection import ServerCertificate
+    from raftyard.server.host_process import HostProcess
 
 GRACE_S = 5.0
 RAFT_BETWEEN_HOSTS = RaftConfig(heartbeat_ms=250, election_min_ms=1_150, election_max_ms=2_000)
 """Real replicas compete with their server for the processors, so heartbeats are rare, and may be 0.9 s late. A leader
 whose process ends is still replaced at once, because its connections close."""
 ELECTION_S = 5.0
+KNOWN_S = 5.0
 SLOTS = 100
 """For each node whose processors and memory are measured."""
-
-
-class CannotStart(Invalid):
-    """Why the program does not start, in one line that says what to do."""
 
 
 def serve(settings: Settings, order: Found | Join | None = None) -> None:
@@ -90,7 +89,7 @@ def serve(settings: Settings, order: Found | Join | None = None) -> None:
     data = _locked(settings)
     try:
         settings, authorization, findable = _with_token(settings)
-        with open_runtimes(settings) as runtimes:
+        with open_runtimes(settings, print_line) as runtimes:
             _serve(settings, data, runtimes, authorization, findable, stop, order)
     except (EngineRefused, StorageBroken) as error:
         raise CannotStart(str(error)) from None
@@ -114,7 +113,7 @@ def _locked(settings: Settings) -> DataFolder | None:
     except StorageBroken as error:
         raise CannotStart(str(error)) from None
     try:
-        data.cipher = open_cipher(settings.key_file, data.path)
+        data.cipher = open_cipher(settings.key_file, data.path, print_line)
     except KeyUnusable as error:
         data.unlock()
         raise CannotStart(str(error)) from None
@@ -152,7 +151,7 @@ def _serve(
     host, table = None, HostTable()
     try:
         if isinstance(system, Live):
-            host = open_host(system, settings, data, order)
+            host = open_host(system, settings, data, order, print_line)
             table = table if host is None else host.table
             runtimes.connect(system, table, settings)
         orchestrator = OrchestratorSettings(
@@ -191,7 +190,7 @@ def _serve(
             _announce(orchestrator, nodes, settings, authorization, describe(runtimes))
             elected.announce()
             if host is not None:
-                host.announce(stop)
+                _announce_host(host, stop)
             # Everything that was loaded is permanent, so the garbage collector can skip it.
             gc.freeze()
             while not stop.wait(memory.RELEASE_S):
@@ -216,7 +215,7 @@ def _certificate(settings: Settings) -> ServerCertificate | None:
     """For HTTPS, if other machines can reach REST."""
     if not _is_reachable(settings) or settings.token is None:
         return None
-    from .https_certificate import open_certificate
+    from raftyard.server.https_certificate import open_certificate
 
     return open_certificate(settings.data_dir, settings.default_host)
 
@@ -372,3 +371,15 @@ def _kept(settings: Settings) -> str:
         if settings.data_dir is None
         else f"{settings.data_dir.resolve()}"
     )
+
+
+def _announce_host(host: HostProcess, stop: StopRequest) -> None:
+    """Say how others join, once it is agreed on; with a cluster that has no majority that takes until it has."""
+    until = monotonic() + KNOWN_S
+    while host.table.hosts.find(host.table.me) is None and monotonic() < until:
+        if stop.wait(0.05):
+            return
+    if secret := host.table.hosts.secret:
+        # The journal of systemd may have more readers than the token.
+        command = "what `raftyard host token` prints" if prints_to_journal() else host.command(secret)
+        print_line(f"to add a host, run there: {command}")

@@ -34,7 +34,7 @@ from raftyard.actors.requests import (
 from raftyard.actors.scenarios import Simulation
 from raftyard.api import Client, create_server
 from raftyard.api.calling.http_client import NoServer, Rejected
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 TOKEN = "secret"
 

@@ -21,7 +21,7 @@ from raftyard.api.certificate_proof import PATH, key_of, proof
 from raftyard.api.https import with_https
 from raftyard.api.listening.encrypted_connection import ServerCertificate
 from raftyard.api.listening.environ import EXPOSED
-from raftyard.cli.server.https_certificate import open_certificate
+from raftyard.server.https_certificate import open_certificate
 
 TOKEN = "the token of the server"
 NAMED = new_token()

@@ -17,7 +17,7 @@ from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.system import Virtual
 from raftyard.api.app import create_app
 from raftyard.api.interface import HostMetrics
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 ROOT = Path(__file__).parents[2]
 WITHIN = ("0.005", "0.025", "0.1", "10.0", "+Inf")

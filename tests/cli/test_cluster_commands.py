@@ -16,7 +16,7 @@ import pytest
 from raftyard.actors import Live, OrchestratorSettings, RaftyardError, start_orchestrator
 from raftyard.api import Client, create_server
 from raftyard.cli import main
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
 

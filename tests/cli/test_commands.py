@@ -11,7 +11,7 @@ from raftyard.actors.messages import NodeSpec
 from raftyard.actors.orchestrator import OrchestratorSettings
 from raftyard.cli import main
 from raftyard.cli.server import serve
-from raftyard.cli.settings import Settings
+from raftyard.server.settings import Settings
 
 
 def run(*arguments: str) -> click.testing.Result:

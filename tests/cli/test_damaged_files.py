@@ -12,11 +12,11 @@ from raftyard.actors.runtimes.interface import EngineRefused, ReplicaKey
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.storage.base import StorageDamaged
 from raftyard.cli.errors import Failed
-from raftyard.cli.server.encryption_key import add_key, open_cipher
-from raftyard.cli.server.host_networks import network_key
-from raftyard.cli.server.https_certificate import open_certificate
-from raftyard.cli.server.installation_id import installation_id
-from raftyard.cli.tokens import stored_token
+from raftyard.server.encryption_key import add_key, open_cipher
+from raftyard.server.host_networks import network_key
+from raftyard.server.https_certificate import open_certificate
+from raftyard.server.installation_id import installation_id
+from raftyard.server.tokens import stored_token
 
 ID = "0123456789ab"
 DAMAGE = pytest.mark.parametrize("content", [b"", b"\0" * 32, b"\xff\xfe"], ids=["empty", "zeros", "noise"])

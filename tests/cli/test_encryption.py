@@ -16,8 +16,9 @@ from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import ClusterFolder, DataFolder, HomeFile
 from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.cli.backups.files import CannotCopy, backup, restore
-from raftyard.cli.server.encryption_key import KeyUnusable, add_key, open_cipher
-from raftyard.cli.server.plain_http import plain_http
+from raftyard.server.encryption_key import add_key, open_cipher
+from raftyard.server.errors import KeyUnusable
+from raftyard.server.plain_http import plain_http
 
 SECRET = b"the password of the database"
 DONE = StorageDone(term=1, index=3, sequence=1, incarnation=1)

@@ -28,7 +28,7 @@ from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.api import Client, create_server
 from raftyard.cli.client import channels
 from raftyard.cli.client.terminal import attach
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
 

@@ -10,8 +10,8 @@ import pytest
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
 from raftyard.actors.state.values.commands import RULES, ClaimAddresses
 from raftyard.actors.transport.host_table import HostTable
-from raftyard.cli.server.host_networks import HostNetworks
-from raftyard.cli.settings import Settings
+from raftyard.server.host_networks import HostNetworks
+from raftyard.server.settings import Settings
 
 
 class Agreed:

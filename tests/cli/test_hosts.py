@@ -16,8 +16,8 @@ from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.actors.transport.joining import Token, new_key, public_key
-from raftyard.cli.server.hosts import Join, JoinFailed, open_host
-from raftyard.cli.settings import Settings
+from raftyard.server.hosts import Join, JoinFailed, open_host
+from raftyard.server.settings import Settings
 
 pytestmark = pytest.mark.slow
 
@@ -30,7 +30,7 @@ def start(folder: Path, *members: str, order: Join | None = None, keys: tuple[st
     records = tuple([HostRecord(id=id, address=f"127.0.0.1:{port + 5}", key=public_key(key)) for id in members])
     hosts_file.write(folder, HostsFile(id=ME, key=key, hosts=Hosts(all=records, founder=OTHER), keys=keys))
     with Live() as system:
-        host = open_host(system, Settings(port=port), DataFolder(folder), order)
+        host = open_host(system, Settings(port=port), DataFolder(folder), order, print)
         assert host is not None
         host.close()
 

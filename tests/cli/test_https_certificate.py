@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from raftyard.actors.storage.folder import DataFolder
-from raftyard.cli.server.https_certificate import FILE, CertificateBroken, open_certificate
-from raftyard.cli.server.plain_http import plain_http
+from raftyard.server.https_certificate import FILE, CertificateBroken, open_certificate
+from raftyard.server.plain_http import plain_http
 
 
 def test_it_outlives_restarts_and_only_its_owner_can_read_the_key(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from raftyard.cli.errors import Failed
 from raftyard.cli.install import dependencies, firewall
 from raftyard.cli.install.program import make_program
 from raftyard.cli.install.ssh_agent import agent_variable
-from raftyard.cli.settings import Settings
+from raftyard.server.settings import Settings
 
 PROCESSES = Settings(runtime=("process",))
 

@@ -14,7 +14,7 @@ from raftyard.actors.messages import ReadOutput
 from raftyard.actors.runtimes.output_store import OutputLimits, OutputStore
 from raftyard.actors.storage.folder import ClusterFolder, DataFolder
 from raftyard.cli.backups.files import restore
-from raftyard.cli.server.encryption_key import open_cipher
+from raftyard.server.encryption_key import open_cipher
 
 RECORDED_NS = 100 * 86_400 * 10**9
 

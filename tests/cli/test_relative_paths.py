@@ -25,7 +25,7 @@ from raftyard.cli.compose.file import WrongFile
 from raftyard.cli.compose.path_decisions import RelativePath
 from raftyard.cli.compose.relative_paths import Replaced, replace_relative_paths
 from raftyard.cli.compose.sources import Sources
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
 

@@ -13,7 +13,7 @@ from raftyard.actors.orchestrator import OrchestratorSettings, start_orchestrato
 from raftyard.actors.system import Virtual
 from raftyard.api.app import create_app
 from raftyard.api.security import Guard
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
 

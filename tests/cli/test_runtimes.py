@@ -9,8 +9,9 @@ from types import SimpleNamespace
 import pytest
 
 from raftyard.actors.runtimes.interface import EngineAway
-from raftyard.cli.server import runtimes, serve
-from raftyard.cli.settings import Settings
+from raftyard.cli.server import serve
+from raftyard.server import runtimes
+from raftyard.server.settings import Settings
 
 
 class Described:
@@ -67,7 +68,7 @@ def test_the_end_says_which_replicas_keep_running(
 
     opened = runtimes.Runtimes(engines={"process": Running()})  # type: ignore[dict-item]
     monkeypatch.setattr(runtimes, "_opened", lambda *_: opened)
-    with runtimes.open_runtimes(Settings(data_dir=tmp_path, runtime=("process",))):
+    with runtimes.open_runtimes(Settings(data_dir=tmp_path, runtime=("process",)), print):
         assert capsys.readouterr().out == ""
     assert capsys.readouterr().out == (
         "2 replicas keep running, and the next start manages them again; "
@@ -94,16 +95,16 @@ def test_containers_without_the_docker_package_are_refused_with_how_to_install_i
 
 @pytest.mark.slow
 def test_a_server_without_data_ends_in_order_though_its_engine_does_not_answer(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")
     with runtimes.open_runtimes(Settings(runtime=("container",), data_dir=None)) as opened:
         assert list(opened.engines) == ["container"]
-    assert "replicas may be left behind: the container engine at" in capsys.readouterr().err
+    assert "replicas may be left behind: the container engine at" in caplog.text
 
 
 def test_a_server_without_data_does_not_wait_for_an_engine_that_hangs(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     class Hanging:
         def list_replicas(self) -> tuple[()]:
@@ -116,4 +117,4 @@ def test_a_server_without_data_does_not_wait_for_an_engine_that_hangs(
         runtimes._end_for_good(runtimes.Runtimes(engines={"container": Hanging()}))  # type: ignore[dict-item]
     finally:
         answers.set()
-    assert "replicas may be left behind: an engine has not answered" in capsys.readouterr().err
+    assert "replicas may be left behind: an engine has not answered" in caplog.text

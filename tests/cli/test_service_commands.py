@@ -16,7 +16,7 @@ from raftyard.actors.runtimes import output_store
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.api import Client, create_server
 from raftyard.cli import main
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
 

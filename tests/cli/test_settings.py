@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from raftyard.cli.client.server_address import load_for_client
-from raftyard.cli.server.machine_resources import share_of_machine
-from raftyard.cli.setting_values import SettingError
-from raftyard.cli.settings import Settings, load, page_mode
+from raftyard.server.machine_resources import share_of_machine
+from raftyard.server.setting_values import SettingError
+from raftyard.server.settings import Settings, load, page_mode
 
 ROOT = Path(__file__).parents[2]
 

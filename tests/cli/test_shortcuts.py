@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
 from raftyard.api import Client, create_server
 from raftyard.cli import main
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
 

@@ -9,8 +9,8 @@ from falcon.testing import TestClient
 
 from raftyard.actors import OrchestratorSettings, start_orchestrator
 from raftyard.api.app import create_app
-from raftyard.cli.server.rest_to_actors import ActorClusters
-from raftyard.cli.server.simulated_time import SimulatedTime
+from raftyard.server.rest_to_actors import ActorClusters
+from raftyard.server.simulated_time import SimulatedTime
 
 SECOND_NS = 1_000_000_000
 

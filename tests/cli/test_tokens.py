@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from raftyard.cli import tokens
-from raftyard.cli.tokens import TokenNotStored, find_token, findable_token, stored_token
+from raftyard.server import tokens
+from raftyard.server.tokens import TokenNotStored, find_token, findable_token, stored_token
 
 
 @pytest.fixture(autouse=True)

@@ -19,7 +19,7 @@ from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEn
 from raftyard.actors.runtimes.simulated.volumes import SimulatedVolume
 from raftyard.api import Client, create_server
 from raftyard.cli import main
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
 

@@ -23,7 +23,7 @@ from raftyard.actors import Link, LinkPolicy, Live, OrchestratorSettings, Probe,
 from raftyard.actors.messages import node_actor
 from raftyard.api import Client, create_server
 from raftyard.cli import main
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 with Live() as system:
     server = create_server(ActorClusters(system))

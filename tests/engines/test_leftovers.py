@@ -15,9 +15,9 @@ from raftyard.actors.runtimes.leftovers import left_processes
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.storage.folder import DataFolder
 from raftyard.cli import main
-from raftyard.cli.server.installation_id import installation_id
-from raftyard.cli.server.runtimes import open_runtimes
-from raftyard.cli.settings import Settings
+from raftyard.server.installation_id import installation_id
+from raftyard.server.runtimes import open_runtimes
+from raftyard.server.settings import Settings
 
 pytestmark = pytest.mark.engines
 

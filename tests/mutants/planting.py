@@ -70,7 +70,7 @@ def definitions(node: ast.AST, name: str, lines: list[str]) -> Iterator[tuple[tu
 
 @cache
 def texts() -> dict[Path, str]:
-    folders = ("actors", "api", "cli")
+    folders = ("actors", "api", "cli", "raftyard")
     return {
         file: file.read_text(encoding="utf-8")
         for top in folders

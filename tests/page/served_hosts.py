@@ -17,7 +17,7 @@ from shop_hosts import ShopHosts, shop as shop
 from raftyard.actors.system import Promise
 from raftyard.api import create_server
 from raftyard.api.access import Caller
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 
 class Tokens:

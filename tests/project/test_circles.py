@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-FILES = sorted(file for top in ("actors", "api", "cli") for file in (ROOT / top).rglob("*.py"))
+FILES = sorted(file for top in ("actors", "api", "cli", "raftyard") for file in (ROOT / top).rglob("*.py"))
 # Each of these is one object whose code is spread over several files.
 ONE_OBJECT = {
     "actors/raft": "core changing elections read_index replication roles snapshots",

@@ -73,7 +73,7 @@ GOOD = {
     "actors/leader/loop.py": ("from ..system import Context", "from ..scheduling.reconcile import plan_call"),
     "actors/host/home.py": ("from ..storage.base import Storage", "from ..leader import VOTERS"),
     "actors/scenarios/runner.py": ("from ..cluster import Cluster",),
-    "cli/server/rest_to_actors.py": ("from ...actors import system", "from raftyard.api.app import create_app"),
+    "cli/server/serve.py": ("from ...actors import system", "from raftyard.api.app import create_app"),
     "tests/api/test_x.py": ("from raftyard.api import app\nimport falcon.testing",),
 }
 

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
+TOPS = ("actors", "api", "cli", "raftyard")
 
 
 def listed() -> list[str]:
@@ -20,8 +21,9 @@ def listed() -> list[str]:
 
 
 def folders() -> list[str]:
-    files = (file for top in ("actors", "api", "cli") for file in (ROOT / top).rglob("*.py"))
-    return ["raftyard", *sorted({".".join(("raftyard", *file.relative_to(ROOT).parent.parts)) for file in files})]
+    files = (file for top in TOPS for file in (ROOT / top).rglob("*.py"))
+    names = {".".join(file.relative_to(ROOT).parent.parts) for file in files}
+    return sorted(name if name.startswith("raftyard") else f"raftyard.{name}" for name in names)
 
 
 def test_setup_cfg_lists_every_folder_with_code_once_and_sorted() -> None:
@@ -29,21 +31,20 @@ def test_setup_cfg_lists_every_folder_with_code_once_and_sorted() -> None:
 
 
 def test_no_folder_of_the_source_has_more_than_thirty_files() -> None:
-    paths = [path for top in ("actors", "api", "cli") for path in (ROOT / top).rglob("*")]
+    paths = [path for top in TOPS for path in (ROOT / top).rglob("*")]
     counts = Counter(path.parent for path in paths if path.is_file() and path.parent.name != "__pycache__")
     too_full = {str(folder.relative_to(ROOT)): count for folder, count in counts.items() if count > 30}
     assert too_full == {}, "give these folders subfolders by subject"
 
 
 def test_every_package_says_what_it_is_for() -> None:
-    for name in folders():
-        init = ROOT.joinpath(*(name.split(".")[1:] or ["raftyard"]), "__init__.py")
+    for init in {file.with_name("__init__.py") for top in TOPS for file in (ROOT / top).rglob("*.py")}:
         assert init.is_file(), f"{init.relative_to(ROOT)} is missing: without it the folder is no package"
 
 
 def test_the_docstring_of_a_folder_names_no_file_that_is_not_in_it() -> None:
     wrong = []
-    for init in [init for top in ("actors", "api", "cli") for init in sorted((ROOT / top).glob("*/**/__init__.py"))]:
+    for init in [init for top in TOPS for init in sorted((ROOT / top).glob("*/**/__init__.py"))]:
         docstring = ast.get_docstring(ast.parse(init.read_text())) or ""
         named = re.findall(r"(?<![\w/])\w+\.py(?!\w)", docstring)
         wrong += [f"{init.relative_to(ROOT)} names {name}" for name in named if not (init.parent / name).exists()]
@@ -51,12 +52,12 @@ def test_the_docstring_of_a_folder_names_no_file_that_is_not_in_it() -> None:
 
 
 def test_every_top_package_ships_its_type_marker() -> None:
-    assert all((ROOT / top / "py.typed").is_file() for top in ("raftyard", "actors", "api", "cli"))
+    assert all((ROOT / top / "py.typed").is_file() for top in TOPS)
 
 
 def test_the_container_image_is_built_of_every_top_package() -> None:
     copied = (ROOT / ".dockerignore").read_text().splitlines()
-    assert {f"!{top}" for top in ("raftyard", "actors", "api", "cli")} <= set(copied)
+    assert {f"!{top}" for top in TOPS} <= set(copied)
 
 
 def test_the_package_knows_its_version() -> None:

@@ -100,7 +100,7 @@ def test_costly_patterns_are_recognized(pattern: str, how: str, is_costly: bool)
 @pytest.mark.parametrize("tries", [30, pytest.param(300, marks=[pytest.mark.campaign, only_in_full])])
 def test_no_text_makes_a_pattern_slower_than_linear(tries: int) -> None:
     print(f"replay: RAFTYARD_SEED={SEED}")
-    files = sorted([path for folder in ("actors", "api", "cli") for path in (ROOT / folder).rglob("*.py")])
+    files = sorted([path for folder in ("actors", "api", "cli", "raftyard") for path in (ROOT / folder).rglob("*.py")])
     uses = [use for path in files for use in uses_in(path) if use.name not in BOUNDED]
     assert len(uses) > 100
     found = {use.name: costly_text(use.pattern, use.how, Random(f"{SEED} {use.name}"), tries) for use in uses}

@@ -50,7 +50,7 @@ def loaded_by(statement: str, heavy: tuple[str, ...] = HEAVY) -> set[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("module", ["raftyard.actors", "raftyard.cli.settings"])
+@pytest.mark.parametrize("module", ["raftyard.actors", "raftyard.server.settings"])
 def test_a_light_module_loads_nothing_heavy(module: str) -> None:
     assert not loaded_by(f"import {module}")
 
@@ -63,7 +63,7 @@ from raftyard.cli import main
 from raftyard.cli.client.connection import connect
 commands = [main.commands[name] for name in {names}]
 connect("localhost", None)"""
-    assert not loaded_by(statement, (*HEAVY, "yaml", "raftyard.cli.settings"))
+    assert not loaded_by(statement, (*HEAVY, "yaml", "raftyard.server.settings"))
 
 
 @pytest.mark.slow

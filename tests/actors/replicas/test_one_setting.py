@@ -8,7 +8,7 @@ from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.problems.deployments import notes_on
 from raftyard.actors.runtimes.containers.access_policy import Policy, permitted
 from raftyard.actors.runtimes.interface import EngineRefused
-from raftyard.cli.settings import load
+from raftyard.server.settings import load
 
 SOCKET = "/var/run/docker.sock:/var/run/docker.sock"
 FILES = {

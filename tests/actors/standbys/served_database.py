@@ -16,7 +16,7 @@ from raftyard.actors.system import Promise
 from raftyard.api import Client, create_server
 from raftyard.cli import main
 from raftyard.cli.output import drains, rollout
-from raftyard.cli.server.rest_to_actors import ActorClusters
+from raftyard.server.rest_to_actors import ActorClusters
 
 
 class ServedDatabase:

@@ -28,7 +28,7 @@ from raftyard.actors.system.child_calls import call_without_loading
 from raftyard.actors.transport.host_table import HostTable
 from raftyard.actors.transport.interface import split
 
-from ..settings import Settings, peer_port
+from .settings import Settings, peer_port
 from .wireguard_keys import key_pair
 
 _KEY_BYTES = 32

@@ -18,8 +18,8 @@ from raftyard.actors.storage.durable_files import make_folder, replace_file
 from raftyard.actors.system.child_calls import call_without_loading
 from raftyard.api.listening.encrypted_connection import ServerCertificate
 
-from ..errors import Invalid
-from ..setting_values import ALL_ADDRESSES
+from .errors import CannotStart
+from .setting_values import ALL_ADDRESSES
 
 FILE = ".https.pem"
 NAMES = "names: "
@@ -30,7 +30,7 @@ BEGIN, END = datetime(2020, 1, 1, tzinfo=UTC), datetime(2120, 1, 1, tzinfo=UTC)
 SIOCGIFADDR = 0x8915
 
 
-class CertificateBroken(Invalid):
+class CertificateBroken(CannotStart):
     """Why there is no certificate, in one line that says what to do."""
 
 

@@ -14,18 +14,14 @@ from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.syncing import sync_folder
 from raftyard.actors.storage.text_files import read_text
 
-from ..errors import Failed
-from .output import print_line
+from .errors import KeyUnusable
+from .notices import Tell, log_notice
 
 if TYPE_CHECKING:
     from raftyard.actors.storage.encryption import Cipher
 
 
-class KeyUnusable(Failed):
-    """Why the data cannot be read or encrypted, in one line that says what to do."""
-
-
-def open_cipher(key_file: Path | None, data: Path) -> Cipher | None:
+def open_cipher(key_file: Path | None, data: Path, tell: Tell = log_notice) -> Cipher | None:
     """None if nothing is encrypted. Creates the file for data that is not encrypted yet. Raises KeyUnusable."""
     known = {file: key for cluster in DataFolder(data).clusters() for file, key in cluster.keys().items()}
     if key_file is None:
@@ -38,7 +34,7 @@ def open_cipher(key_file: Path | None, data: Path) -> Cipher | None:
             f"KEY_FILE={key_file} is in the data directory, so any copy of the data would include the key; move it"
         )
     if not key_file.exists() and not known:
-        add_key(key_file)
+        add_key(key_file, tell)
     cipher = _read(key_file)
     try:
         for file, key in known.items():
@@ -48,7 +44,7 @@ def open_cipher(key_file: Path | None, data: Path) -> Cipher | None:
     return cipher
 
 
-def add_key(key_file: Path) -> None:
+def add_key(key_file: Path, tell: Tell = log_notice) -> None:
     """Create a new key in front of the others. Raises KeyUnusable."""
     from raftyard.actors.storage.encryption import new_key
 
@@ -71,7 +67,7 @@ def add_key(key_file: Path) -> None:
     except (OSError, ValueError) as error:
         raise KeyUnusable(f"KEY_FILE={key_file} cannot be written: {error}") from None
     id = _read(key_file).id
-    print_line(f"new key {id} in {key_file}; keep a copy elsewhere, because nobody can read the data without it")
+    tell(f"new key {id} in {key_file}; keep a copy elsewhere, because nobody can read the data without it")
 
 
 def _read(key_file: Path) -> Cipher:

@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from raftyard.actors.storage.text_files import read_text
 
-from .errors import Invalid
+from .errors import CannotStart
 
 PORT, MAX_PORT = 8000, 65_535
 ALL_ADDRESSES = ("0.0.0.0", "::")
@@ -19,7 +19,7 @@ ALL_ADDRESSES = ("0.0.0.0", "::")
 _Value = TypeVar("_Value")
 
 
-class SettingError(Invalid):
+class SettingError(CannotStart):
     """The value of a setting is invalid. The message names the setting, what was expected, and where to set it."""
 
 

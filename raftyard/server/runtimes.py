@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import os
 import socket
-import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -41,10 +40,10 @@ from raftyard.actors.storage.durable_files import make_folder
 from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.transport.host_table import HostTable
 
-from ..setting_values import ALL_ADDRESSES
-from ..settings import Settings, published_at
 from .installation_id import installation_id
-from .output import print_line
+from .notices import Tell, log_notice
+from .setting_values import ALL_ADDRESSES
+from .settings import Settings, published_at
 
 if TYPE_CHECKING:
     from raftyard.actors.runtimes.containers.runtime import DockerRuntime
@@ -77,7 +76,7 @@ class Runtimes(msgspec.Struct, frozen=True, kw_only=True):
 
 
 @contextmanager
-def open_runtimes(settings: Settings) -> Iterator[Runtimes]:
+def open_runtimes(settings: Settings, tell: Tell = log_notice) -> Iterator[Runtimes]:
     """The runtimes in the settings. Without a data directory, all replicas end with the block, because nothing could
     find them again. Raises EngineRefused, StorageBroken."""
     data = None if settings.data_dir is None else settings.data_dir.resolve()
@@ -91,7 +90,7 @@ def open_runtimes(settings: Settings) -> Iterator[Runtimes]:
         count = _running(runtimes)
         if count:
             keep, them = ("keeps", "it") if count == 1 else ("keep", "them")
-            print_line(
+            tell(
                 f"{counted(count, 'replica')} {keep} running, and the next start manages {them} again; "
                 f"to stop {them}: raftyard replicas remove {quote(str(settings.data_dir))}"
             )
@@ -276,7 +275,7 @@ def _end_for_good(runtimes: Runtimes) -> None:
 
     _run_together([partial(end, number) for number in problems], 1.05 * END_S)
     for problem in tuple(problems.values()):
-        print(f"replicas may be left behind: {problem}; see raftyard replicas list", file=sys.stderr, flush=True)
+        log_notice(f"replicas may be left behind: {problem}; see raftyard replicas list")
 
 
 def _all(runtimes: Runtimes) -> list[Runtime]:
@@ -294,7 +293,7 @@ def _ids_of_containers(settings: Settings, folder: Path) -> list[str]:
     from raftyard.actors.runtimes.containers.client.api import EngineFailure
     from raftyard.actors.runtimes.leftovers import left_containers
 
-    from ..user_engine import user_engine
+    from .user_engine import user_engine
 
     try:
         return [one.home for one in left_containers(user_engine()) if Path(one.folder) == folder]

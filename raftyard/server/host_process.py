@@ -19,11 +19,7 @@ from raftyard.actors.transport.host_table import HostLost, HostTable
 from raftyard.actors.transport.host_transport import HostTransport
 from raftyard.actors.transport.joining import JoinAnswer, Token, ask_to_join, public_key
 
-from ..stop_signals import StopRequest
-from .output import print_line, prints_to_journal
-
 JOIN_S = 60.0
-KNOWN_S = 5.0
 KEYS_KEPT = 1_000
 FORMER_KEPT = 3
 COPY_S = 1.0
@@ -135,18 +131,6 @@ class HostProcess:
         """With which others join that know the secret."""
         token = Token(public_key(self._file.key).encode(), secret)
         return f"raftyard join {self._own.address} --token {token}"
-
-    def announce(self, stop: StopRequest) -> None:
-        """Say how others join, once it is agreed on; with a cluster that has no majority that takes until it has."""
-        until = monotonic() + KNOWN_S
-        while self.table.hosts.find(self.table.me) is None and monotonic() < until:
-            if stop.wait(0.05):
-                return
-        if self.table.hosts.secret:
-            # The journal of systemd may have more readers than the token.
-            secret = self.table.hosts.secret
-            command = "what `raftyard host token` prints" if prints_to_journal() else self.command(secret)
-            print_line(f"to add a host, run there: {command}")
 
     def close(self) -> None:
         """Nothing is sent or received any more."""

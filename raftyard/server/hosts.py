@@ -17,10 +17,10 @@ from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.api.formats.addresses import in_url
 
-from ..errors import Invalid
-from ..setting_values import ALL_ADDRESSES
-from ..settings import Settings, peer_port
-from .output import print_line
+from .errors import CannotStart
+from .notices import Tell, log_notice
+from .setting_values import ALL_ADDRESSES
+from .settings import Settings, peer_port
 
 if TYPE_CHECKING:
     from .host_process import HostProcess
@@ -41,11 +41,11 @@ class Join(NamedTuple):
     token: str
 
 
-class JoinFailed(Invalid):
+class JoinFailed(CannotStart):
     """Why this host is no part of a cluster, in one line that says what to do."""
 
 
-def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder) -> HostsFile:
+def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder, tell: Tell) -> HostsFile:
     """A member is started like a host that joins. Usually that is its first command again, which changes nothing. If
     all hosts have new addresses, the command of one of them says where it is now, and it learns about the others."""
     from raftyard.actors.transport.joining import Token, ask_to_join
@@ -60,7 +60,7 @@ def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder
                 f"{order.address}, use an empty directory with --data; to stay in the current cluster, run raftyard "
                 "serve"
             )
-        print_line(
+        tell(
             f"{data.path} belongs to a cluster with {others or 'no other host'}, and continues there; to join another "
             "one, use an empty directory"
         )
@@ -69,7 +69,7 @@ def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder
     try:
         ask_to_join(order.address, token, own, FOUND_S)
     except errors.RaftyardError as error:
-        print_line(f"{error}; {data.path} already belongs to the cluster, and uses the addresses that it knows")
+        tell(f"{error}; {data.path} already belongs to the cluster, and uses the addresses that it knows")
         return file
     moved = replace(known, address=order.address)
     hosts = tuple([moved if host.id == known.id else host for host in file.hosts.all])
@@ -77,7 +77,7 @@ def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder
 
 
 def open_host(
-    system: Live, settings: Settings, data: DataFolder | None, order: Found | Join | None
+    system: Live, settings: Settings, data: DataFolder | None, order: Found | Join | None, tell: Tell = log_notice
 ) -> HostProcess | None:
     """This process as a host, if its data or the order says that it is one. Raises JoinFailed."""
     try:
@@ -128,7 +128,7 @@ def open_host(
             f"{data.path} has not joined its cluster yet; run the raftyard join command again, or delete the directory"
         )
     if file.hosts.all and file.hosts.find(file.id) is None:
-        print_line(f"{data.path} belongs to a host that was removed from its cluster; to join again, use an empty one")
+        tell(f"{data.path} belongs to a host that was removed from its cluster; to join again, use an empty one")
     own = HostRecord(
         id=file.id,
         address=f"{in_url(settings.default_host)}:{peer_port(settings)}",
@@ -140,7 +140,7 @@ def open_host(
     host = None
     try:
         if is_member and isinstance(order, Join):
-            file = _found_again(file, order, own, data)
+            file = _found_again(file, order, own, data, tell)
         host = HostProcess(system, data, file, own)
         host.table.first_port = settings.node_port or settings.port + 1
         if not is_member and isinstance(order, Join):

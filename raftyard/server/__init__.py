@@ -1,0 +1,1 @@
+"""Assembles a server from its settings: the actors, the runtimes and the web server."""
