@@ -32,6 +32,7 @@ if [ -e "$folder" ]; then
     rm -rf "$damaged"
     mv "$folder" "$damaged"
 fi
+code=0
 trap 'code=$?; [ "$code" = 0 ] || undo; exit "$code"' EXIT
 trap 'exit 1' INT TERM HUP
 mkdir -p "$folder"

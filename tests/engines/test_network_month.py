@@ -153,9 +153,10 @@ def test_the_real_shop_with_standbys_loses_the_host_of_its_primary(
 @only_in_full
 @pytest.mark.campaign
 @pytest.mark.live
-def test_an_upgrade_with_the_real_shop_loses_no_request(shop_hosts: list[Host], tmp_path: Path) -> None:
-    old = released_command("9366b918", tmp_path)
-    # That version cannot serve domains on all addresses of a machine with IPv6.
+@pytest.mark.parametrize("release", ["9366b918", "13b3035b"])
+def test_an_upgrade_with_the_real_shop_loses_no_request(shop_hosts: list[Host], tmp_path: Path, release: str) -> None:
+    old = released_command(release, tmp_path)
+    # 9366b918 cannot serve domains on all addresses of a machine with IPv6.
     cluster = SharedCluster(shop_hosts, program=old, PUBLISH_HOST="", ALLOW_MOUNTS=str(tmp_path / "backups"))
     with closing(Shop(cluster, DJANGO, tmp_path)) as shop:
         before, nodes = shop.containers(), [shop.node(host) for host in shop_hosts]
