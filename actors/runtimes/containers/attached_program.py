@@ -5,12 +5,12 @@ from __future__ import annotations
 
 import base64
 import io
-import socket
 import zipfile
 from struct import Struct
 from typing import Any
 
 from ..mirror_program import SOURCE, Role
+from .client.sdk_internals import unwrap_socket
 
 PYTHON = "/usr/bin/python3"
 _HEAD = Struct(">4xI")
@@ -39,7 +39,7 @@ class AttachedConnection:
 
     def __init__(self, client: Any, id: str) -> None:
         attached = client.attach_socket(id, {"stdin": 1, "stdout": 1, "stream": 1})
-        self._socket: socket.socket = getattr(attached, "_sock", attached)
+        self._socket = unwrap_socket(attached)
         self._attached = attached
         self._head = b""
         self._left = 0

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import secrets
 import signal as signals
-import ssl
 import struct
 from contextlib import suppress
 from typing import Any
@@ -15,6 +14,7 @@ from ...channels.transfer import CannotRun, SocketStream, standard_output
 from ...interface import EngineRefused
 from ...reasons import signal_number
 from ..client.api import EngineApi, EngineFailure
+from ..client.sdk_internals import take_buffered_bytes, unwrap_socket
 from .signals import send_to_exec
 
 _HEAD = struct.Struct(">BxxxL")
@@ -97,15 +97,9 @@ def _refusal(reason: str) -> EngineRefused:
 
 def _stream(connection: Any) -> SocketStream:
     """The connection of a response, whose reader may have read more than its headers."""
-    response = getattr(connection, "_response", None)
-    plain = getattr(connection, "_sock", connection)
+    plain = unwrap_socket(connection)
     plain.setblocking(False)
-    read = b""
-    if response is not None:
-        reader = response.raw._fp.fp
-        with suppress(ssl.SSLWantReadError):  # Nothing was read yet.
-            read = reader.read1(len(reader.peek()))
-    return SocketStream(plain, read)
+    return SocketStream(plain, take_buffered_bytes(connection))
 
 
 class _Frames:

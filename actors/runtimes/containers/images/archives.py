@@ -13,6 +13,7 @@ from typing import Any
 from ....programs.mirror.frames import CHUNK
 from ...interface import EngineAway, EngineRefused
 from ..client.api import EngineApi, EngineFailure
+from ..client.sdk_internals import read_json_lines, request
 from .layers import emptied, layers_of, shared_files
 
 _ID = re.compile("sha256:[0-9a-f]{64}")
@@ -87,8 +88,7 @@ class ImageReader(_Archive):
 
     @contextmanager
     def _saved(self, client: Any) -> Iterator[Any]:
-        with client._get(client._url("/images/{0}/get", self._id), stream=True, timeout=_TIMEOUT_S) as answer:
-            client._raise_for_status(answer)
+        with request(client, "GET", "/images/{}/get", self._id, stream=True, timeout=_TIMEOUT_S) as answer:
             yield answer
 
     def write(self, data: bytes) -> None:
@@ -113,11 +113,9 @@ class ImageWriter(_Archive):
         super().__init__(api, self._load)
 
     def _load(self, client: Any) -> None:
-        url = client._url("/images/load")
-        with client._post(url, data=self._archive(), stream=True, timeout=_TIMEOUT_S) as answer:
-            client._raise_for_status(answer)
+        with request(client, "POST", "/images/load", data=self._archive(), stream=True, timeout=_TIMEOUT_S) as answer:
             id = ""
-            for line in client._stream_helper(answer, decode=True):
+            for line in read_json_lines(client, answer):
                 if line.get("error"):
                     raise EngineRefused(str(line["error"]))
                 loaded = _ID.search(line.get("stream", ""))

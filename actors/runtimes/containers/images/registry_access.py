@@ -8,6 +8,7 @@ from typing import Any
 from ....state.values.registry_logins import DOCKER_HUB, RegistryLogin
 from ...interface import EngineRefused
 from ..client.sdk import sdk
+from ..client.sdk_internals import request
 
 _CHECK_S = 35.0
 
@@ -31,7 +32,8 @@ def check_login(client: Any, login: RegistryLogin) -> None:
     address = "https://index.docker.io/v1/" if login.registry == DOCKER_HUB else login.registry
     body = {"username": login.username, "password": login.password, "serveraddress": address}
     try:
-        client._result(client._post_json(client._url("/auth"), data=body, timeout=_CHECK_S), json=True)
+        with request(client, "POST", "/auth", json=body, timeout=_CHECK_S):
+            return
     except sdk("docker.errors").APIError as error:
         # Podman can be configured to pull from registries without TLS, but never checks logins there.
         if "HTTP response to HTTPS client" not in str(error):

@@ -14,6 +14,7 @@ from ....state.specs.service import ServiceSpec
 from ....state.values.registry_logins import RegistryLogin
 from ...interface import DesiredReplica, EngineRefused, ImageHere, PullProgress, WantedImage
 from ..client.api import EngineApi, EngineFailure, refusing
+from ..client.sdk_internals import forget_logins
 from ..request_body import image_healthcheck
 from ..volumes.anonymous import anonymous_mounts
 from .archives import ImageReader, ImageWriter
@@ -268,7 +269,7 @@ class Images:
         try:
             with self._api.client() as client:
                 if login is None:
-                    client._auth_configs = None  # Otherwise, the SDK sends the credentials from its start.
+                    forget_logins(client)
                 for line in client.pull(
                     name, tag, stream=True, decode=True, auth_config=login, platform=platform or None
                 ):

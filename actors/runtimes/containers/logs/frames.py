@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from ...interface import OutputLine
+from ..client.sdk_internals import request
 
 _SECOND = 1_000_000_000
 _PIECE_BYTES = 16 << 10
@@ -86,20 +87,12 @@ def _last_lines(client: Any, id: str, since_ns: int, tail: int | None, has_ended
 
 
 def _fetch(client: Any, id: str, since_ns: int, tail: int | None) -> list[Piece]:
-    answer = client.get(
-        f"{client.base_url}/v{client.api_version}/containers/{id}/logs",
-        params={
-            "stdout": 1,
-            "stderr": 1,
-            "timestamps": 1,
-            "since": since_ns // _SECOND,
-            "tail": "all" if tail is None else tail,
-        },
-        timeout=client.timeout,
-    )
-    client._raise_for_status(answer)
+    wanted = {"stdout": 1, "stderr": 1, "timestamps": 1, "since": since_ns // _SECOND}
+    params = {**wanted, "tail": "all" if tail is None else tail}
+    with request(client, "GET", "/containers/{}/logs", id, params=params) as answer:
+        content = answer.content
     found: list[Piece] = []
-    for is_error, text in _frames(answer.content):
+    for is_error, text in _frames(content):
         *rows, rest = text.split(b"\n")
         for row in rows:
             found += _pieces(row, is_error, is_whole=True)

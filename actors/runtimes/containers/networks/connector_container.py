@@ -30,6 +30,7 @@ from ....storage.durable_files import PUBLIC, replace_file
 from ...interface import EngineConflict, EngineRefused
 from ...oom_scores import protection
 from ..client.api import EngineApi, EngineFailure
+from ..client.sdk_internals import read_last_output
 from ..helper_containers import HelperContainers, ensure_image
 from . import connector_request
 from .connector_request import ADDRESSES, FOLDER, LABEL, RANKS, program_of
@@ -106,10 +107,7 @@ class ConnectorContainer:
     def report(self) -> ConnectorReport:
         """What it says about itself."""
         with self._api.client() as client:
-            # `logs` of the SDK would also inspect the container, to learn that it has no terminal.
-            url = client._url("/containers/{0}/logs", self._name)
-            answer = client._get(url, params={"stdout": 1, "stderr": 1, "tail": 1})
-            lines = client._get_result_tty(False, answer, False).decode(errors="replace").splitlines()
+            lines = read_last_output(client, self._name).decode(errors="replace").splitlines()
         try:
             return msgspec.json.decode(lines[-1], type=ConnectorReport) if lines else ConnectorReport()
         except msgspec.DecodeError:

@@ -1,0 +1,49 @@
+"""Calls that need private members of the docker SDK. setup.cfg therefore bounds its version."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
+
+
+@contextmanager
+def request(client: Any, method: str, path: str, *names: str, **options: Any) -> Iterator[Any]:
+    """Send a request for which the SDK has no suitable method. `names` fill the `{}` of the path, and `options` are
+    passed to requests. Raises the SDK's errors."""
+    with client.request(method, client._url(path, *names), **{"timeout": client.timeout, **options}) as response:
+        client._raise_for_status(response)
+        yield response
+
+
+def read_json_lines(client: Any, response: Any) -> Iterator[Any]:
+    """Decode the progress messages of a streamed response."""
+    yield from client._stream_helper(response, decode=True)
+
+
+def read_last_output(client: Any, container: str) -> bytes:
+    """Read the last line of a container without a terminal. The SDK's `logs` would inspect the container first."""
+    with request(client, "GET", "/containers/{}/logs", container, params={"stdout": 1, "stderr": 1, "tail": 1}) as logs:
+        return bytes(client._get_result_tty(False, logs, False))
+
+
+def forget_logins(client: Any) -> None:
+    """Keep the SDK from sending the credentials that it read when it started."""
+    client._auth_configs = None
+
+
+def unwrap_socket(connection: Any) -> socket.socket:
+    """Return the socket of a connection that is attached to a container or a command."""
+    plain: socket.socket = getattr(connection, "_sock", connection)
+    return plain
+
+
+def take_buffered_bytes(connection: Any) -> bytes:
+    """Return what was read from an attached connection together with its headers. Its socket must not block."""
+    if (response := getattr(connection, "_response", None)) is not None:
+        reader = response.raw._fp.fp
+        with suppress(ssl.SSLWantReadError):  # Nothing was read yet.
+            return bytes(reader.read1(len(reader.peek())))
+    return b""
