@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 import click
 import msgspec
 
+from raftyard.actors.runtimes.shell_scripts import read_script
 from raftyard.api.client import Client
 
 from ..errors import Failed
@@ -28,13 +29,8 @@ if TYPE_CHECKING:
 
 IMAGE = "busybox:1"
 _START_S = 300
-_MARK = ".raftyard-import"
-"""In a volume while it is filled. Only such a volume is ever cleared."""
 _HAS_DATA = 3
-_PREPARE = f"""cd /import || exit 1
-[ -e {_MARK} ] || [ -z "$(ls -A)" ] || exit {_HAS_DATA}
-touch {_MARK} && find . -mindepth 1 -maxdepth 1 ! -name {_MARK} -exec rm -rf {{}} +"""
-_FINISH = f"sync -f /import && rm /import/{_MARK} && sync /import"
+_STEP = ("sh", "-c", read_script(__file__, "volume_import.sh"), "sh")
 
 
 def importer_of(volume: str) -> str:
@@ -65,7 +61,7 @@ def import_directories(
 
 def _copy(client: Client, task: int, volume: str, directory: str, listing: Mapping[str, object]) -> None:
     again = "run the command again"
-    code = exit_code_of(client, task, "sh", "-c", _PREPARE)
+    code = exit_code_of(client, task, *_STEP, "prepare")
     if code == _HAS_DATA:
         client.delete(importer_of(volume))
         raise Failed(f"{volume} already has data, and was not changed; to deploy with that data, {again}")
@@ -79,7 +75,7 @@ def _copy(client: Client, task: int, volume: str, directory: str, listing: Mappi
         raise Failed(f"{directory} cannot be copied: {error}; correct that, and {again}") from None
     if _listing(directory) != listing:
         raise Failed(f"{directory} changed while it was being copied; stop what writes to it, and {again}")
-    if exit_code_of(client, task, "sh", "-c", _FINISH):
+    if exit_code_of(client, task, *_STEP, "finish"):
         raise Failed(f"{volume} could not be written to the disk of its host; free some space, and {again}")
 
 

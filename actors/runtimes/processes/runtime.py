@@ -69,6 +69,7 @@ from ..oom_scores import unprotected
 from ..output_store import LINES, OUTPUT, OutputStore
 from ..process_table import ProcessId, group_usage
 from ..reasons import problem_of, signal_number, why_ended
+from ..shell_scripts import read_script
 from .background import BackgroundCommand
 from .commands import ProcessCommand, kill_marked
 from .launch_spec import MARK, Launch, hosts_file, launch_of, place_files, refuse_what_needs_a_container
@@ -77,13 +78,7 @@ from .no_images import NoImages
 from .own_hosts import with_hosts
 from .volume_folders import VolumeFolders, VolumeUser
 
-_SHIM = """trap : TERM INT HUP
-/bin/sh -c '{ read -r stat </proc/$$/stat; read -r boot </proc/sys/kernel/random/boot_id; } 2>/dev/null
-printf "%s\\n" "$$" "$stat" "$boot" >pid; cd "$0" && exec "$@"' "$0" "$@" </dev/null
-echo $? >exit; echo 1<>../ended; trap "" TERM; kill -TERM 0; sleep 1; kill -KILL 0"""
-"""The process runs in the foreground of the shell, because it would ignore SIGINT in the background. Its remaining
-child processes end with it. A signal to stop the replica is sent only to the process, otherwise its exit code would
-be lost."""
+_SHIM = read_script(__file__, "shim.sh")
 _PORTS = range(20_000, 30_000)
 """Below those of published ports (`free_ports.py`), and those that the system uses for outgoing connections."""
 _PATIENCE_S = 5.0

@@ -10,6 +10,7 @@ import msgspec
 
 from ...state.values.volume_backups import EMPTY, Snapshot
 from ..interface import EngineRefused
+from ..shell_scripts import read_script
 from . import output, retention
 from .commands import FINISHING, PAUSED, TRANSFER, Limit, Result
 from .repository import MOST_FORGOTTEN, Repository
@@ -19,14 +20,7 @@ MOST_EARLY_COPIES = 3
 """Before a pause, the data is copied until that is quick, so that little is left to copy during the pause."""
 _SYNC = Limit(total_s=15 * 60, idle_s=15 * 60, stuck_s=5 * 60, is_blind=True)
 
-# A history is the life of one directory, identified by when it was created, or else by its inode. The size counts even
-# if files disappear meanwhile.
-_MEASURE = r"""
-born=$(stat -c %W "$DATA") || exit 1
-case $born in 0 | *[!0-9]*) born=$(stat -c i%i "$DATA") ;; *) born=$(stat -c %.3W "$DATA") ;; esac
-[ -n "$(ls -A "$DATA")" ] || born=$1
-echo "$born $(du -sm "$DATA" 2>/dev/null | cut -f 1)"
-"""
+_MEASURE = read_script(__file__, "measure.sh")
 
 
 class _Pack(msgspec.Struct):

@@ -16,8 +16,7 @@ STALE_MS = 31 * 60_000
 """restic renews its locks every five minutes, and regards them as stale after thirty."""
 MOST_FORGOTTEN = 2_000
 """The number of snapshots that are deleted at once. The next backup deletes more."""
-_RESTIC = 'command -v restic >/dev/null || exit 127; exec restic "$@" 3>&2'
-"""Descriptor 3 is for the errors of ssh, as ssh.py explains."""
+_RESTIC = 'command -v restic >/dev/null || exit 127; exec restic "$@"'
 _INSTALL = f"restic is not installed here; install version {OLDEST} or newer, for example with: apt install restic"
 
 
@@ -42,6 +41,7 @@ class Repository:
     def script(self, text: str, what: str, *words: str, limit: Limit = TRANSFER) -> Result:
         """Run a script of the shell, with the directory of the volume in $DATA."""
         variables = self.variables | {"DATA": self.place.data}
+        text = f"exec 3>&2\n{text}"  # For the errors of ssh, as set_up_ssh.sh explains.
         try:
             return finish(self.place.start(("sh", "-c", text, "sh", *words), variables), what, limit, self.task.control)
         except TimeIsUp as error:

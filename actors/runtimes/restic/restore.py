@@ -12,6 +12,7 @@ import msgspec
 
 from ...state.values.volume_backups import Snapshot
 from ..interface import EngineConflict, EngineRefused
+from ..shell_scripts import read_script
 from . import output
 from .backup import add_snapshot
 from .commands import CANCELLED, FINISHING
@@ -19,48 +20,7 @@ from .repository import Repository
 
 SPARE_MIB = 64
 
-_NAMES = r"""
-set -eu
-new=$DATA/.raftyard-new old=$DATA/.raftyard-old moved=$DATA/.raftyard-moved path=$DATA/.raftyard-new/.raftyard-path
-"""
-# After an attempt that has failed, replicas may have written.
-_BEGIN = r"""
-if [ -e "$old" ] || [ -e "$moved" ]; then echo replacing; else rm -rf "$new"; df -m --output=avail "$DATA"; fi
-"""
-# New files must not inherit the default ACL or the group of the present directory.
-_DOWNLOAD = r"""
-plain=$(mktemp -d) id=$1 source=$2
-shift 2
-mkdir "$new" && cp -r --attributes-only --preserve=mode "$plain/." "$new" && rmdir "$plain"
-restic restore "$id" --quiet --no-lock --target "$new" "$@" >/dev/null
-[ -d "$new$source" ] || { echo "the backup contains no directory" >&2; exit 1; }
-printf %s "$source" >"$path"
-touch -r "$new$source" "$new/.raftyard-time"
-sync -f "$new"
-"""
-_REPLACE = r"""
-entries() {
-    find "$1" -mindepth 1 -maxdepth 1 ! -name .raftyard-new ! -name .raftyard-old ! -name .raftyard-moved \
-        -exec mv -t "$2" {} +
-}
-if [ ! -e "$moved" ]; then
-    mkdir -p "$old"
-    entries "$DATA" "$old"
-    touch "$moved"
-fi
-time=$(stat -c %y "$new/.raftyard-time" 2>/dev/null) || time=now
-if [ -e "$path" ] && from=$new$(cat "$path") && [ -e "$from" ]; then
-    entries "$from" "$DATA"
-    rm -rf "$from"/.raftyard-*
-    chown --reference "$from" "$DATA"
-    cp -a --attributes-only "$from/." "$DATA"
-fi
-sync -f "$DATA"
-rm -rf "$new" "$old"
-rm "$moved"
-touch -d "$time" "$DATA"
-sync -f "$DATA"
-"""
+_STEPS = read_script(__file__, "restore.sh")
 
 
 class _Size(msgspec.Struct):
@@ -69,7 +29,7 @@ class _Size(msgspec.Struct):
 
 def _free_mib(repository: Repository) -> int | None:
     """The free space of the volume. None if an earlier attempt has begun to replace the data."""
-    words = repository.checked(repository.script(_NAMES + _BEGIN, "preparing the volume", limit=FINISHING)).split()
+    words = repository.checked(repository.script(_STEPS, "preparing the volume", "begin", limit=FINISHING)).split()
     return None if words == ["replacing"] else int(words[-1])
 
 
@@ -80,11 +40,11 @@ def restore(repository: Repository) -> tuple[Snapshot, ...] | None:
         try:
             _fetch(repository, free_mib)
         except (EngineConflict, EngineRefused):
-            repository.script(_NAMES + 'rm -rf "$new"', "cleaning up", limit=FINISHING)
+            repository.script(_STEPS, "cleaning up", "discard_download", limit=FINISHING)
             raise
     repository.task.control.is_replacing = True
     try:
-        repository.checked(repository.script(_NAMES + _REPLACE, "replacing the data", limit=FINISHING))
+        repository.checked(repository.script(_STEPS, "replacing the data", "replace_data", limit=FINISHING))
     except EngineRefused as error:
         raise EngineConflict(f"{error}; the data is incomplete until this succeeds") from None
     with suppress(EngineRefused):
@@ -108,7 +68,7 @@ def _fetch(repository: Repository, free_mib: int) -> None:
     except EngineRefused as error:
         raise EngineRefused(f"the present data could not be backed up first: {error}") from None
     words = found[0].id, found[0].paths[0], *options
-    repository.checked(repository.script(_NAMES + _DOWNLOAD, "the download", *words))
+    repository.checked(repository.script(_STEPS, "the download", "download", *words))
 
 
 def _needs(repository: Repository, backup: output.Stored) -> tuple[int, tuple[str, ...]]:
