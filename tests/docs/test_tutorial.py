@@ -17,7 +17,6 @@ PAGES = {
         "docs/break-a-cluster.md",
         "docs/volumes.md",
         "docs/backups.md",
-        "docs/backup-settings.md",
         "docs/data-directory.md",
     ),
 }
