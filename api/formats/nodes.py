@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from functools import cache
-from importlib.metadata import version
 from typing import Any
 
 from raftyard.actors import requests as m
 from raftyard.actors.responses import Connections, MachineList, NodeDetail, NodeList
+from raftyard.build import build_version
 
 from ..errors import Invalid
 from ..schemas import CountView, MajorityView, NewPeer, RemoveNode
@@ -60,10 +59,5 @@ def with_version(machines: MachineList) -> MachineList:
     """A single process has no record of a host, which would contain its version."""
     for machine in machines["results"]:
         if machine["is_here"] and not machine["version"]:
-            machine["version"] = _own_version()
+            machine["version"] = build_version()
     return machines
-
-
-@cache
-def _own_version() -> str:
-    return version("raftyard")

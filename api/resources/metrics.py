@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from importlib.metadata import version
 from typing import TYPE_CHECKING
 
 from prometheus_client import core, generate_latest  # type: ignore[import-not-found, unused-ignore]
+
+from raftyard.build import build_version
 
 if TYPE_CHECKING:
     from ..interface import HostMetrics
@@ -52,7 +53,7 @@ class _Collector:
 
     def collect(self) -> Iterator[core.Metric]:
         """All metrics, for the library."""
-        yield _gauge("build_info", "The version of Raftyard.", ("version",), [((version("raftyard"),), 1)])
+        yield _gauge("build_info", "The version of Raftyard.", ("version",), [((build_version(),), 1)])
         yield from self._cluster()
         yield from self._databases()
         yield from self._replicas()

@@ -1,4 +1,4 @@
-"""`raftyard backup` and `raftyard restore`: all data as a single file, and back into an empty directory.
+"""`raftyard backup` and `raftyard restore`: the cluster's state as a single file, and back into an empty directory.
 
 The storage of each node is copied separately while the program runs, so the copies are from slightly different
 moments. Restored as they are, they could contradict each other: a node could vote twice in a term that another copy
@@ -13,7 +13,6 @@ import sqlite3
 import zipfile
 import zlib
 from datetime import UTC, datetime
-from importlib.metadata import version
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
@@ -32,6 +31,7 @@ from raftyard.actors.storage.folder import ClusterFolder, DataFolder, HomeFile, 
 from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.actors.storage.sqlite import SqliteStorage, copy_storage
 from raftyard.api.calling.http_client import NoServer
+from raftyard.build import build_version
 from raftyard.server import plain_http
 
 from ..client.connection import connect
@@ -179,7 +179,7 @@ def _write(
 ) -> None:
     contents = _Contents(
         format=format if cipher is None else ENCRYPTED_FORMAT,
-        raftyard=version("raftyard"),
+        raftyard=build_version(),
         made_at=datetime.now(UTC).isoformat(timespec="seconds"),
         clusters=tuple(home for home, _ in copies),
         key="" if cipher is None else cipher.id,

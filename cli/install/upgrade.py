@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
-from importlib.metadata import version
 
 import click
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.api.client import Client
+from raftyard.build import build_version
 
 from ..client.server_address import is_here
 from ..errors import Failed
@@ -46,7 +46,7 @@ def upgrade_hosts(client: Client, user: str | None) -> None:
         )
     before = _problems(client)
     for host in hosts:
-        click.echo(f"{_address(host)}: preparing Raftyard {version('raftyard')}")
+        click.echo(f"{_address(host)}: preparing Raftyard {build_version()}")
         if is_here(_address(host)):
             prepare_program()
         else:
@@ -107,7 +107,7 @@ def _wait_until_well(client: Client, host: Answer, before: dict[tuple[str, str],
     def is_well() -> bool:
         new[:] = [problem for key, problem in _problems(client).items() if key not in before]
         shown = next((one for one in client.ask("GET", "hosts")["results"] if one["id"] == host["id"]), None)
-        return not new and shown is not None and shown["version"] == version("raftyard")
+        return not new and shown is not None and shown["version"] == build_version()
 
     if not _until(is_well):
         report = "\n".join([line for problem in new for line in described(problem)])

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from base64 import urlsafe_b64encode
-from collections.abc import Iterator
 from hashlib import sha256
 from importlib.metadata import distribution
-from importlib.util import find_spec
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
-_PACKAGES = ("raftyard", "raftyard.actors", "raftyard.api", "raftyard.cli")
-"""In a clone, these are separate folders."""
+from raftyard.build import read_program_files
+
 _METADATA = {
     "METADATA": "METADATA",
     "PKG-INFO": "METADATA",
@@ -26,7 +24,7 @@ def pack_wheel(folder: Path) -> Path:
     """Write the wheel to this folder. Equal programs make equal files."""
     installed = distribution("raftyard")
     name = f"raftyard-{installed.version}"
-    contents = dict(_program())
+    contents = dict(read_program_files())
     for here, there in _METADATA.items():
         if text := installed.read_text(here):
             contents[f"{name}.dist-info/{there}"] = text.encode()
@@ -40,18 +38,6 @@ def pack_wheel(folder: Path) -> Path:
             # Without the time of the file.
             packed.writestr(ZipInfo(path), data, ZIP_DEFLATED)
     return file
-
-
-def _program() -> Iterator[tuple[str, bytes]]:
-    """The files of all packages, by their paths after the installation."""
-    for package in _PACKAGES:
-        spec = find_spec(package)
-        assert spec is not None and spec.submodule_search_locations
-        folder = Path(next(iter(spec.submodule_search_locations)))
-        for file in folder.rglob("*"):
-            path = file.relative_to(folder)
-            if file.is_file() and "__pycache__" not in path.parts and not path.name.startswith("."):
-                yield f"{package.replace('.', '/')}/{path.as_posix()}", file.read_bytes()
 
 
 def _digest(data: bytes) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from importlib.metadata import version
 from secrets import token_hex
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -16,6 +15,7 @@ from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.api.formats.addresses import in_url
+from raftyard.build import build_version
 
 from .errors import CannotStart
 from .notices import Tell, log_notice
@@ -120,7 +120,7 @@ def open_host(
         newest = max(file.hosts.all, key=lambda host: host.rules).version
         raise JoinFailed(
             f"incompatible version: {data.path} belongs to a cluster that requires a newer version than Raftyard "
-            f"{version('raftyard')}; install the version of its other hosts, {newest}"
+            f"{build_version()}; install the version of its other hosts, {newest}"
         )
     is_member = bool(file.hosts.founder)
     if not is_member and not isinstance(order, Join):
@@ -134,7 +134,7 @@ def open_host(
         address=f"{in_url(settings.default_host)}:{peer_port(settings)}",
         key=public_key(file.key),
         api=f"{in_url(settings.default_host)}:{settings.port}",
-        version=version("raftyard"),
+        version=build_version(),
         rules=RULES,
     )
     host = None

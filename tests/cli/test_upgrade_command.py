@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from importlib.metadata import version
 from typing import Any
 
 import pytest
 
+from raftyard.build import build_version
 from raftyard.cli.errors import Failed
 from raftyard.cli.install import upgrade
 
@@ -61,7 +61,7 @@ class Cluster:
         assert self.availability == {"node_0": "active" if self.newer else "pause", "node_1": "drain"}
         address = destination.rpartition("@")[2]
         self.done.append(f"restart {destination}")
-        self.versions[address] = version("raftyard")
+        self.versions[address] = build_version()
         if address in self.after_upgrade:
             self.problems.append(self.after_upgrade[address])
 
@@ -98,6 +98,14 @@ def test_it_stops_at_a_host_that_is_not_well(monkeypatch: pytest.MonkeyPatch) ->
         run(monkeypatch, cluster)
     assert cluster.done[-1] == "restart root@203.0.113.1"
     assert cluster.availability == {"node_0": "active", "node_1": "drain"}
+
+
+def test_it_stops_at_a_host_that_still_runs_another_build_of_this_release(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = Cluster()
+    cluster.versions["203.0.113.1"] = build_version().partition("+")[0] + "+00000000"
+    monkeypatch.setattr(cluster, "install", lambda *_: None)
+    with pytest.raises(Failed, match="it does not show the new version"):
+        run(monkeypatch, cluster)
 
 
 def test_it_does_not_begin_while_a_node_is_down(monkeypatch: pytest.MonkeyPatch) -> None:

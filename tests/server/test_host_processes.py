@@ -191,7 +191,7 @@ def test_processes_are_upgraded_one_after_the_other_while_clients_go_on(hosts: H
     def has_everything(yard: Yard) -> bool:
         versions = [host["version"] for host in yard.get("/clusters/0/hosts").body["results"]]
         found = [yard.get(f"/clusters/0/services/{name}").status == 200 for name in acknowledged]
-        return versions == ["99.0"] * 3 and all(found)
+        return [version.partition("+")[0] for version in versions] == ["99.0"] * 3 and all(found)
 
     for yard in hosts.yards.values():
         until(lambda yard=yard: has_everything(yard))  # type: ignore[misc]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 from .loop import Loop
 from .traffic import Traffic
@@ -32,16 +32,6 @@ _AVOID_S = 2.0
 """For this long, a replica that could not be reached is tried last."""
 LEAVE_S = 10.0
 """How long a replica that will be stopped may take to finish its requests. Then it counts as done."""
-
-
-class ClientSession(Protocol):
-    """A client with its replica, for either protocol."""
-
-    def is_busy(self) -> bool:
-        """Whether the replica still has to answer something."""
-        ...
-
-    def close(self) -> None: ...
 
 
 class Replica:
