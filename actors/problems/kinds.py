@@ -248,6 +248,9 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard volume backups {volume}",
         fails_after_s=0,
     ),
+    "volume-in-use": Kind(
+        severity="error", sentence="{service} cannot start: {problem}.", command=INSPECT, fails_after_s=10
+    ),
     "volume-undecided": Kind(
         severity="error",
         sentence="{replicas} cannot start: the volume {volume} has different data {where}.",

@@ -16,6 +16,7 @@ from ..state.tables import restarts
 from ..state.tables.exit_history import Exit
 from ..state.tables.node_filters import NO_RUNTIME
 from ..state.tables.tasks import Tasks
+from ..state.tasks.notices import BROKEN_CHECK, OTHER_WRITER
 from ..state.values.records import ServiceRecord
 from ..state.values.task_states import TaskState
 from ..state.volumes.problems import DataProblem
@@ -72,6 +73,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """Why replicas do not run where they should, although all run."""
     data: DataProblem | None = None
     """What is wrong with its volumes."""
+    other_writer: str = ""
+    """Who writes to the data for which a replica waits, and what to do, separated by semicolons."""
     image_problem: str = ""
     """Why a deployment has not found out whether there is a newer image."""
 
@@ -197,6 +200,13 @@ def _data(service: ServiceFacts) -> Found:
     )
 
 
+def _other_writer(service: ServiceFacts) -> Found:
+    if not service.other_writer:
+        return None
+    what, *advice = service.other_writer.split("; ")
+    return problem("volume-in-use", service=service.name, problem=what, reason=" ".join(map(sentence, advice)))
+
+
 def _waits_for_node(data: DataProblem, other: str) -> str:
     """A host that is away usually returns with its data, so what discards data comes last."""
     volume = quote(data.volume)
@@ -238,6 +248,7 @@ def _image(service: ServiceFacts) -> Found:
 
 
 FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
+    _other_writer,
     _update,
     _start,
     _loop,
@@ -307,7 +318,8 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         has_clients=bool(record.spec.ports or record.spec.domains),
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,
         runs_once=record.spec.restart.condition == "none" and not record.spec.is_job,
-        broken_check=state.broken_check(name),
+        broken_check=state.notice_about(name, BROKEN_CHECK),
+        other_writer=state.notice_about(name, OTHER_WRITER),
     )
     facts = _with_ends(facts, state, record, now_ms)
     if record.spec.volumes or record.has_volumes:

@@ -112,6 +112,7 @@ def _replicas(
             siblings=template.siblings,
             domain_ports=template.domain_ports,
             is_job=template.is_job,
+            allowed_writers=template.allowed_writers,
         )
         for offset in range(run.count)
     ]

@@ -19,6 +19,7 @@ from ..state.specs.containers import Healthcheck
 from ..state.specs.service import ServiceSpec
 from ..state.values.registry_logins import RegistryLogin
 from ..state.values.volume_backups import BackupJobKind, Snapshot, SshKey
+from ..state.values.volume_sharing import AllowedWriters
 
 if TYPE_CHECKING:
     from .channel_buffers import ChannelBuffers
@@ -63,6 +64,8 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     domain_ports: tuple[int, ...] = ()
     """See `Template`."""
     is_job: bool = False
+    allowed_writers: tuple[AllowedWriters, ...] = ()
+    """See `Template`."""
 
     @property
     def service_version(self) -> tuple[str, str, int]:
@@ -238,6 +241,24 @@ class NamedVolume(msgspec.Struct, frozen=True, kw_only=True):
     created_s: float | None = None
     size_mib: int | None = None
     users: tuple[str, ...] = ()
+
+
+class DataMount(msgspec.Struct, frozen=True):
+    """The engine's name of a volume, or a directory of the host, and its path in a replica. Without a `target`, it
+    stands for all of that data, as when it is copied."""
+
+    source: str
+    target: str = ""
+
+
+class VolumeWriter(msgspec.Struct, frozen=True, kw_only=True):
+    """A running container or process, with the data to which it can write. Only replicas have a `key`."""
+
+    name: str
+    mounts: tuple[DataMount, ...]
+    key: ReplicaKey | None = None
+    service: str = ""
+    stack: str = ""
 
 
 class DirectoryState(msgspec.Struct, frozen=True, kw_only=True):
@@ -467,6 +488,10 @@ class RuntimeVolumes(Protocol):
 
     def measured(self) -> tuple[NamedVolume, ...]:
         """All named volumes with everything that is known of them. Measuring their sizes can take seconds."""
+        ...
+
+    def writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
+        """Find who can write to this data right now, whoever started them. Each has the `mounts` that it affects."""
         ...
 
     def remove(self, name: str) -> None:

@@ -106,3 +106,5 @@ class Rules(IntEnum):
 
     REMOVALS_CAN_BE_UNDONE = 11
     """The definition and the anonymous volumes of a removed service are kept for seven days."""
+    WRITERS_ARE_CHECKED = 11
+    """Services record when the user has given them their volumes (`volumes/sharing.py`)."""

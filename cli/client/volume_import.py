@@ -123,7 +123,9 @@ def _importer_spec(
         users = [spec for spec in specs if not spec.is_global and together.keys() & _mounts(spec, stack).keys()]
         together |= {name: mount for spec in users for name, mount in _mounts(spec, stack).items()}
     others = [
-        msgspec.structs.replace(mount, source=name if mount.type == "volume" else mount.source, target=f"/others/{i}")
+        msgspec.structs.replace(
+            mount, source=name if mount.type == "volume" else mount.source, target=f"/others/{i}", shared=True
+        )
         for i, (name, mount) in enumerate(together.items())
         if mount is not None and name != volume and name in existing
     ]

@@ -41,6 +41,7 @@ from ..images.engine_images import EngineImages
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 from ..volumes.engine_volumes import EngineVolumes
+from ..volumes.writer_checks import WriterChecks
 from .cleanup import Cleanup
 from .members import EngineMembers
 from .monitor import ReplicaMonitor
@@ -103,6 +104,7 @@ class Engine(Actor):
         self._last_output = LastOutput()
         self._images = EngineImages(self)
         self._volumes = EngineVolumes(self)
+        self._writers = WriterChecks(self)
         self._members = EngineMembers(self)
         self._ports = EnginePorts(self)
         self._monitor = ReplicaMonitor(self, self._volumes.pauses, self._members.has_served)
@@ -329,10 +331,8 @@ class Engine(Actor):
 
     def _call(self, call: EngineCall, one: ObservedReplica | None) -> None:
         self._busy[call.key] = self._touched[call.key] = None
-        if one is None:
-            self._create(self.table.wanted[call.key])
-        elif call.kind == "start":
-            self.calls.run(Runtime.start, one.id, lane="call", then=self._when_done(one, "start"))
+        if one is None or call.kind == "start":
+            self._start_replica(self.table.wanted[call.key], one)
         elif call.kind == "remove":
             self._remove(one)
         elif one.id in self._deadlines:
@@ -341,6 +341,21 @@ class Engine(Actor):
             self._deadlines[one.id] = self.context.now_ns() + ns_from_s(one.grace_s)
             self.context.after(one.grace_s, _Look())
             self.calls.run(Runtime.stop, one.id, "", lane="call", then=self._when_done(one, "stop"))
+
+    def _start_replica(self, wanted: DesiredReplica, existing: ObservedReplica | None) -> None:
+        """Start a replica, unless somebody else writes to its data. In that case, the next list tries again."""
+
+        def checked(may_start: bool) -> None:
+            if not may_start:
+                del self._busy[wanted.key]
+                self._touched.pop(wanted.key, None)
+                self.report()
+            elif existing is None:
+                self._create(wanted)
+            else:
+                self.calls.run(Runtime.start, existing.id, lane="call", then=self._when_done(existing, "start"))
+
+        self._writers.check_writers(wanted, checked)
 
     def _create(self, wanted: DesiredReplica) -> None:
         def done(result: CallResult[str]) -> None:
@@ -387,6 +402,7 @@ class Engine(Actor):
     def _release(self, key: ReplicaKey, *, has_run: bool) -> None:
         """A call has ended. A replica that was started has run, even if it has ended before the next list."""
         self._busy.pop(key, None)
+        self._writers.finish_start(key)
         if has_run and key in self.table.wanted:
             self.table.tracked[key].has_run = True
         self.refresh()

@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterable
 import msgspec
 
 from ...messages import ReceiveVolume, VolumeJob, VolumeJobStatus
-from ...runtimes.interface import DesiredReplica
+from ...runtimes.interface import DesiredReplica, VolumeWriter
+from ...runtimes.volume_writers import still_writes
 from ...state.specs.backups import VolumeBackup
 from ...state.specs.directories import is_directory
 from ...state.specs.volumes import Owner, is_anonymous, of_slot, volumes_of
@@ -152,12 +153,22 @@ class VolumeJobs:
                 self._note_copies(work)
 
         def found(names: tuple[str, ...] | None) -> None:
-            work.is_busy, work.names = False, names or ()
+            work.is_busy = bool(names)
             if names == ():
                 # The replica in this slot has not created any.
                 problem = "" if is_anonymous(volume) else f"there is no volume {volume}"
                 self._note(work, problem=problem, has_ended=True)
             elif names is not None:
+                self._storage.find_writers(names, lambda result: checked(names, result))
+
+        def checked(names: tuple[str, ...], result: CallResult[tuple[VolumeWriter, ...]]) -> None:
+            """The leader only stops the replicas of its cluster. What others write would stay behind."""
+            work.is_busy = False
+            others = [writer for writer in result.value or () if writer.key is None or writer.key.cluster != cluster]
+            if others:
+                self._note(work, problem=still_writes(others[0]), has_ended=True)
+            elif not result.problem and work in self._work.values():
+                work.names = names
                 self._copy(cluster, work)
 
         if not work.names:

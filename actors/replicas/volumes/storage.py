@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from msgspec.structs import replace
 
 from ...messages import NodeAnswer
-from ...runtimes.interface import FullDisk, NamedVolume, Runtime, RuntimeVolumes, SlotData
+from ...runtimes.interface import (
+    DataMount,
+    FullDisk,
+    NamedVolume,
+    Runtime,
+    RuntimeVolumes,
+    SlotData,
+    VolumeWriter,
+)
 from ...runtimes.resource_names import names_in_cluster
 from ...state.specs.directories import is_directory
 from ...state.specs.volumes import is_anonymous, slot_with
@@ -152,6 +160,10 @@ class EngineStorage:
             self._read_names(lambda _: done(result.reason))
 
         self.find_now(cluster, volume, found)
+
+    def find_writers(self, names: Iterable[str], then: Callable[[CallResult[tuple[VolumeWriter, ...]]], None]) -> None:
+        """Pass on who writes to the volumes with these names in the engine."""
+        self._calls.run(RuntimeVolumes.writers, tuple(map(DataMount, names)), lane="read", then=then)
 
     def examine(self, path: str, then: Callable[[CallResult[str]], None]) -> None:
         """Pass on the fingerprint of a directory."""

@@ -22,17 +22,20 @@ from ...storage.durable_files import make_folder, replace_file
 from ..host_directories import CopyJournals, check_directory, directory_state, unreadable
 from ..interface import (
     BackupTask,
+    DataMount,
     DirectoryState,
     EngineConflict,
     EngineRefused,
     NamedVolume,
     ObservedReplica,
     SlotData,
+    VolumeWriter,
 )
 from ..mirror_program import SOURCE, MirrorProgram, ReceiverOptions, directory_command, started
 from ..resource_names import name_of_slot_volume, slot_prefix
 from ..restic.commands import Command
 from ..restic.jobs import BEFORE, prepare
+from ..volume_writers import select_writers
 from .launch_spec import SLOTS, SlotFolder
 from .owners import Owners, local_owners, renumbered
 from .volume_backups import VolumeBackups
@@ -88,6 +91,21 @@ class VolumeFolders:
                 for volume in self.list_named()
             ]
         )
+
+    def writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
+        """See `RuntimeVolumes.writers`. Of all processes, only replicas are known."""
+        running = [
+            VolumeWriter(
+                name=f"{replica.service}.{replica.slot}",
+                mounts=tuple(map(DataMount, volumes)),
+                key=replica.key,
+                service=replica.service,
+                stack=replica.stack,
+            )
+            for replica, volumes, _, _ in self._users()
+            if replica.state == "running"
+        ]
+        return select_writers(mounts, running, lambda source: os.path.realpath(self._folder / source))
 
     def remove(self, name: str) -> None:
         """Remove a named volume with its data."""

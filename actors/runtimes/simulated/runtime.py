@@ -121,6 +121,7 @@ class SimulatedEngine:
             self._lock,
             self._check_responds,
             lambda: [replica.wanted for replica in self._replicas.values()],
+            lambda: [replica.wanted for replica in self._replicas.values() if replica.state == "running"],
             lambda: self._now_ns,
         )
         self.databases = SimulatedDatabases(

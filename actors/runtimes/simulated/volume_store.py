@@ -13,13 +13,16 @@ from ...state.specs.directories import is_directory
 from ...state.values.volume_backups import Snapshot
 from ..interface import (
     BackupTask,
+    DataMount,
     DesiredReplica,
     DirectoryState,
     EngineConflict,
     EngineRefused,
     NamedVolume,
     SlotData,
+    VolumeWriter,
 )
+from ..volume_writers import as_writer, check_no_writer, select_writers
 from .copies import SimulatedReader, SimulatedWriter
 from .repositories import SimulatedRepositories
 from .steps import Step, Steps
@@ -27,20 +30,24 @@ from .volumes import SimulatedVolume, anonymous_volumes, named_volumes
 
 
 class SimulatedVolumes:
-    """The counterpart of `RuntimeVolumes`. All arguments come from the engine: `check_responds` raises EngineAway, and
-    `replicas` returns those that exist."""
+    """The counterpart of `RuntimeVolumes`. All arguments come from the engine: `check_responds` raises EngineAway,
+    `replicas` returns those that exist, and `running` those that run."""
 
     def __init__(
         self,
         lock: AbstractContextManager[object],
         check_responds: Callable[[], None],
         replicas: Callable[[], list[DesiredReplica]],
+        running: Callable[[], list[DesiredReplica]],
         now_ns: Callable[[], int],
     ) -> None:
         self._lock = lock
         self._check_responds = check_responds
         self._replicas = replicas
+        self._running = running
         self._now_ns = now_ns
+        self.outsiders: dict[str, tuple[str, ...]] = {}
+        """Running containers that Raftyard has not started, with the volumes and directories to which they write."""
         self.anonymous: dict[SlotData, SimulatedVolume] = {}
         self.named: dict[str, SimulatedVolume] = {}
         """The named volumes, and directories by their paths. The engine adds what replicas have written to them."""
@@ -65,6 +72,17 @@ class SimulatedVolumes:
 
     measured = list_named
 
+    def writers(self, mounts: tuple[DataMount, ...]) -> Steps[tuple[VolumeWriter, ...]]:
+        yield Step(kind="list")
+        return self._find_writers(mounts)
+
+    def _find_writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
+        with self._lock:
+            running = [as_writer(replica) for replica in self._running()]
+        for name, volumes in self.outsiders.items():
+            running.append(VolumeWriter(name=name, mounts=tuple(map(DataMount, volumes))))
+        return select_writers(mounts, running)
+
     def remove(self, name: str) -> Steps[None]:
         yield from ()
         if any(name in named_volumes(replica) for replica in self._replicas()):
@@ -75,6 +93,7 @@ class SimulatedVolumes:
     def back_up(self, task: BackupTask) -> Steps[tuple[Snapshot, ...] | None]:
         yield Step(kind="list")
         if task.kind == "restore":
+            check_no_writer(self._find_writers((DataMount(task.volume),)))
             if any(task.volume in named_volumes(replica) for replica in self._replicas()):
                 raise EngineConflict(f"{task.volume} is in use")
             self.named.setdefault(task.volume, SimulatedVolume())  # Mounting it creates it.

@@ -17,7 +17,7 @@ from ..tables.exit_history import Exit, Past
 from ..tables.services import Service, ServiceTable, version_of_stack
 from ..tables.tasks import NO_TASKS
 from ..tasks import assignments
-from ..tasks.notices import BROKEN_CHECK, notice_of
+from ..tasks.notices import notice_of
 from ..values.needs import Needs, needs_of
 from ..values.number_runs import Ints
 from ..values.records import (
@@ -220,13 +220,13 @@ class ServiceQueries:
             return None
         return assignments.template_of_version(self._tables.services.all, found, version)
 
-    def broken_check(self, service: str) -> str:
-        """Why the health check of the service does not work. Empty if it does."""
+    def notice_about(self, service: str, beginning: str) -> str:
+        """Return the rest of the service's notice if it has this beginning, and otherwise an empty string."""
         found = self._tables.services.find(service)
         if found is None or not self._tables.notices:
             return ""
         text = notice_of(found, self._tables, self._tables.clock_ms)
-        return text.removeprefix(BROKEN_CHECK) if text.startswith(BROKEN_CHECK) else ""
+        return text.removeprefix(beginning) if text.startswith(beginning) else ""
 
     def pending(self, now_ms: int | None = None) -> tuple[Pending, ...]:
         """Services with waiting replicas, in the order of creation, each with the reason.

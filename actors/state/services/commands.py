@@ -23,6 +23,7 @@ from ..tables.services import Service, with_count_of
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
+from ..volumes.sharing import declare_volumes
 from . import image_lookups, nested, stay_simulated as simulation, updates
 from .dependencies import find_circle, in_words
 from .standby_checks import check_standbys
@@ -46,8 +47,8 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
     return put_accepted(tables, change, command)
 
 
-def put_accepted(tables: ClusterTables, change: Change, command: c.PutService) -> Outcome:
-    """Create a service, or replace its spec, after all checks have passed."""
+def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, stack: str = "") -> Outcome:
+    """Create a service, or replace its spec, after all checks have passed. `stack` is being deployed with it."""
     service = tables.services.find(command.name)
     before = None if service is None else service.spec
     spec = with_secrets_of(command.spec, before)
@@ -60,7 +61,11 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService) -
         if tables.rules >= Rules.NOTATION_IS_KEPT:
             spec = in_notation_of(spec, service.spec)
     is_scaled = command.scales and service is not None and _is_scaled(service, spec)
-    if service is not None and service.version and service.spec == spec and not is_scaled:
+    service = service or tables.add_service(command.name)
+    if tables.rules >= Rules.WRITERS_ARE_CHECKED and (stack or spec.volumes != service.spec.volumes):
+        service.stack = stack or service.stack
+        declare_volumes(tables, change, service, spec)
+    if service.version and service.spec == spec and not is_scaled:
         if not (tables.rules and command.scales):
             updates.go_on(service, change, tables.clock_ms)
             if tables.rules >= Rules.DEPLOYMENTS_RETRY:
@@ -72,7 +77,6 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService) -
             return Outcome(services=True, version=service.version)
         is_looking = command.looks_up and image_lookups.begin(tables, change, service, pulls=command.pulls)
         return Outcome(duplicate=not is_looking, services=is_looking, version=service.version)
-    service = service or tables.add_service(command.name)
     service.keeps_on_nodes = True
     set_spec(tables, change, service, spec, scales=command.scales)
     if simulation.is_kept(tables, service) and not command.scales:

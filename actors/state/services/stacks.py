@@ -33,7 +33,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
             looks_up=command.looks_up,
             pulls=name in command.pulls,
         )
-        outcome = service_commands.put_accepted(tables, change, put)
+        outcome = service_commands.put_accepted(tables, change, put, command.name)
         is_changed |= not outcome.duplicate
         service = tables.services.find(name)
         assert service is not None

@@ -32,7 +32,7 @@ def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryServ
     if source.spec.cluster is not None:
         raise Refused("invalid", f"the replicas of {command.source} are nodes of a cluster; choose another service")
     service = tables.add_service(command.name)
-    service.stack = source.stack
+    service.stack, service.declared_volumes = source.stack, source.declared_volumes
     service_commands.set_spec(tables, change, service, _spec_beside(source.name, source.spec))
     image = dict(source.images).get(source.template)
     if image:

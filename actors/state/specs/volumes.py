@@ -119,8 +119,26 @@ def is_exclusive(spec: ServiceSpec, owner: Owner, volumes: tuple[str, ...]) -> b
 
 def is_written_alone(mount: Mount) -> bool:
     """Whether only one replica at a time may write to it."""
-    in_memory = mount.driver_opts.get("type") == "tmpfs"
-    return (mount.type == "volume" or is_data(mount)) and not (mount.shared or mount.read_only or in_memory)
+    return (mount.type == "volume" or is_data(mount)) and not (mount.shared or mount.read_only or _is_in_memory(mount))
+
+
+def written_mounts(spec: ServiceSpec) -> list[Mount]:
+    """Select the mounts through which replicas write to named volumes and data directories."""
+    return [
+        mount
+        for mount in spec.volumes
+        if is_data(mount)
+        or (mount.type == "volume" and mount.source and not mount.read_only and not _is_in_memory(mount))
+    ]
+
+
+def allows_outsiders(mount: Mount) -> bool:
+    """Check whether the user has declared that containers outside of the stack may write to the same data."""
+    return mount.external or mount.shared or not is_on_one_engine(mount)
+
+
+def _is_in_memory(mount: Mount) -> bool:
+    return mount.driver_opts.get("type") == "tmpfs"
 
 
 def starts_first(located: ServiceSpec, policy: UpdatePolicy) -> bool:

@@ -19,6 +19,7 @@ from ..values.records import (
     ServiceRecord,
     UpdateStatus as UpdateStatus,
 )
+from ..values.volume_sharing import DeclaredVolume
 from . import restarts
 from .exit_history import Exit
 
@@ -96,6 +97,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """Whether `Rules.DIRECTORIES_ARE_DATA` is in effect."""
     token_guards: tuple[str, ...] = ()
     """The guards of its domains that a token for its stack has set (`state/access/domain_guards.py`)."""
+    declared_volumes: tuple[DeclaredVolume, ...] = ()
+    """See `state/volumes/sharing.py`."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""

@@ -14,6 +14,7 @@ from ..tables.successors import wait_for_another
 from ..tables.tasks import TaskRun, Tasks
 from ..values.records import AssignedTasks, Assignments, NodeRecord, Template
 from ..values.task_states import TaskState
+from ..volumes.sharing import VolumeSharing
 
 
 def assignments(tables: ClusterTables, node: str) -> Assignments:
@@ -47,7 +48,7 @@ def assignments(tables: ClusterTables, node: str) -> Assignments:
         version=int(tables.nodes.versions[record.number]),
         runs=tuple(map(assigned, (tasks - waiting).runs() if waiting else runs)),
         waiting=tuple(map(assigned, waiting.runs())),
-        templates=_templates(record, services, runs),
+        templates=_templates(record, tables, runs),
         lookups=lookups_of(services, record.number) if record.runtimes else (),
         kept_images=_kept_images(record, services, runs),
     )
@@ -61,16 +62,18 @@ def _behaviour(service: Service, version: int) -> Simulated:
     return msgspec.structs.replace(service.template_at(version).simulate, usage=now.usage, demand=now.demand)
 
 
-def _templates(node: NodeRecord, services: dict[int, Service], runs: list[TaskRun]) -> tuple[Template, ...]:
+def _templates(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun]) -> tuple[Template, ...]:
     """The templates of the node's containers and processes, each once, including tasks that do not start yet, so that
     their images can be pulled in advance."""
+    services, sharing = tables.services.all, VolumeSharing(tables.services)
     # Costs nothing if everything is simulated.
     real = [(run.service, run.version) for run in runs if node.runtimes or services[run.service].spec.runtime]
     found = []
     for number, version in dict.fromkeys(real):
         template = template_of_version(services, services[number], version)
         if runtime_of(template.spec, node.runtimes) != "simulated":
-            found.append(template)
+            allowed = sharing.allowed_writers(services[number], template.spec)
+            found.append(msgspec.structs.replace(template, allowed_writers=allowed))
     return tuple(found)
 
 

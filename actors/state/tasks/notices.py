@@ -17,6 +17,8 @@ MOST_TEXT = 1_000
 
 BROKEN_CHECK = "its health check does not work, and is ignored: "
 """The beginning of a notice about a check whose program does not exist."""
+OTHER_WRITER = "its data is in use: "
+"""The beginning of a notice about a container that the user has to stop. Advice follows after a semicolon."""
 
 
 def take_notices(tables: ClusterTables, node: int, told: tuple[Notice, ...]) -> bool:

@@ -14,6 +14,7 @@ from ..specs.volumes import Owner, located
 from .commands import Availability, ClusterNode, Notice, ServiceRequest
 from .needs import Needs
 from .task_states import TaskState
+from .volume_sharing import AllowedWriters
 
 CallStatus = Literal["spreading pending", "spreading", "executed", "failed"]
 
@@ -263,6 +264,8 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     domain_ports: tuple[int, ...] = ()
     """The ports in the replicas that domains lead to. 0: the default port, which that of the image may replace."""
     is_job: bool = False
+    allowed_writers: tuple[AllowedWriters, ...] = ()
+    """For each mount that the host checks for other writers."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -13,14 +13,16 @@ from ....state.specs.directories import is_directory
 from ....state.specs.service import ServiceSpec
 from ....state.values.volume_backups import Snapshot
 from ...host_directories import check_directory, directory_state
-from ...interface import BackupTask, DirectoryState, NamedVolume, SlotData
+from ...interface import BackupTask, DataMount, DirectoryState, NamedVolume, SlotData, VolumeWriter
 from ...mirror_program import MirrorProgram
+from ...volume_writers import check_no_writer
 from ..client.api import EngineApi, refusing
 from .anonymous import SlotVolumes
 from .backups import VolumeBackups
 from .copies import VolumePrograms, check_is_own_data
 from .directories import HostDirectories
 from .named import named_volumes
+from .writers import container_writers
 
 
 class ContainerVolumes:
@@ -43,6 +45,10 @@ class ContainerVolumes:
     def measured(self) -> tuple[NamedVolume, ...]:
         return named_volumes(self._api, measures=True)
 
+    def writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
+        with refusing(self._api):
+            return container_writers(self._api, mounts)
+
     def remove(self, name: str) -> None:
         with refusing(self._api) as client:
             self._programs.clear()
@@ -52,6 +58,8 @@ class ContainerVolumes:
         if is_directory(task.volume) and task.kind in ("backup", "restore"):
             path = self._directory(task.volume, may_be_missing=task.kind == "restore")
             task = msgspec.structs.replace(task, volume=path)
+        if task.kind == "restore":
+            check_no_writer(self.writers((DataMount(task.volume),)))
         to = task.settings.to
         if to.startswith("/"):
             # The same rules apply as for containers that write there.
@@ -70,6 +78,7 @@ class ContainerVolumes:
     def receive(self, name: str, settings: VolumeSettings, mark: str) -> MirrorProgram:
         if is_directory(name):
             path = self._directory(name, may_be_missing=True)
+            check_no_writer(self.writers((DataMount(path),)))
             with refusing(self._api):
                 return self._programs.receive_directory(path, self._directories.journals.open(name, mark))
         volume = Mount(type="volume", source=name, target="/data", driver_opts=settings.options)

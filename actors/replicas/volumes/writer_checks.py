@@ -1,0 +1,130 @@
+"""No replica starts on a volume or directory to which somebody unexpected still writes.
+
+The leader says who is expected (`state/volumes/sharing.py`). Who actually writes is read from the engine just before
+each start, so containers of Docker Compose and `docker run` count, too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from shlex import quote
+
+from ...runtimes.interface import (
+    DataMount,
+    DesiredReplica,
+    EngineRefused,
+    ReplicaKey,
+    RuntimeVolumes,
+    VolumeWriter,
+)
+from ...runtimes.volume_writers import as_writer, data_mounts, select_writers
+from ...state.specs.volumes import allows_outsiders, written_mounts
+from ...state.tasks.notices import OTHER_WRITER
+from ...state.values.volume_sharing import AllowedWriters
+from ..engine_messages import CallResult
+from ..engine_part import EngineCore
+
+_TO_SHARE = "if both are meant to use it, mount it read-only, or set shared: true in its x-raftyard"
+
+
+class WriterChecks:
+    """Part of an Engine."""
+
+    def __init__(self, engine: EngineCore) -> None:
+        self._engine = engine
+        self._table = engine.table
+        self._starting: dict[ReplicaKey, VolumeWriter] = {}
+        """Replicas that have passed their check, and that the engine may not list yet."""
+        self._unlisted: dict[ReplicaKey, list[VolumeWriter]] = {}
+        """For each check in progress, the replicas that have been starting at any time since it began."""
+
+    def check_writers(self, wanted: DesiredReplica, then: Callable[[bool], None]) -> None:
+        """Tell `then` whether the replica may start now. If so, call `finish_start` after the attempt."""
+        try:
+            mounts = data_mounts(wanted) if wanted.allowed_writers else ()
+        except EngineRefused:
+            mounts = ()  # The engine will refuse the replica, and say why.
+        if not mounts:
+            then(True)
+            return
+
+        def decide(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
+            unlisted = select_writers(mounts, self._unlisted.pop(wanted.key))
+            if self._table.wanted.get(wanted.key) != wanted:
+                then(False)
+                return
+            if result.problem:
+                reason = f"waiting until the engine says who uses its volumes: {result.reason}"
+            else:
+                reason = self._reason_to_wait(wanted, (*result.value, *unlisted))
+            self._table.tracked[wanted.key].other_writer = reason
+            if not reason:
+                writer = self._starting[wanted.key] = as_writer(wanted)
+                for others in self._unlisted.values():
+                    others.append(writer)
+            then(not reason)
+
+        self._unlisted[wanted.key] = list(self._starting.values())
+        self._engine.calls.run(RuntimeVolumes.writers, mounts, lane="call", then=decide)
+
+    def finish_start(self, key: ReplicaKey) -> None:
+        """Note that the engine has started a replica, or has failed to."""
+        self._starting.pop(key, None)
+
+    def _reason_to_wait(self, wanted: DesiredReplica, writers: Iterable[VolumeWriter]) -> str:
+        """Name the first unexpected writer, and what to do about it. Empty if there is none."""
+        by_target = {allowed.target: allowed for allowed in wanted.allowed_writers}
+        for writer in writers:
+            for mount in writer.mounts:
+                if mount.target in by_target and not self._is_expected(writer, wanted, mount, by_target[mount.target]):
+                    return self._describe_writer(writer, wanted, mount.source)
+        return ""
+
+    def _is_expected(
+        self, writer: VolumeWriter, wanted: DesiredReplica, mount: DataMount, allowed: AllowedWriters
+    ) -> bool:
+        if _is_of_same_stack(writer, wanted):
+            # The order within a service is up to `engine/predecessors.py`.
+            return writer.service == wanted.service or writer.service in allowed.services
+        if self._is_leaving(writer, wanted):
+            return False
+        other = None if writer.key is None else self._table.wanted.get(writer.key)
+        return allowed.includes_outsiders or (other is not None and _offers_to_share(other, mount))
+
+    def _is_leaving(self, writer: VolumeWriter, wanted: DesiredReplica) -> bool:
+        """Check whether this Engine is stopping the writer."""
+        key, table = writer.key, self._table
+        if key is None or key.home != wanted.key.home or key in table.wanted:
+            return False
+        return key.cluster in table.here and key.cluster not in table.incomplete_clusters()
+
+    def _describe_writer(self, writer: VolumeWriter, wanted: DesiredReplica, volume: str) -> str:
+        if self._is_leaving(writer, wanted):
+            return f"starting once {writer.name} has ended, which still writes to {volume}"
+        if _is_of_same_stack(writer, wanted):
+            advice = f"if {writer.service} is not being replaced, deploy again"
+            return f"waiting for {writer.name}, which still writes to {volume}; {advice}"
+        if writer.key is None:
+            stop = f"stop it with `docker stop {quote(writer.name)}` on the host of {wanted.node}"
+        elif (writer.key.home, writer.key.cluster) == (wanted.key.home, wanted.key.cluster):
+            stop = f"remove its service with `raftyard service remove {quote(writer.service)}`"
+        else:
+            stop = f"remove {writer.service} from the other Raftyard cluster on the host of {wanted.node}"
+        return f"{OTHER_WRITER}the {wanted.kind} {writer.name} writes to {volume}; {stop}; {_TO_SHARE}"
+
+
+def _is_of_same_stack(writer: VolumeWriter, wanted: DesiredReplica) -> bool:
+    """Separate services count as one stack, because each of them names its volumes exactly."""
+    key = writer.key
+    return key is not None and (key.home, key.cluster, writer.stack) == (
+        wanted.key.home,
+        wanted.key.cluster,
+        wanted.stack,
+    )
+
+
+def _offers_to_share(other: DesiredReplica, mount: DataMount) -> bool:
+    """Check whether the other replica declares this data as external or shared."""
+    pairs = zip(written_mounts(other.spec), data_mounts(other), strict=True)
+    offered = tuple([data for declared, data in pairs if allows_outsiders(declared)])
+    return bool(select_writers((mount,), [VolumeWriter(name=other.service, mounts=offered)]))

@@ -1,0 +1,28 @@
+"""Which services may write to the same volume or directory (`state/volumes/sharing.py`)."""
+
+from __future__ import annotations
+
+import msgspec
+
+
+class DeclaredVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """The log entries between which the user's definition of a service has written to a volume."""
+
+    name: str
+    since_index: int = 0
+    """0: since before hosts looked for other writers."""
+    until_index: int | None = None
+    """None: it still does."""
+
+    def ended_before(self, other: DeclaredVolume) -> bool:
+        return self.until_index is not None and self.until_index <= other.since_index
+
+
+class AllowedWriters(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """Who else may write to the data that a replica mounts at `target`."""
+
+    target: str
+    services: tuple[str, ...] = ()
+    """Services of the same stack."""
+    includes_outsiders: bool = False
+    """Whether other stacks, and containers that Raftyard has not started, may do so."""

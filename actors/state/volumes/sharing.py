@@ -1,0 +1,91 @@
+"""Decides who may write to a volume beside a service. Hosts enforce it (`replicas/volumes/writer_checks.py`).
+
+Two services of a stack share a volume if the user has given it to both at the same time. Their current specs cannot
+tell: after a volume has passed from one service to another, a rollback of the first one would look like sharing.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import cached_property
+
+from msgspec.structs import replace
+
+from ..specs.directories import is_directory
+from ..specs.service import ServiceSpec
+from ..specs.volumes import SLOT, allows_outsiders, name_of, written_mounts
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service, ServiceTable
+from ..values.changes import Change
+from ..values.volume_sharing import AllowedWriters, DeclaredVolume
+
+
+def declare_volumes(tables: ClusterTables, change: Change, service: Service, spec: ServiceSpec) -> None:
+    """Record which volumes the user gives a service. Call this before `spec` replaces its current one."""
+    if not (spec.volumes or service.spec.volumes or service.declared_volumes):
+        return
+    before, names = _declarations(service), _written_volumes(spec, service.stack)
+    restorable = [service.spec, *[older for _, older in (*service.earlier, *service.templates)]]
+    restorable += [] if service.previous is None else [service.previous[1]]
+    may_return = {name for older in restorable for name in _written_volumes(older, service.stack)}
+    after = {
+        name: declared if name in names else replace(declared, until_index=declared.until_index or change.index)
+        for name, declared in before.items()
+        if name in names or name in may_return
+    }
+    for name in names:
+        if name not in after or after[name].until_index is not None:
+            after[name] = DeclaredVolume(name=name, since_index=change.index)
+    if after != before:
+        service.declared_volumes = tuple(after.values())
+        # Replicas of other services that have not started yet need to know.
+        change.touch([node.number for node in tables.nodes.among(tables.nodes.is_real)])
+
+
+class VolumeSharing:
+    """Answers for many templates at once, as long as no service changes."""
+
+    def __init__(self, services: ServiceTable) -> None:
+        self._services = services
+
+    def allowed_writers(self, service: Service, template: ServiceSpec) -> tuple[AllowedWriters, ...]:
+        """List who may write beside the replicas of a template, for each mount that is not open to everybody."""
+        allowed, declarations = [], _declarations(service)
+        for mount in written_mounts(template):
+            if mount.shared:
+                continue
+            name = name_of(mount, service.stack)
+            own = declarations.get(name, DeclaredVolume(name=name))
+            sharers = [
+                other
+                for other, theirs in self._by_family.get((service.stack, _family_of(name)), {}).items()
+                if name not in theirs or not (own.ended_before(theirs[name]) or theirs[name].ended_before(own))
+            ]
+            # Nobody knows with whom a service shared its data before the upgrade.
+            is_open = allows_outsiders(mount) or not own.since_index
+            allowed.append(AllowedWriters(target=mount.target, services=tuple(sharers), includes_outsiders=is_open))
+        return tuple(allowed)
+
+    @cached_property
+    def _by_family(self) -> dict[tuple[str, str], dict[str, dict[str, DeclaredVolume]]]:
+        """Index the declarations of all services by (stack, family of volumes), service, and volume."""
+        index: dict[tuple[str, str], dict[str, dict[str, DeclaredVolume]]] = {}
+        for service in self._services:
+            declarations = _declarations(service)
+            for name in declarations:
+                index.setdefault((service.stack, _family_of(name)), {})[service.name] = declarations
+        return index
+
+
+def _family_of(volume: str) -> str:
+    """Group names that may mean the same data: `data-1` and `data-{{.Task.Slot}}`, or any two directories."""
+    return "/" if is_directory(volume) else re.sub(r"\d", "", volume.replace(SLOT, ""))
+
+
+def _declarations(service: Service) -> dict[str, DeclaredVolume]:
+    unrecorded = {name: DeclaredVolume(name=name) for name in _written_volumes(service.spec, service.stack)}
+    return unrecorded | {declared.name: declared for declared in service.declared_volumes}
+
+
+def _written_volumes(spec: ServiceSpec, stack: str) -> list[str]:
+    return [name_of(mount, stack) for mount in written_mounts(spec)]
