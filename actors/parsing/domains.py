@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from ..state.specs.credentials import HIDDEN
-from ..state.specs.domains import DEFAULT_PORT, port_of
+from ..state.specs.domains import port_of, with_ports
 from ..state.specs.service import Domain, ServiceSpec
 from .errors import InvalidCall
 from .passwords import MOST_USERS, fault_of, hashed, is_plain
@@ -77,6 +77,7 @@ def domain_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
     if (users := sum(len(logins) for logins, _ in lists)) > MOST_USERS:
         yield InvalidCall("$.domains", f"{users} users", f"use at most {MOST_USERS} in all domains of a service")
     yield from _ways_around(with_ports(spec))
+    yield from _open_twins(with_ports(spec))
     if spec.domains and (spec.is_job or spec.cluster is not None):
         yield InvalidCall("$.domains", "only services that answer requests have domains", "omit them")
 
@@ -131,6 +132,22 @@ def _ways_around(spec: ServiceSpec) -> Iterator[InvalidCall]:
                 yield InvalidCall(f"$.ports[{i}]", f"port {port.published or port.target} would be {around}", hint)
 
 
+def _open_twins(spec: ServiceSpec) -> Iterator[InvalidCall]:
+    """Refuse an open route of a domain that serves the same pages as a guarded one, because a prefix is stripped. The
+    web server closes all narrower ways (`ingress/domains/inherited_guards.py`)."""
+    roots = {
+        i: (route.name, port.target or port.published)
+        for i, route in enumerate(spec.domains)
+        if (route.strip_prefix or not route.path) and not route.redirect and (port := port_of(spec, route))
+    }
+    guards = {root: spec.domains[i] for i, root in roots.items() if spec.domains[i].is_guarded}
+    for i, root in roots.items():
+        route, guard = spec.domains[i], guards.get(root)
+        if guard is not None and not route.is_guarded and route.match != "exact":
+            what = f"{route.name}{route.path} would be a way around the guard of {guard.name}{guard.path}"
+            yield InvalidCall(f"$.domains[{i}]", what, "guard both, or omit strip_prefix")
+
+
 def with_guards(spec: ServiceSpec) -> ServiceSpec:
     """With hashes in place of passwords, and addresses in their usual notation."""
     domains = [
@@ -142,14 +159,3 @@ def with_guards(spec: ServiceSpec) -> ServiceSpec:
         for one in spec.domains
     ]
     return msgspec.structs.replace(spec, domains=tuple(domains))
-
-
-def with_ports(spec: ServiceSpec) -> ServiceSpec:
-    """Publish the port of each domain on a free port of this machine's loopback address, unless it is published."""
-    # A redirect can use any port, so it comes last.
-    for domain in sorted(spec.domains, key=lambda one: bool(one.redirect)):
-        if port_of(spec, domain) is None:
-            first = port_of(spec, Domain(name=domain.name)) or DEFAULT_PORT
-            port = msgspec.structs.replace(DEFAULT_PORT, target=domain.target or first.target or first.published)
-            spec = msgspec.structs.replace(spec, ports=(*spec.ports, port))
-    return spec

@@ -11,6 +11,7 @@ from typing import Any, cast, get_args, get_origin
 import msgspec
 
 from ..state.specs import constraints
+from ..state.specs.domains import with_ports
 from ..state.specs.placeholders import of_service
 from ..state.specs.redaction import spec_view
 from ..state.specs.service import (
@@ -29,7 +30,7 @@ from .bounds import bound_faults
 from .calls import check_cluster, service_name
 from .containers import container_faults, port_faults
 from .cron import cron_faults
-from .domains import domain_faults, spelled_out, with_guards, with_ports
+from .domains import domain_faults, spelled_out, with_guards
 from .errors import InvalidCall, unknown
 from .expansion import SizeLimit
 from .standbys import standby_faults

@@ -108,3 +108,7 @@ class Rules(IntEnum):
     """The definition and the anonymous volumes of a removed service are kept for seven days."""
     WRITERS_ARE_CHECKED = 11
     """Services record when the user has given them their volumes (`volumes/sharing.py`)."""
+    ROLLBACKS_KEEP_GUARDS = 11
+    """A rollback keeps the current passwords and address lists of domains (`domains/kept_guards.py`)."""
+    WEBHOOKS_ARE_HIDDEN = 11
+    """URLs that grant access count as credentials (`specs/secret_addresses.py`)."""

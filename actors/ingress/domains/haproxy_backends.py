@@ -59,8 +59,8 @@ def _backend(route: Route, visitor: str, *, has_paths: bool) -> Iterator[str]:
     if settings.password:
         yield from _password(settings, visitor)
     if settings.strip_prefix:
-        yield f"  http-request replace-path '^{route.path.replace('.', '[.]')}/*(.*)' '/\\1'"
-        yield f"  http-request set-header X-Forwarded-Prefix {route.path}"
+        yield f"  http-request replace-path '^{settings.path.replace('.', '[.]')}/*(.*)' '/\\1'"
+        yield f"  http-request set-header X-Forwarded-Prefix {settings.path}"
     if settings.redirect:
         yield from _redirect(settings)
     else:

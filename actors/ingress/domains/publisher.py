@@ -23,6 +23,7 @@ from ...system.backoff import Backoff
 from ...units import NS_PER_MS, NS_PER_S, ns_from_s
 from ..ports.proxy_interface import PortsOpen
 from .haproxy_config import PROOF, PROOF_ELSEWHERE
+from .inherited_guards import inherited_sites
 from .issuer import Issuer
 from .messages import ClusterSites, HostLeft, KnownCertificates, NewCertificates, PublisherStarted
 from .selection import Selection
@@ -203,6 +204,7 @@ class DomainPublisher(Actor):
         self._owners = {}
         strict: set[tuple[str, str]] = set()
         for cluster, sites in sorted(self._sites.items()):
+            sites = (*sites, *inherited_sites(sites))
             strict |= beside_guards(sites)
             for site in sites:
                 key = site.domain, site.path

@@ -16,10 +16,10 @@ from .admin_parts import AdminPart, admin_parts
 Specs = Mapping[str, ServiceSpec]
 
 
-def check_deployment(deployed: Sequence[Service], wanted: Specs) -> None:
+def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> None:
     """Raises Refused unless a token for their stack may replace these services by the wanted ones."""
     before = _specs(deployed)
-    after = {name: _as_stored(spec, before.get(name)) for name, spec in wanted.items()}
+    after = {name: _as_stored(spec, before.get(name), rules) for name, spec in wanted.items()}
     old, new = _parts(before), _parts(after)
     for key, (name, part) in new.items():
         if key not in old:
@@ -54,11 +54,11 @@ def _specs(services: Iterable[Service]) -> Specs:
     return {service.name: service.spec for service in services if not is_temporary(service.spec)}
 
 
-def _as_stored(spec: ServiceSpec, before: ServiceSpec | None) -> ServiceSpec:
+def _as_stored(spec: ServiceSpec, before: ServiceSpec | None, rules: int) -> ServiceSpec:
     """With the values that it hides, and in the notation of the deployed spec."""
     if before is None or unknown_secret(spec, before):
         return spec
-    spec = with_credentials_of(with_secrets_of(spec, before), before)
+    spec = with_credentials_of(with_secrets_of(spec, before), before, rules)
     return in_notation_of(in_order_of(spec, before), before)
 
 

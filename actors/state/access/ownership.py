@@ -26,7 +26,7 @@ def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ..
             raise _refused(f"stack {name}")
         case c.PutStack(name=name):
             if judges_changes:
-                admin_changes.check_deployment(tables.services.of_stack(name), dict(command.services))
+                admin_changes.check_deployment(tables.services.of_stack(name), dict(command.services), tables.rules)
             is_recorded = tables.rules >= Rules.OWNERS_ARE_RECORDED
             taken = (_held_by_others if is_recorded else older_ownership.held_by_others)(tables, command)
             if taken is not None:

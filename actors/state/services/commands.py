@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 import msgspec
 
 from ..access import older_ownership, owners
+from ..domains.kept_guards import keep_guards_since
 from ..domains.publishing import check_ports
 from ..rules import Rules
 from ..specs.redaction import (
@@ -53,7 +54,7 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, s
     before = None if service is None else service.spec
     spec = with_secrets_of(command.spec, before)
     if tables.rules >= Rules.CREDENTIALS_ARE_HIDDEN:
-        spec = with_credentials_of(spec, before)
+        spec = with_credentials_of(spec, before, tables.rules)
     if service is not None and service.version and command.keeps_replicas:
         spec = with_count_of(spec, service)
     if service is not None and tables.rules:
@@ -110,16 +111,16 @@ def check_spec(tables: ClusterTables, command: c.PutService) -> None:
     if secret:
         raise Refused("unknown-secret", f"{command.name} has no secret {secret} yet; send its content")
     if tables.rules >= Rules.CREDENTIALS_ARE_HIDDEN:
-        hidden = unknown_credential(with_credentials_of(command.spec, before))
+        hidden = unknown_credential(with_credentials_of(command.spec, before, tables.rules))
         if hidden:
             raise Refused("unknown-secret", f"{command.name} has no hidden value for {hidden} yet; send the value")
     if tables.rules >= Rules.CREDENTIALS_STAY_HIDDEN:
-        check_stays_hidden(command.name, command.spec, before)
+        check_stays_hidden(command.name, command.spec, before, tables.rules)
 
 
-def check_stays_hidden(name: str, spec: ServiceSpec, before: ServiceSpec | None) -> None:
+def check_stays_hidden(name: str, spec: ServiceSpec, before: ServiceSpec | None, rules: int = c.RULES) -> None:
     """Raises Refused if responses would show a credential that the spec keeps."""
-    field = exposed_credential(spec, before)
+    field = exposed_credential(spec, before, rules)
     if field:
         why = f"{name} would show the hidden value in {field} to everybody who may read"
         raise Refused("unknown-secret", f"{why}; leave the text around it as it was, or send the value")
@@ -166,6 +167,8 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
             raise Refused(
                 "no-earlier", f"{command.name} has no spec of version {command.to_version}; there is {kept}"
             )
+        if tables.rules >= Rules.ROLLBACKS_KEEP_GUARDS:
+            spec = keep_guards_since(spec, service, command.to_version)
         if keeps_count:
             spec = with_count_of(spec, service)
         check_ports(tables, {command.name: spec})

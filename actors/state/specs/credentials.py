@@ -8,8 +8,10 @@ entries mean, and a change needs new rules (`state/rules.py`).
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache
+
+from .secret_addresses import find_secret_addresses
 
 HIDDEN = "<hidden>"
 """Stands for a credential."""
@@ -69,12 +71,12 @@ def is_credential(name: str, value: str) -> bool:
 
 def hidden_values(values: Mapping[str, str]) -> dict[str, str]:
     """Hide the credentials in variables or labels."""
-    return {name: HIDDEN if is_credential(name, value) else hidden_text(value) for name, value in values.items()}
+    return {name: HIDDEN if is_credential(name, value) else hidden_text(value, name) for name, value in values.items()}
 
 
-def hidden_text(text: str) -> str:
-    """Hide the credentials in a text."""
-    return replaced(text, places_in(text), lambda _: HIDDEN)
+def hidden_text(text: str, name: str = "") -> str:
+    """Hide the credentials in a text, which may be the value of a variable with this name."""
+    return replaced(text, places_in(text, name), lambda _: HIDDEN)
 
 
 def replaced(text: str, places: Places, change: Callable[[str], str]) -> str:
@@ -86,19 +88,32 @@ def replaced(text: str, places: Places, change: Callable[[str], str]) -> str:
     return "".join((*parts, text[at:]))
 
 
-def places_in(text: str) -> Places:
+def places_in(text: str, name: str = "", *, with_addresses: bool = True) -> Places:
     """Where credentials are in a text, whose words may be separated by \\0. The time is linear in its length, and the
-    result is remembered."""
-    return _of_long_text(text) if len(text) > _LONG else _of_short_text(text)
+    result is remembered. Older rules do not count secret addresses."""
+    return (_of_long_text if len(text) > _LONG else _of_short_text)(text, name, with_addresses)
 
 
-def _places(text: str) -> Places:
+def _places(text: str, name: str, with_addresses: bool) -> Places:
     places, end = [], 0
     for start, stop in sorted({*_found(text)}):
         if start >= end and text[start:stop] != HIDDEN:
             places.append((start, stop))
             end = stop
-    return tuple(places)
+    addresses = find_secret_addresses(text, name) if with_addresses else ()
+    visible = [(start, stop) for start, stop in addresses if text[start:stop] != HIDDEN]
+    return join_places([*places, *visible]) if visible else tuple(places)
+
+
+def join_places(places: Iterable[tuple[int, int]]) -> Places:
+    """Merge places that overlap or touch."""
+    joined: list[tuple[int, int]] = []
+    for start, end in sorted(places):
+        if joined and start <= joined[-1][1]:
+            joined[-1] = joined[-1][0], max(end, joined[-1][1])
+        else:
+            joined.append((start, end))
+    return tuple(joined)
 
 
 # Separate caches, so that many variables do not displace the few files that take long.

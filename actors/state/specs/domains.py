@@ -93,3 +93,28 @@ def without_hashes(sites: Iterable[Site]) -> tuple[Site, ...]:
 def wildcard_of(name: str) -> str:
     """The wildcard that stands for a domain."""
     return f"*.{name.partition('.')[2]}"
+
+
+def with_ports(spec: ServiceSpec) -> ServiceSpec:
+    """Publish the port of each domain on a free port of this machine's loopback address, unless it is published."""
+    # A redirect can use any port, so it comes last.
+    for domain in sorted(spec.domains, key=lambda one: bool(one.redirect)):
+        if port_of(spec, domain) is None:
+            first = port_of(spec, Domain(name=domain.name)) or DEFAULT_PORT
+            port = msgspec.structs.replace(DEFAULT_PORT, target=domain.target or first.target or first.published)
+            spec = msgspec.structs.replace(spec, ports=(*spec.ports, port))
+    return spec
+
+
+def covers_path(route: Domain, path: str) -> bool:
+    """Check whether requests for a path belong to this route, unless a longer route takes them."""
+    if route.match == "exact":
+        return path == route.path
+    return f"{path}/".startswith(route.path if route.match == "prefix" else f"{route.path}/")
+
+
+def find_route(routes: Iterable[Domain], name: str, path: str) -> Domain | None:
+    """Select the route that serves an address, as the web server does."""
+    names = name, wildcard_of(name)
+    candidates = [route for route in routes if route.name in names and covers_path(route, path)]
+    return max(candidates, key=lambda route: (route.name == name, len(route.path)), default=None)

@@ -9,15 +9,15 @@ from typing import Any
 import msgspec
 
 from ..rules import Rules
-from .credentials import HIDDEN, places_in, replaced
+from .credentials import HIDDEN, replaced
 from .service import ServiceSpec
-from .texts import Text, texts_of, with_texts
+from .texts import NEWEST_RULES, Text, texts_of, with_texts
 
 
-def spec_view(spec: ServiceSpec, *, rules: int = Rules.CREDENTIALS_ARE_HIDDEN) -> dict[str, Any]:
+def spec_view(spec: ServiceSpec, *, rules: int = NEWEST_RULES) -> dict[str, Any]:
     """The spec, ready for JSON. Ports always include their mode, because the default for new ports differs. `rules` are
     those in effect."""
-    shown = redacted(spec) if rules >= Rules.CREDENTIALS_ARE_HIDDEN else _without_secrets(spec)
+    shown = redacted(spec, rules) if rules >= Rules.CREDENTIALS_ARE_HIDDEN else _without_secrets(spec)
     view: dict[str, Any] = msgspec.to_builtins(shown)
     if spec.ports:
         view["ports"] = [
@@ -26,9 +26,10 @@ def spec_view(spec: ServiceSpec, *, rules: int = Rules.CREDENTIALS_ARE_HIDDEN) -
     return view
 
 
-def redacted(spec: ServiceSpec) -> ServiceSpec:
+def redacted(spec: ServiceSpec, rules: int = NEWEST_RULES) -> ServiceSpec:
     """A copy of the spec that hides the contents of secrets, and credentials in other texts."""
-    return with_texts(_without_secrets(spec), lambda text: replaced(text.value, text.places, lambda _: HIDDEN))
+    shown = _without_secrets(spec)
+    return with_texts(shown, lambda text: replaced(text.value, text.places_under(rules), lambda _: HIDDEN))
 
 
 def _without_secrets(spec: ServiceSpec) -> ServiceSpec:
@@ -40,19 +41,19 @@ def _without_secrets(spec: ServiceSpec) -> ServiceSpec:
     return msgspec.structs.replace(spec, secrets=tuple(shown))
 
 
-def with_credentials_of(spec: ServiceSpec, before: ServiceSpec | None) -> ServiceSpec:
+def with_credentials_of(spec: ServiceSpec, before: ServiceSpec | None, rules: int = NEWEST_RULES) -> ServiceSpec:
     """The spec with the previous values of hidden credentials."""
     if before is None:
         return spec
     known = _by_key(before)
-    return with_texts(spec, lambda text: "".join(_restored(text, known.get(text.key))))
+    return with_texts(spec, lambda text: "".join(_restored(text, known.get(text.key), rules)))
 
 
 def _by_key(spec: ServiceSpec) -> dict[tuple[str, ...], Text]:
     return {text.key: text for text in texts_of(spec)}
 
 
-def _restored(text: Text, before: Text | None) -> list[str]:
+def _restored(text: Text, before: Text | None, rules: int) -> list[str]:
     """The parts of a text, alternating with the previous credentials that it hides. If it hides more or fewer than
     there were, it stays in one part."""
     if before is None or HIDDEN not in text.value:
@@ -60,7 +61,9 @@ def _restored(text: Text, before: Text | None) -> list[str]:
     if text.value == HIDDEN and text.is_value:
         return ["", before.value, ""]
     first, *others = text.value.split(HIDDEN)
-    known = [before.value[start:end] for start, end in places_in(before.value)]
+    known = [before.value[start:end] for start, end in before.inner_places(rules)]
+    if len(others) != len(known) and rules >= Rules.WEBHOOKS_ARE_HIDDEN:
+        return _restored(text, before, Rules.CREDENTIALS_STAY_HIDDEN)  # An older version may have exported it.
     if len(others) != len(known):
         return [text.value]
     return [first, *[part for pair in zip(known, others, strict=True) for part in pair]]
@@ -71,15 +74,15 @@ def unknown_credential(spec: ServiceSpec) -> str:
     return next((text.field for text in texts_of(spec) if HIDDEN in text.value), "")
 
 
-def exposed_credential(spec: ServiceSpec, before: ServiceSpec | None) -> str:
+def exposed_credential(spec: ServiceSpec, before: ServiceSpec | None, rules: int = NEWEST_RULES) -> str:
     """Where the spec puts a previous credential in a place that responses would not hide. Empty if it does not."""
     known = {} if before is None else _by_key(before)
     for text in texts_of(spec):
-        parts = _restored(text, known.get(text.key))
+        parts = _restored(text, known.get(text.key), rules)
         after = text._replace(value="".join(parts))
         if len(parts) == 1 or after == known[text.key] or after.is_credential:
             continue
-        if not frozenset(after.places).issuperset(_places_of(parts)):
+        if not frozenset(after.places_under(rules)).issuperset(_places_of(parts)):
             return text.field
     return ""
 

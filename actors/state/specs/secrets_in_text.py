@@ -7,7 +7,7 @@ import re
 from base64 import b64decode
 from collections.abc import Iterable, Iterator
 
-from .credentials import HIDDEN, Places, places_in, replaced
+from .credentials import HIDDEN, join_places, places_in, replaced
 from .service import ServiceSpec
 from .texts import texts_of
 
@@ -47,7 +47,7 @@ def _hidden(spec: ServiceSpec) -> Iterator[str]:
 def without_secrets(text: str, secrets: Iterable[str]) -> str:
     """The text with `<hidden>` instead of these secrets, and of what looks like a credential."""
     places = [place for secret in secrets for place in _places_of(secret, text)]
-    return hidden_message(replaced(text, _joined(places), lambda _: HIDDEN))
+    return hidden_message(replaced(text, join_places(places), lambda _: HIDDEN))
 
 
 def hidden_message(text: str) -> str:
@@ -95,14 +95,3 @@ def _beginnings(secret: str, text: str) -> Iterator[tuple[int, int]]:
             end = at if (at := text.find("\n", start)) >= 0 else len(text)
         if end - start < len(secret) and secret.startswith(text[start:end]):
             yield start, end
-
-
-def _joined(places: Iterable[tuple[int, int]]) -> Places:
-    """Those that overlap or touch become one."""
-    joined: list[tuple[int, int]] = []
-    for start, end in sorted(places):
-        if joined and start <= joined[-1][1]:
-            joined[-1] = joined[-1][0], max(end, joined[-1][1])
-        else:
-            joined.append((start, end))
-    return tuple(joined)

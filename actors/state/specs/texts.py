@@ -7,10 +7,13 @@ from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
 
+from ..rules import Rules
 from .backups import VolumeBackup
 from .containers import MountedFile, StartCommand
 from .credentials import Places, is_credential, places_in
 from .service import Domain, ServiceSpec
+
+NEWEST_RULES = max(Rules)
 
 
 class Text(NamedTuple):
@@ -43,7 +46,16 @@ class Text(NamedTuple):
     @property
     def places(self) -> Places:
         """Where its credentials are."""
-        return ((0, len(self.value)),) if self.is_credential else places_in(self.value)
+        return self.places_under(NEWEST_RULES)
+
+    def places_under(self, rules: int) -> Places:
+        """Find what these rules count as its credentials."""
+        return ((0, len(self.value)),) if self.is_credential else self.inner_places(rules)
+
+    def inner_places(self, rules: int) -> Places:
+        """Find the credentials within the text, even if all of it is one."""
+        name = self.path[-1] if self.kind == "variable" else ""
+        return places_in(self.value, name, with_addresses=rules >= Rules.WEBHOOKS_ARE_HIDDEN)
 
 
 Change = Callable[[Text], str]

@@ -15,6 +15,8 @@ class Change(msgspec.Struct):
     author: str = ""
     is_limited: bool = False
     """Whether the author may only change certain stacks."""
+    rules: int = 0
+    """The rules that were in effect before this entry."""
     nodes: dict[int, None] = {}
     """The numbers of nodes whose assignments have changed. A dict preserves their order."""
     events: list[StateEvent] = []

@@ -24,6 +24,7 @@ from raftyard.actors.ingress.domains.authority import issue, new_authority
 from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.haproxy_backends import MOST_ATTEMPTS
 from raftyard.actors.ingress.domains.haproxy_config import PROOF, WebAddresses
+from raftyard.actors.ingress.domains.inherited_guards import inherited_sites
 from raftyard.actors.ingress.domains.strict_routes import beside_guards, with_strictness
 from raftyard.actors.ingress.domains.web_server import Route, WebServerAway
 from raftyard.actors.parsing.specs import read_spec
@@ -58,6 +59,12 @@ SERVICES: dict[str, list[Any]] = {
         {"name": "shop.test/wp-login", "allow": OFFICE, "match": "prefix"},
         "*.shop.test",
         {"name": "eu.shop.test/admin", "allow": OFFICE},
+    ],
+    "blog": [
+        *("blog.test", "www.blog.test", "blog.test/admin/ajax", "inside.test", "inside.test/admin"),
+        {"name": "blog.test/admin", "allow": OFFICE},
+        {"name": "blog.test/api", "strip_prefix": True},
+        {"name": "blog.test/v2", "strip_prefix": True, "match": "prefix"},
     ],
     "moved": [
         {"name": "www.plain.test", "redirect": "plain.test"},
@@ -131,6 +138,7 @@ class Web:
 
     def routes(self, services: dict[str, list[Any]]) -> tuple[Route, ...]:
         sites = sites_of([(name, read_spec({"image": "web", "domains": one})) for name, one in services.items()])
+        sites = (*sites, *inherited_sites(sites))
         ports = {"https": self._tls_port, "moved": 0}
         routes = [
             Route(domain=one.domain, path=one.path, host="127.0.0.1", port=port, settings=one.settings)
@@ -199,6 +207,16 @@ def test_guessing_is_slowed_down_but_users_are_not(web: Web) -> None:
     assert {status("sesame") for _ in range(MOST_ATTEMPTS + 5)} == {200}
     assert 429 in (status(str(number)) for number in range(10 * MOST_ATTEMPTS))
     assert status("sesame") == 200
+
+
+def test_other_routes_to_a_guarded_path_have_its_guard(web: Web) -> None:
+    for host, path in [("www.blog.test", "/"), ("blog.test", "/api/"), ("blog.test", "/v2/"), ("blog.test", "/v2")]:
+        assert web.get(host, f"{path}admin/users").status == 403
+        assert "GET /admin/users " in web.get(host, f"{path}admin/users", source=OFFICE).text
+        for page in ("/admin", "ADMIN", "%61dmin", "x/../admin"):
+            assert web.get(host, path + page).status in (400, 403)
+        assert {web.get(host, path + page).status for page in ("posts", "admin/ajax", "administration")} == {200}
+    assert web.get("inside.test", "/admin/users").status == 200
 
 
 def test_only_allowed_addresses_open_a_domain(web: Web) -> None:

@@ -351,6 +351,8 @@ def test_a_guard_applies_before_its_port_is_known_again_and_makes_its_neighbours
     )
     with Virtual(seed=1) as system:
         start(system, server).send(DOMAIN_PUBLISHER, ClusterSites(cluster="0", sites=sites))
-        assert system.run_until(lambda: len(server.routes) == 4, 1.0)
-        assert [one.is_strict for one in server.routes] == [False, True, True, True]
+        assert system.run_until(lambda: len(server.routes) == 5, 1.0)
+        assert [one.is_strict for one in server.routes] == [False, True, True, True, True]
+        inherited = server.routes[2]
+        assert (inherited.domain, inherited.path, inherited.settings.allow) == ("same-service.test", "/api", ("::1",))
         assert server.routes[-1] == msgspec.structs.replace(ROUTE, settings=guard, is_strict=True)

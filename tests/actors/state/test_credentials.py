@@ -125,3 +125,31 @@ def test_a_megabyte_of_the_same_piece_is_read_once(piece, shown):
     """Reading the rest of the text for each piece would take hours."""
     text = piece * (1_000_000 // len(piece))
     assert hidden_text(text) == (shown or text)
+
+
+@pytest.mark.parametrize(
+    ("name", "shown"),
+    [
+        ("CHAT", "https://hooks.slack.com/<hidden>"),
+        ("DISCORD_WEBHOOK", "https://chat.example.com/<hidden>"),
+        ("TARGETS", "gotify://<hidden> tgram://<hidden>,ntfys://<hidden>"),
+        ("AFTER", "curl -fsS 'https://hc-ping.com/<hidden>' || true"),
+        ("OPTIONS", "--webhook-url=https://example.com/<hidden> --home https://example.com/shop"),
+        ("WEBHOOK_URL", "https://n8n.example.com/"),
+        ("SHIPPING_URL", "https://example.com/rates"),
+        ("CHECK", "curl http://localhost/ping"),
+    ],
+)
+def test_addresses_that_grant_access_are_hidden_and_can_be_sent_back(name, shown):
+    spec = ServiceSpec(env={name: shown.replace(HIDDEN, "T0/abc?token=xyz")})
+    assert redacted(spec).env == hidden_values(spec.env) == {name: shown}
+    assert with_credentials_of(redacted(spec), spec) == spec
+    assert not exposed_credential(redacted(spec), spec)
+
+
+def test_entries_from_before_webhooks_were_hidden_keep_their_meaning():
+    spec = ServiceSpec(command=("app", "--password", "hunter2", "https://hooks.slack.com/abc"))
+    exported = redacted(spec, rules=10)
+    assert exported.command[2:] == (HIDDEN, "https://hooks.slack.com/abc")
+    assert with_credentials_of(exported, spec, rules=10) == with_credentials_of(exported, spec) == spec
+    assert unknown_credential(with_credentials_of(redacted(spec), spec, rules=10)) == "command"
