@@ -72,7 +72,7 @@ class Server:
     ) -> None:
         self.host = host
         self._certificate = certificate
-        self._app = app
+        self.app = app
         self._threads = threads
         self._settings = _settings()
         self._loop = Loop()
@@ -169,7 +169,7 @@ class Server:
         return _Listener(app, self._loop, sock, self._pool, self._settings, self._deadlines, self._certificate)
 
     def _tagged(self, tag: object) -> WSGIApplication:
-        app = with_streams(self._app)
+        app = with_streams(self.app)
 
         def tagged(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
             environ[TAG] = tag

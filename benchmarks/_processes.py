@@ -187,7 +187,7 @@ class Orders:
     def work(self, for_s: float) -> dict[str, int]:
         """Calls from several clients for some time: how many were answered, and how often this member was elected."""
         elected = []
-        self._system.events.subscribe(
+        self._system.events.observe(
             lambda event: elected.append(event) if event.kind == "leader-elected" else None
         )
         until = time.monotonic() + for_s

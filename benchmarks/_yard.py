@@ -39,7 +39,7 @@ class LargeCluster:
         self.voters: list[Node] = []
         self.placed_told = 0
         """Replicas in the event log's `tasks-placed`."""
-        self.system.events.subscribe(self._note)
+        self.system.events.observe(self._note)
         self.until(lambda: self._leader() is not None and len(self.leader.state.nodes()) == nodes, within_s=30)
         self.voters = [node for node in self._members() if node.state.nodes()]
         """Nobody takes their place here, so from now on only these are asked who leads."""

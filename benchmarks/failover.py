@@ -34,7 +34,7 @@ class Nodes:
         self._system = system
         self._elected = threading.Event()
         self._leader = ""
-        system.events.subscribe(self._look)
+        system.events.observe(self._look)
         begin = time.monotonic()
         start_orchestrator(system, OrchestratorSettings())
         self._wait()

@@ -47,7 +47,7 @@ from ..messages.groups import MachineAnswer, QueryMachine
 from ..raft.config import RaftConfig
 from ..raft.events import ForgetLeader
 from ..raft.sessions import MAX_RESULTS
-from ..system import Actor, Promise, Terminated, Timer
+from ..system import Actor, Answered, Promise, Terminated, Timer
 from ..transport import Transport
 from .change_reports import ChangeReports
 from .group_hosts import GroupHosts, PeerLost
@@ -111,14 +111,6 @@ class ReadState(Message, frozen=True, kw_only=True, gc=False):
     def of(cls, query: Any, within_s: float = 5.0, **rest: Any) -> ReadState:
         """Raises InvalidRequest if msgpack cannot encode the query."""
         return cls(query=packed(query, "query"), within_s=within_s, **rest)
-
-
-class Answered(Message, frozen=True, kw_only=True, gc=False):
-    """To the actor in `reply_to`: the answer of the state machine, or the error."""
-
-    ref: int
-    result: Any = None
-    error: BaseException | None = None
 
 
 class WhoLeads(Message, frozen=True, kw_only=True, gc=False):

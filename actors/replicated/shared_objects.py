@@ -11,9 +11,9 @@ import msgspec
 
 from ..errors import Conflict, InvalidRequest, MachineRaised, NoLeader, TimedOut
 from ..messages import Message
-from ..system import Actor, NameTaken, Terminated, Timer
+from ..system import Actor, Answered, NameTaken, Terminated, Timer
 from ..units import ns_from_s, s_from_ns
-from .group import Answered, ApplyCommand
+from .group import ApplyCommand
 from .program_api import Replicated, leases_actor
 from .shared_state import SharedState
 

@@ -32,7 +32,7 @@ class Recorder:
         self.events: list[Event] = []
         self.kinds: dict[str, int] = {}
         self._sha = sha256()
-        system.events.subscribe(self._on_event)
+        system.events.observe(self._on_event)
 
     def _on_event(self, event: Event) -> None:
         self.events.append(event)
@@ -102,7 +102,7 @@ class LiveEnvironment:
         self.recorder = Recorder(self.system)
         self._alarm = alarm
         self._changed = threading.Event()
-        self.system.events.subscribe(lambda _: self._changed.set())
+        self.system.events.observe(lambda _: self._changed.set())
 
     def run(self, until_ns: int, stop: Callable[[], bool] | None) -> bool:
         """See Environment.run. Changes that are not in the event log are noticed within 20 ms."""

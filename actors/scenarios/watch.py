@@ -72,7 +72,7 @@ class Watch:
             else:
                 self.checkers.append(CHECKERS[name](inside, history_of(inside.cluster)))
         self._wire()
-        inside.system.events.subscribe(self._on_event)
+        inside.system.events.observe(self._on_event)
 
     def _wire(self) -> None:
         """Determine which checkers receive what, after the checkers have changed."""

@@ -37,7 +37,7 @@ from .errors import (
 )
 from .events import Event, EventLog
 from .live import Live
-from .messages import Restart, Statistics, Terminated, Traced
+from .messages import Answered, Restart, Statistics, Terminated, Traced
 from .promise import Promise
 from .system import System
 from .testkit import Probe
@@ -47,6 +47,7 @@ __all__ = [
     "Actor",
     "ActorCrashed",
     "ActorError",
+    "Answered",
     "AskInHandler",
     "AskTimeout",
     "Context",

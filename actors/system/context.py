@@ -147,6 +147,11 @@ class Context(ABC):
         """Send a message by name. Never raises and never blocks. A message that cannot be delivered is counted as a
         dead letter."""
 
+    def request(self, to: str, message: Any, *, ref: int = 0, timeout_s: float = 10.0) -> None:
+        """Send a request that code outside of actors would `ask`. This incarnation receives one `Answered` with the
+        same `ref`, even if its mailbox is full."""
+        self.system.start_request(to, message, lambda answer: self.after_ns(0, answer), ref, timeout_s)
+
     def deliver(self, delay_ns: int, to: str, message: Any, valid: Callable[[], bool] | None = None) -> None:
         """Put a message into the mailbox of another actor after a delay; 0 is immediately.
 

@@ -9,6 +9,12 @@ from typing import Any
 
 import msgspec
 
+from .callables import why_not_run
+from .subscription import Subscription
+
+FLUSH_S = 1.0
+"""How long the end of a subscription waits for the events that its subscriber has not handled yet."""
+
 _encode = msgspec.json.Encoder(order="sorted").encode
 
 
@@ -36,11 +42,13 @@ class Event(msgspec.Struct, frozen=True, kw_only=True):
 class EventLog:
     """The newest events in order, and subscribers for new ones. Can be used by any thread."""
 
-    def __init__(self, clock: Callable[[], int], capacity: int = 10_000) -> None:
+    def __init__(self, clock: Callable[[], int], capacity: int = 10_000, *, has_threads: bool = False) -> None:
+        self._has_threads = has_threads
+        self._subscriptions: dict[Subscription[Event], Callable[[], None]] = {}
         self._clock = clock
         self._ring: deque[Event] = deque(maxlen=capacity)
-        self._subscribers: tuple[Callable[[Event], None], ...] = ()
-        self._lock = RLock()  # held while subscribers are called, so that each gets events in order
+        self._observers: tuple[Callable[[Event], None], ...] = ()
+        self._lock = RLock()  # held while observers are called, so that each gets events in order
         self.last_seq = 0
 
     def emit(
@@ -67,8 +75,8 @@ class EventLog:
                 data=data,
             )
             self._ring.append(event)
-            for subscriber in self._subscribers:
-                subscriber(event)
+            for observer in self._observers:
+                observer(event)
             return event.seq
 
     def since(self, seq: int = 0) -> tuple[Event, ...]:
@@ -80,17 +88,47 @@ class EventLog:
                 return tuple(self._ring)
             return tuple(self._ring[i] for i in range(newest - max(missing, 0), newest))
 
-    def subscribe(self, callback: Callable[[Event], None]) -> Callable[[], None]:
-        """Call `callback` for every new event, in order and in the thread that emits it. It must be fast.
+    def subscribe(self, callback: Callable[[Event], object]) -> Callable[[], None]:
+        """Call `callback` for every new event, in order. Its exceptions are logged. In real time, it has a thread of
+        its own, so it may be slow and may send requests.
+
+        Returns a function that ends the subscription.
+        """
+        if problem := why_not_run(callback) if callable(callback) else "is not a function":
+            raise TypeError(f"the subscriber {problem}; pass an ordinary function, or `tell` of a Pykka reference")
+
+        def unsubscribe() -> None:
+            self._end_subscription(subscription)
+
+        with self._lock:
+            subscription = Subscription(callback, unsubscribe, has_thread=self._has_threads)
+            self._subscriptions[subscription] = self.observe(
+                lambda event: subscription.put(msgspec.structs.replace(event, data=dict(event.data)))
+            )
+        return unsubscribe
+
+    def end_subscriptions(self) -> None:
+        """End all subscriptions and their threads."""
+        for subscription in tuple(self._subscriptions):
+            self._end_subscription(subscription)
+
+    def _end_subscription(self, subscription: Subscription[Event]) -> None:
+        if stop_observing := self._subscriptions.pop(subscription, None):
+            stop_observing()
+            subscription.close(FLUSH_S)
+
+    def observe(self, callback: Callable[[Event], None]) -> Callable[[], None]:
+        """Call `callback` inside the actor that emits an event. This is for Raftyard's own checkers and reports: it
+        must be fast, and an exception crashes that actor.
 
         Returns a function that ends the subscription.
         """
         with self._lock:
-            self._subscribers += (callback,)
+            self._observers += (callback,)
 
         def unsubscribe() -> None:
             with self._lock:
-                self._subscribers = tuple(s for s in self._subscribers if s is not callback)
+                self._observers = tuple(s for s in self._observers if s is not callback)
 
         return unsubscribe
 

@@ -106,7 +106,7 @@ class Live(System):
     wrong_context = WrongLiveContext
 
     def __init__(self, *, threads: int = 2, seed: int | None = None, events: int = 10_000) -> None:
-        super().__init__(SystemRandom().getrandbits(63) if seed is None else seed, events)
+        super().__init__(SystemRandom().getrandbits(63) if seed is None else seed, events, has_threads=True)
         self._origin_ns = monotonic_ns()
         self._own_threads: set[int] = set()  # only used for membership tests, never iterated
         self._queue: SimpleQueue[Cell | None] = SimpleQueue()
@@ -115,6 +115,7 @@ class Live(System):
         """The next actors to run, by the thread that runs them while it waits for an answer."""
         self.long_work = LongWork(self.fire)
         self._timers = _TimerThread(self)
+        self._dedicated: dict[Cell, Thread] = {}
         self._closing: _Closing | None = None
         self._workers = [self._thread(self._queue, f"raftyard-worker-{i}") for i in range(threads)]
         self._blocked = BlockedThreads(self._queue, self._workers, self._work)
@@ -239,6 +240,10 @@ class Live(System):
             self._queue.put(None)
         for worker in self._workers:
             worker.join(0.0 if closing.stuck else 1.0)
+        for thread in closing.ending_threads:
+            if thread.ident not in self._blocked.cells:  # Otherwise, its actor was abandoned.
+                thread.join(1.0)
+        self.events.end_subscriptions()
 
     def _end_actors(self, closing: _Closing, timeout_s: float) -> None:
         """Stop all actors one after the other, newest first. Actors that do not end are skipped."""
@@ -302,7 +307,7 @@ class Live(System):
     def _launched(self, cell: Cell) -> None:
         if cell.cls.dedicated_thread:
             assert cell.runq is not None
-            self._thread(cell.runq, f"raftyard-{cell.name}")
+            self._dedicated[cell] = self._thread(cell.runq, f"raftyard-{cell.name}")
 
     def _empty(self, cell: Cell, error: ActorError) -> None:
         super()._empty(cell, error)
@@ -315,6 +320,9 @@ class Live(System):
             # the shared threads.
             cell.runq = self._queue
             own_queue.put(None)
+            thread = self._dedicated.pop(cell, None)
+            if thread is not None and self._closing is not None:
+                self._closing.ending_threads.append(thread)
         if self._closing is not None:
             self._closing.go_on(cell)
 
@@ -407,6 +415,7 @@ class _Closing:
         """When the current one was asked to stop."""
         self.done = Event()
         self.stuck = False
+        self.ending_threads: list[Thread] = []
         self._system = system
         self._left = cells
         self._lock = Lock()

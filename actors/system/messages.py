@@ -19,6 +19,14 @@ class Terminated(msgspec.Struct, frozen=True, kw_only=True):
     reason: Literal["stopped", "crashed", "gave-up", "never-existed"]
 
 
+class Answered(msgspec.Struct, frozen=True, kw_only=True):
+    """The answer to the request with this `ref`: its result, or the error."""
+
+    ref: int
+    result: Any = None
+    error: BaseException | None = None
+
+
 class Statistics(msgspec.Struct, frozen=True, kw_only=True):
     """Any actor answers this with its counters (`dict[str, int | float | str]`)."""
 

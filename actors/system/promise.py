@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from threading import Lock
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
@@ -84,5 +85,20 @@ class Promise(Generic[T]):
             self.value, self.error, self.kept = value, error, True
             callbacks, self._callbacks = self._callbacks, []
         for callback in callbacks:
-            callback(self)
+            try:
+                callback(self)
+            except Exception as failure:
+                self._callback_failed(failure)
         return True
+
+    def _callback_failed(self, error: Exception) -> None:
+        raise error
+
+
+class CallersPromise(Promise[T]):
+    """The answer to a request. Its callbacks belong to the caller, so they must not crash the actor that answers."""
+
+    __slots__ = ()
+
+    def _callback_failed(self, error: Exception) -> None:
+        logging.getLogger("raftyard").error("the callback of an answer raised an exception", exc_info=error)

@@ -22,6 +22,7 @@ class FromPykka:
     """A message from a Pykka reference or proxy."""
 
     message: Any
+    has_caller: bool
 
     @property
     def is_stop(self) -> bool:
@@ -29,8 +30,16 @@ class FromPykka:
         return isinstance(self.message, pykka.messages._ActorStop)
 
     def handle(self, actor: pykka.Actor) -> Any:
-        """Do what a proxy asks for, or call `on_receive`."""
-        return actor._handle_receive(self.message)
+        """Do what a proxy asks for, or call `on_receive`. As in Pykka, an exception goes to the caller, and only
+        crashes the actor if nobody waits for the answer."""
+        try:
+            return actor._handle_receive(self.message)
+        except Exception as error:
+            if not self.has_caller:
+                raise
+            failed = Promise()
+            failed.fail(error)
+            return failed
 
 
 class Reply(pykka.ThreadingFuture[Any]):
@@ -69,7 +78,8 @@ class Inbox:
         if isinstance(envelope.reply_to, Reply):
             envelope.reply_to.follow(context.system, promise)
         if context.is_current:
-            context.system.post_request(context.cell, FromPykka(envelope.message), promise)
+            message = FromPykka(envelope.message, has_caller=envelope.reply_to is not None)
+            context.system.post_request(context.cell, message, promise)
         else:
             promise.fail(pykka.ActorDeadError(f"{context.name} has ended"))
 

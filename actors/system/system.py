@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 from abc import abstractmethod
 from collections.abc import Callable
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from functools import lru_cache
 from threading import Lock
 from types import TracebackType
@@ -21,11 +21,11 @@ import pykka
 from .actor import Actor
 from .callables import why_not_run
 from .cell import REFUSE, WINDING_DOWN, Cell, Control, Item, Origin, State
-from .context import Context, Timer, WrongClock
-from .errors import ActorCrashed, ActorError, MailboxFull, NameTaken, NoSuchActor, SystemClosed
+from .context import LONGEST_S, Context, Timer, WrongClock
+from .errors import ActorCrashed, ActorError, AskTimeout, MailboxFull, NameTaken, NoSuchActor, SystemClosed
 from .events import EventLog
-from .messages import Restart, Statistics, Traced
-from .promise import Promise
+from .messages import Answered, Restart, Statistics, Traced
+from .promise import CallersPromise, Promise
 from .pykka_bridge import FromPykka
 from .supervision import Supervision
 
@@ -48,10 +48,10 @@ class System(Supervision):
     handler.
     """
 
-    def __init__(self, seed: int, events: int) -> None:
+    def __init__(self, seed: int, events: int, *, has_threads: bool = False) -> None:
         super().__init__()
         self.seed = seed
-        self.events = EventLog(lambda: self.now_ns, events)
+        self.events = EventLog(lambda: self.now_ns, events, has_threads=has_threads)
         self.dead_letters: dict[str, int] = {}
         """The number of messages that were not handled, by reason: dead, link-cut, mailbox-full, stale-timer."""
         self.dead_letter_watchers: list[Callable[[str, str, Any], None]] = []
@@ -156,6 +156,46 @@ class System(Supervision):
         """Send a request, and return the promise of its answer. Raises NoSuchActor, MailboxFull, SystemClosed.
         `is_waiting`: this thread does nothing else until then."""
         return self._post_ask(name, message)
+
+    def request(
+        self, name: str, message: Any, *, reply_to: str | pykka.ActorRef[Any], ref: int = 0, timeout_s: float = 10.0
+    ) -> None:
+        """Send a request without waiting. `reply_to`, the name of an actor or any Pykka reference, receives one
+        `Answered` with this `ref`, and with the result or the error of `ask`."""
+        if not isinstance(reply_to, str | pykka.ActorRef):
+            raise TypeError(f"reply_to is a {type(reply_to).__name__}; pass the name of an actor, or its `actor_ref`")
+
+        def reply(answer: Answered) -> None:
+            if isinstance(reply_to, str):
+                self.send(reply_to, answer)
+            else:
+                with suppress(pykka.ActorDeadError):
+                    reply_to.tell(answer)
+
+        self.start_request(name, message, reply, ref, timeout_s)
+
+    def start_request(
+        self, name: str, message: Any, reply: Callable[[Answered], object], ref: int, timeout_s: float
+    ) -> None:
+        """Send a request, and call `reply` once, on any thread. For contexts; actors use `request`."""
+        due_ns = self.now_ns + round(max(0.0, min(LONGEST_S, timeout_s)) * 1e9)
+        try:
+            unanswered = [self._post_ask(name, message)]
+        except ActorError as error:
+            reply(Answered(ref=ref, error=error))
+            return
+        too_late = f"{name!r} did not answer {type(message).__name__} within {timeout_s:g} s"
+
+        def expire() -> None:
+            for promise in unanswered:
+                promise.fail(AskTimeout(too_late))
+
+        def answer(promise: Promise) -> None:
+            unanswered.clear()  # Otherwise, the timer would keep the result in memory.
+            reply(Answered(ref=ref, result=promise.value, error=promise.error))
+
+        unanswered[0].on_settled(answer)
+        self.schedule(due_ns, expire)
 
     def stop(self, name: str) -> None:
         """Stop an actor after the messages that are already waiting, and its children before it. Raises NoSuchActor."""
@@ -436,7 +476,7 @@ class System(Supervision):
             with self._count_lock:
                 cell.dropped += 1
             raise MailboxFull(name, cell.capacity)
-        promise = Promise()
+        promise = CallersPromise()
         self.post_request(cell, message, promise)
         return promise
 

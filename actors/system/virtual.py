@@ -133,7 +133,7 @@ class Virtual(System):
         self._digest = _Digest() if with_digest else None
         if self._digest is not None:
             digest = self._digest
-            self.events.subscribe(lambda event: digest.fold(event.line()))
+            self.events.observe(lambda event: digest.fold(event.line()))
         self._raise_crashes = raise_crashes
         self._surfaced: BaseException | None = None
 

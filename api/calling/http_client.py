@@ -72,7 +72,7 @@ class HttpClient:
 
     def sit_out_elections(self, for_s: float) -> None:
         """During this time from now, requests wait for a leader instead of failing."""
-        self._patient_until_s = time.monotonic() + for_s
+        self._patient_until_s = self._now_s() + for_s
 
     def ask(
         self, method: str, path: str, body: Any = None, *, timeout_s: float | None = None, **query: Any
@@ -81,12 +81,12 @@ class HttpClient:
         Raises RaftyardError."""
         whole = f"clusters/{self.cluster}/{path.removeprefix('/')}"
         may_repeat = method in ("GET", "PUT", "PATCH") and query.get("version") is None
-        if not may_repeat and time.monotonic() < self._patient_until_s:
+        if not may_repeat and self._now_s() < self._patient_until_s:
             self.ask("GET", "services", limit=1)  # Only a leader answers this.
-        while may_repeat and time.monotonic() < self._patient_until_s:
+        while may_repeat and self._now_s() < self._patient_until_s:
             with suppress(errors.NoLeader, errors.TimedOut):
                 return self.ask_server(method, whole, body, timeout_s=timeout_s, **query)
-            time.sleep(_AGAIN_S)
+            self._sleep(_AGAIN_S)
         return self.ask_server(method, whole, body, timeout_s=timeout_s, **query)
 
     def send(self, message: Request[Shown]) -> Shown:
@@ -152,6 +152,13 @@ class HttpClient:
         with response, suppress(OSError, HTTPException):
             text = response.read()
         raise _rejection(response.status, text)
+
+    def _now_s(self) -> float:
+        """Read the clock on which this client waits. An embedded cluster may have a virtual one."""
+        return time.monotonic()
+
+    def _sleep(self, for_s: float) -> None:
+        time.sleep(for_s)
 
     def keeping_connections(self) -> Self:
         """The same client for many requests in a short time. Each may be sent twice."""

@@ -13,6 +13,7 @@ from threading import Event, RLock, Thread
 from time import monotonic
 from typing import Any
 
+from raftyard.actors.orchestrator import OrchestratorSettings, start_orchestrator
 from raftyard.actors.system import Event as LogEvent, Promise, Virtual
 from raftyard.api.schemas import ClockView
 
@@ -50,6 +51,10 @@ class SimulatedTime:
         self._build = build
         build(self._system)
         self._thread.start()
+
+    def start_clusters(self, settings: OrchestratorSettings) -> None:
+        """Start an orchestrator with these settings, as in `start`."""
+        self.start(lambda system: start_orchestrator(system, settings))
 
     # -- the part of System that ActorClusters needs
 
@@ -139,7 +144,7 @@ class _Log:
 
     def follow(self, system: Virtual) -> None:
         self._log = system.events
-        self._log.subscribe(self._tell)
+        self._log.observe(self._tell)
 
     def _tell(self, event: LogEvent) -> None:
         for subscriber in tuple(self._subscribers.values()):

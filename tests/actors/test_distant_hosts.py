@@ -10,7 +10,7 @@ import pytest
 from failing_hosts import FailingHosts
 
 from raftyard.actors.requests import ChangeService, DescribeHealth
-from raftyard.cli.server.serve import RAFT_BETWEEN_HOSTS
+from raftyard.server.assembly import RAFT_BETWEEN_HOSTS
 
 pytestmark = pytest.mark.slow
 

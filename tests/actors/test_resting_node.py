@@ -12,7 +12,7 @@ from raftyard.actors import Actor, Virtual
 from raftyard.actors.leader.ticks import ControlTick, Ticks
 from raftyard.actors.requests import ChangeService, DescribeHealth
 from raftyard.actors.units import NS_PER_MS
-from raftyard.cli.server.serve import RAFT_BETWEEN_HOSTS
+from raftyard.server.assembly import RAFT_BETWEEN_HOSTS
 
 
 class Sleeper(Actor):

@@ -8,9 +8,9 @@ import pytest
 
 from raftyard.actors import errors
 from raftyard.actors.messages import NodeSpec
-from raftyard.actors.orchestrator import OrchestratorSettings
 from raftyard.cli import main
 from raftyard.cli.server import serve
+from raftyard.server.assembly import Advice, open_node_ports
 from raftyard.server.settings import Settings
 
 
@@ -132,7 +132,7 @@ def test_an_option_before_the_command_that_cannot_be_meant_is_refused_by_name(wo
 def test_the_line_at_the_start_names_the_ports_that_nodes_have(capsys: pytest.CaptureFixture[str]) -> None:
     ports = (9502, 9503, 9504, 9506, 9501)  # one node was replaced
     specs = tuple(NodeSpec(name=f"node_{port}", host="localhost", port=port, capacity=1) for port in ports)
-    serve._announce(OrchestratorSettings(host="localhost"), specs, Settings(port=9500), "")
+    serve._announce(specs, Settings(port=9500), "")
     assert "(cluster 0: 5 nodes on ports 9501 to 9504, 9506)" in capsys.readouterr().out
 
 
@@ -143,9 +143,4 @@ def test_a_port_of_a_node_that_cannot_be_opened_is_named_with_the_reason() -> No
 
     node = NodeSpec(name="node_0", host="localhost", port=81, capacity=1)
     with pytest.raises(serve.CannotStart, match="port 81 of node_0: .*Permission denied; choose another port"):
-        serve._open_ports(_Closed(), Ports(), (node,), Settings())  # type: ignore[arg-type]
-
-
-class _Closed:
-    def open(self, port: int) -> None:
-        """Nothing is opened."""
+        open_node_ports(Ports(), (node,), Advice("", ""))  # type: ignore[arg-type]

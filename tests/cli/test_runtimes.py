@@ -88,7 +88,7 @@ def test_an_engine_that_takes_long_to_answer_does_not_delay_the_start() -> None:
 def test_containers_without_the_docker_package_are_refused_with_how_to_install_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(serve, "find_spec", lambda name: None)
+    monkeypatch.setattr("raftyard.server.assembly.find_spec", lambda name: None)
     with pytest.raises(serve.CannotStart, match="pip install 'docker>=7'"):
         serve.serve(Settings(runtime=("container",)))
 

@@ -33,7 +33,7 @@ class Promises:
         """Nodes that have left, and whether another one with the same name has joined since."""
         self._changed: dict[tuple[str, str], None] = {}
         self.with_states = True
-        system.events.subscribe(self._heard)
+        system.events.observe(self._heard)
 
     def raft(self, cluster: str = "0") -> Invariants:
         if cluster not in self._clusters:

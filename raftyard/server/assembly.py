@@ -1,0 +1,253 @@
+"""Starts the data, runtimes, actors and ports of a server, and stops them in reverse order.
+
+Both `raftyard serve` and `Yard` run on this. It changes nothing that concerns the whole process.
+"""
+
+from __future__ import annotations
+
+import platform
+import socket
+from collections.abc import Callable
+from contextlib import ExitStack
+from importlib.util import find_spec
+from pathlib import Path
+from random import randrange
+from typing import TYPE_CHECKING, NamedTuple
+
+from msgspec.structs import replace
+
+from raftyard.actors import Live, errors
+from raftyard.actors.frontdoor.access.tokens import TokenTable
+from raftyard.actors.messages import NodeSpec
+from raftyard.actors.notifications.program import DeliveryProgram
+from raftyard.actors.orchestrator import OrchestratorSettings, find_homes, start_orchestrator
+from raftyard.actors.raft.config import RaftConfig
+from raftyard.actors.runtimes.interface import EngineRefused
+from raftyard.actors.state.specs.constraints import Machine
+from raftyard.actors.storage.base import StorageBroken
+from raftyard.actors.storage.folder import DataFolder
+from raftyard.actors.transport.host_table import HostTable
+from raftyard.actors.units import NS_PER_MS
+from raftyard.api import PortInUse, Problem, Server, UnsafeAddress, create_server
+from raftyard.api.formats.addresses import canonical_host, in_url
+from raftyard.api.security import is_loopback
+
+from .encryption_key import open_cipher
+from .errors import CannotStart, KeyUnusable
+from .hosts import Found, Join, open_host
+from .machine_resources import share_of_machine
+from .notices import Tell, log_notice
+from .plain_http import plain_http
+from .rest_to_actors import ActorClusters, PortKeeper
+from .restart_notice import announce_restart
+from .runtimes import open_runtimes
+from .settings import Settings, own_ports, page_mode, published_at
+from .simulated_time import SimulatedTime
+from .tokens import TokenNotStored, findable_token, stored_token
+
+if TYPE_CHECKING:
+    from raftyard.api.listening.encrypted_connection import ServerCertificate
+
+    from .host_process import HostProcess
+
+GRACE_S = 5.0
+RAFT_BETWEEN_HOSTS = RaftConfig(heartbeat_ms=250, election_min_ms=1_150, election_max_ms=2_000)
+"""Real replicas compete with their server for the processors, so heartbeats are rare, and may be 0.9 s late. A leader
+whose process ends is still replaced at once, because its connections close."""
+SLOTS = 100
+"""For each node whose processors and memory are measured."""
+
+
+class Advice(NamedTuple):
+    """How errors end, in the terms of the command line or of a program."""
+
+    other_port: str
+    set_token: str
+    explain_data: Callable[[StorageBroken], str] = str
+    """Returns the whole message for a data directory that cannot be locked."""
+
+
+class Assembly:
+    """A running server. Raises CannotStart, and then leaves nothing behind.
+
+    It is one of several hosts if its data or the `order` says so. Without `has_ports`, it only has a WSGI application.
+    Port 0 selects a free one, and gives the nodes none. `simulated` replaces the usual virtual clock.
+    """
+
+    def __init__(
+        self,
+        settings: Settings,
+        advice: Advice,
+        *,
+        order: Found | Join | None = None,
+        has_ports: bool = True,
+        simulated: SimulatedTime | None = None,
+        tell: Tell = log_notice,
+    ) -> None:
+        if "container" in settings.runtime and find_spec("docker") is None:
+            raise CannotStart("RUNTIME=container needs the Python package docker: pip install 'docker>=7'")
+        self.settings = settings
+        """With the generated token and the selected port."""
+        self.token_file: Path | None = None
+        """Contains the token, if it was generated."""
+        self.host: HostProcess | None = None
+        self.is_reachable = not is_loopback(settings.default_host)
+        """Whether other machines can reach REST."""
+        self._advice, self._tell = advice, tell
+        self._has_ports, self._has_node_ports = has_ports, has_ports and settings.port != 0
+        self._simulated = (simulated or SimulatedTime(randrange(2**32))) if settings.clock == "virtual" else None
+        self._table = HostTable()
+        with ExitStack() as self._cleanup:
+            try:
+                self._start(order)
+            except (EngineRefused, StorageBroken, KeyUnusable) as error:
+                raise CannotStart(str(error)) from None
+            except UnsafeAddress as error:
+                raise CannotStart(f"DEFAULT_HOST={settings.default_host}: {error}; {advice.set_token}") from None
+            except TokenNotStored as error:
+                raise CannotStart(
+                    f"RUNTIME={','.join(settings.runtime)} needs a token, and a generated one cannot be stored "
+                    f"({error}); {advice.set_token}"
+                ) from None
+            self._cleanup = self._cleanup.pop_all()
+
+    def close(self) -> None:
+        """Complete the requests in progress, and stop everything. Further calls have no effect."""
+        self._cleanup.close()
+
+    def _start(self, order: Found | Join | None) -> None:
+        self._data = self._lock_data()
+        if self.settings.token is None and self.settings.runtime:
+            token, self.token_file = stored_token(self.settings.data_dir, self.settings.port)
+            self.settings = replace(self.settings, token=token)
+        self.runtimes = self._cleanup.enter_context(open_runtimes(self.settings, self._tell))
+        self._plain = plain_http(self.settings.plain_http, self._data)
+        self.system = system = self._simulated or Live()
+        self._cleanup.callback(self._stop_actors)
+        self._tokens = TokenTable(lambda: system.wall_ns // NS_PER_MS)
+        self.server = self._create_server()
+        # Requests that wait longer are answered once there are no more actors to wait for.
+        self._cleanup.callback(self.server.stop, GRACE_S, release=lambda: system.close(GRACE_S))
+        if self._has_ports:
+            self._open_own_port()
+        if isinstance(system, Live):
+            self.host = open_host(system, self.settings, self._data, order, self._tell)
+            self._table = self._table if self.host is None else self.host.table
+            self.runtimes.connect(system, self._table, self.settings)
+        self._start_actors()
+        if self._has_ports:
+            self.server.start()
+
+    def _lock_data(self) -> DataFolder | None:
+        """Lock the data directory from the first read until after the last write."""
+        if self.settings.data_dir is None:
+            return None
+        data = DataFolder(self.settings.data_dir)
+        try:
+            data.lock()
+        except StorageBroken as error:
+            raise CannotStart(self._advice.explain_data(error)) from None
+        self._cleanup.callback(data.unlock)
+        data.cipher = open_cipher(self.settings.key_file, data.path, self._tell)
+        return data
+
+    def _create_server(self) -> Server:
+        settings = self.settings
+        own_names = (socket.gethostname(),) if self.is_reachable else ()
+        return create_server(
+            ActorClusters(self.system, self._data),
+            settings.default_host,
+            token=settings.token,
+            allowed_hosts=(*own_names, *settings.server_names),
+            threads=settings.threads,
+            page=page_mode(settings),
+            clock=self._simulated,
+            tokens=self._tokens,
+            certificate=self._open_certificate(),
+            plain_http=self._plain.is_accepted,
+        )
+
+    def _open_certificate(self) -> ServerCertificate | None:
+        """Open the certificate for HTTPS, if other machines can reach REST."""
+        if not self.is_reachable or self.settings.token is None:
+            return None
+        from .https_certificate import open_certificate
+
+        return open_certificate(self.settings.data_dir, self.settings.default_host)
+
+    def _open_own_port(self) -> None:
+        settings = self.settings
+        try:
+            self.settings = replace(settings, port=self.server.open(settings.port))
+        except PortInUse:
+            advice = f"stop what listens there, or use another one: {self._advice.other_port}"
+            raise CannotStart(f"port {settings.port} is in use; {advice}") from None
+        except Problem as error:
+            address = f"DEFAULT_HOST={settings.default_host}, PORT={settings.port}"
+            raise CannotStart(f"{address}: {error.detail}; {error.hint}") from None
+
+    def _start_actors(self) -> None:
+        system, settings, orchestrator = self.system, self.settings, self._orchestrator_settings()
+        homes = find_homes(orchestrator)
+        self.nodes = tuple(homes["0"].nodes.values())
+        """The nodes of cluster 0 that ran here at the start."""
+        if self._has_node_ports:
+            open_node_ports(orchestrator.ports, self.nodes, self._advice)
+        if self._has_ports and self.token_file is not None and settings.token is not None:
+            self._cleanup.enter_context(findable_token(settings.token, settings.data_dir, settings.port))
+        if isinstance(system, SimulatedTime):
+            system.start_clusters(orchestrator)
+        else:
+            start_orchestrator(system, orchestrator, homes)
+            self._cleanup.callback(self._announce_restart, system)
+
+    def _orchestrator_settings(self) -> OrchestratorSettings:
+        settings, runtimes, is_live = self.settings, self.runtimes, self._simulated is None
+        return OrchestratorSettings(
+            nodes=settings.nodes if self.host is None else 1,
+            capacity=settings.capacity or SLOTS,
+            resources={} if settings.capacity else share_of_machine(settings.nodes),
+            host=canonical_host(in_url(settings.default_host)),
+            port=settings.port if self._has_node_ports else None,
+            first_port=settings.node_port,
+            ports=PortKeeper(self.server) if self._has_node_ports else None,
+            raft=RAFT_BETWEEN_HOSTS if self.host is not None and runtimes.engines else RaftConfig(),
+            data=self._data,
+            engines=runtimes.engines,
+            node_engines=runtimes.node_engines,
+            home=runtimes.home,
+            proxy=runtimes.proxy,
+            websites=runtimes.websites,
+            sender=DeliveryProgram() if is_live else None,
+            published_at=published_at(settings),
+            own_ports=own_ports(settings) if self._has_ports else settings.web_ports,
+            machine=Machine(hostname=socket.gethostname(), os=platform.system().lower(), arch=platform.machine()),
+            hosts=self._table if is_live else None,
+            tokens=self._tokens,
+            plain_http=self.is_reachable and self._plain.is_accepted and not self._plain.is_decided,
+        )
+
+    def _announce_restart(self, system: Live) -> None:
+        if self.runtimes.engines and self._table.connected:
+            announce_restart(system, self.runtimes.engines.values())
+
+    def _stop_actors(self) -> None:
+        self.system.close(GRACE_S)
+        if self.host is not None:
+            self.host.close()
+
+
+def open_node_ports(keeper: PortKeeper, nodes: tuple[NodeSpec, ...], advice: Advice) -> None:
+    """Open the ports of nodes before the first actor starts, so that a port in use is reported in one line."""
+    for spec in nodes:
+        if spec.port is None:
+            continue
+        try:
+            keeper.open(spec.host, spec.port, "0", spec.address)
+        except errors.PortInUse as error:
+            raise CannotStart(
+                f"port {spec.port} of {spec.name} is in use; stop what listens there, or use others: "
+                f"{advice.other_port}"
+            ) from error
+        except errors.Conflict as error:
+            raise CannotStart(f"port {spec.port} of {spec.name}: {error}; {error.hint}") from error
