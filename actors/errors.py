@@ -16,6 +16,8 @@
     │   └── StaleVersion     it has changed since it was read
     ├── ActorError           the actor system cannot do it: see system/errors.py
     ├── MachineRaised        the user's own machine raised it: `kind` and `text`
+    ├── RolloutFailed        a change was accepted, but has failed; `causes` says why
+    │   └── RolloutStuck     the failed version is still in place; also a TimedOut
     └── Unavailable          not now; `retry_after_s` says when to ask again
         ├── NoLeader         the request needs a leader, and there is none
         ├── QueueFull        the queue of service calls is full
@@ -39,6 +41,8 @@ __all__ = [
     "PortInUse",
     "QueueFull",
     "RaftyardError",
+    "RolloutFailed",
+    "RolloutStuck",
     "SessionExpired",
     "StaleVersion",
     "TimedOut",
@@ -157,6 +161,17 @@ class QueueFull(Unavailable):
 
 class TimedOut(Unavailable):
     """Accepted, but not completed in the caller's time. It continues."""
+
+
+class RolloutFailed(RaftyardError):
+    """A change was accepted, but has failed. `causes` has a word for each failed service, such as `rolled-back`."""
+
+    causes: dict[str, str]
+
+
+class RolloutStuck(RolloutFailed, TimedOut):
+    """The failed version is still in place. It would never be ready in time, so programs that roll back after a
+    TimedOut do so here, too."""
 
 
 def command_line(*words: str, cluster: str = "0") -> str:

@@ -509,6 +509,42 @@ class StateCopy(TypedDict):
     data: bytes
 
 
+class ChangedService(TypedDict):
+    """A service, as in the response to a change."""
+
+    name: str
+    version: int
+    log_index: NotRequired[int]
+    """From the same response. It distinguishes the service from a later one with the same name."""
+
+
+class ServiceRollout(TypedDict):
+    """The result of a change for one service."""
+
+    name: str
+    state: Literal["in-progress", "succeeded", "failed"]
+    progress: str
+    cause: NotRequired[str]
+    """Why it has failed: `rolled-back`, `update-failed`, `rollback-failed`, `paused`, `job-failed`, `overtaken`,
+    `removed` or `stuck`. New versions can add more."""
+    problem: NotRequired[ProblemView]
+    """The failure in words."""
+    is_rolling_back: NotRequired[bool]
+
+
+class RolloutView(TypedDict):
+    """Whether a change is in progress, has succeeded, or has failed."""
+
+    state: Literal["in-progress", "succeeded", "failed"]
+    is_final: bool
+    """False while there is something to wait for, which includes the rollback after a failure."""
+    message: str
+    """Why it has failed, or what it is waiting for."""
+    services: list[ServiceRollout]
+    problems: list[ProblemView]
+    """The errors and warnings about these services, and about the cluster."""
+
+
 class StackSummary(TypedDict):
     """Services that were deployed together."""
 

@@ -5,25 +5,28 @@
     cluster.cut("node_0-node_1")
 
 Verbs that change something return the server's answers. With `within`, they wait until the change has taken effect, and
-raise TimedOut if that takes longer. All raise RaftyardError if the server rejects the request or does not answer.
+raise RolloutFailed if it fails, or TimedOut if it takes longer. All raise RaftyardError if the server rejects the
+request or does not answer.
 """
 
 from __future__ import annotations
 
 import time
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from raftyard.actors.errors import InvalidRequest, TimedOut, UnknownService
+from raftyard.actors.rollouts.waiting import poll_rollout, rollout_error, versions_in
 from raftyard.actors.units import NS_PER_S, duration_ns
 
 from .calling.http_client import Answer, HttpClient
+from .calling.rollouts import RolloutReader
 
 Within = str | float | None
 """Seconds, or a duration such as `30s`."""
 ALL = "*"
 POLL_S = 0.05
-_JOBS = ("replicated-job", "global-job", "cron")
 
 
 class Client(HttpClient):
@@ -98,12 +101,16 @@ class Client(HttpClient):
             raise InvalidRequest("'stack' is missing: the name of the stack", path="$.stack")
         body = {key: value for key, value in document.items() if key != "stack"}
         shown = self.ask("PUT", f"stacks/{document['stack']}", body)
-        self._until_there("deploy", shown["services"], within)
+        self._until_there("deploy", [shown], within)
         return shown
 
     def undeploy(self, stacks: str | Iterable[str]) -> list[Answer]:
         """Remove stacks with all their services."""
         return [self.ask("DELETE", f"stacks/{name}") for name in _listed(stacks)]
+
+    def wait(self, changed: Answer | list[Answer], *, within: str | float) -> None:
+        """Wait until a change of services or of a stack has succeeded. `changed` is what its verb has returned."""
+        self._until_there("wait", changed if isinstance(changed, list) else [changed], within)
 
     # -- links
 
@@ -205,14 +212,14 @@ class Client(HttpClient):
         self.ask("PUT", "connections", matrix)
 
     def _until_there(self, verb: str, changed: list[Answer], within: Within) -> list[Answer]:
-        def is_there(made: Answer) -> bool:
-            service = self.service(made["name"])
-            if service["mode"] in _JOBS:
-                return bool(service["completed"] + service["given_up"] >= service["replicas"])
-            is_updated = service.get("update", {}).get("state") not in ("updating", "rollback_started")
-            return is_updated and bool(service["running"] + service["completed"] >= service["replicas"])
-
-        self._wait_for(verb, within, lambda: all(map(is_there, changed)))
+        if within is None or not changed:
+            return changed
+        reader = RolloutReader(self, versions_in(changed))
+        [rollout] = deque(poll_rollout(reader.read, time.monotonic, time.sleep, _seconds(within)), maxlen=1)
+        if rollout["state"] == "failed":
+            raise rollout_error(rollout)
+        if rollout["state"] != "succeeded":
+            raise TimedOut(f"{verb}: not done within {_seconds(within):g} s: {rollout['message']}", hint="it continues")
         return changed
 
     def _wait_for(self, verb: str, within: Within, is_done: Callable[[], bool]) -> None:

@@ -31,6 +31,8 @@ from .services.deployment_notes import DeploymentNotes
 from .services.past_usage import PastUsage
 from .services.plan_previews import PlanPreviews
 from .services.rebalancing import Rebalancing
+from .services.release_checks import ReleaseChecks
+from .services.rollouts import Rollouts
 from .services.services import Services
 from .services.stack_mounts import MountChecks
 from .services.stacks import Stacks
@@ -58,6 +60,7 @@ class Parts:
         metrics, removal_checks = Metrics(shared, engines, offer.cluster), RemovalChecks(shared)
         certificates = Certificates(shared) if is_first else None
         others = OtherClusters(shared, offer.own_ports)
+        releases = ReleaseChecks(shared, offer.cluster)
         self.links = LinkTable(shared)
         self.nodes = NodeChanges(shared, settings, removal_checks)
         self.nested = None if parent is None else NestedNodes(shared, parent)
@@ -65,6 +68,7 @@ class Parts:
             *(replicas, health, metrics, removal_checks, others, self.nodes),
             ServiceCalls(shared, salt),
             Services(shared, replicas, notes, domains),
+            Rollouts(shared, replicas, health),
             WaitingServices(shared),
             PastUsage(shared, home),
             Stacks(shared, others, notes),
@@ -79,7 +83,8 @@ class Parts:
             LeadershipTransfers(shared),
             storage,
             Overview(shared, self.links, replicas, storage),
-            Events(shared, home, metrics),
+            releases,
+            Events(shared, home, metrics.happened, releases.happened),
             StateCopies(shared),
         ]
         if is_first:

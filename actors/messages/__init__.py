@@ -61,6 +61,7 @@ from .nested import ChildCluster, NestedClusters, NestedNodesRun, RunNestedNodes
 from .notifications import AskReceivers, Deliver
 from .replicas import (
     AgentReport,
+    AskAnswerCounts,
     Assign,
     Beat,
     BeatReply,
@@ -101,6 +102,7 @@ from .specs import (
 from .standbys import MembersReport, OrderMembers
 
 __all__ = [
+    "AskAnswerCounts",
     "AskClusters",
     "AskHealth",
     "AskHoldings",

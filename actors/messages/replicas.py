@@ -227,6 +227,17 @@ class DescribeReplicas(Message, frozen=True, kw_only=True, gc=False):
     """Adds `"machine"`: the `MachineUsage` of the host, or None. Not together with volumes."""
 
 
+class AskAnswerCounts(Message, frozen=True, kw_only=True, gc=False):
+    """To a PortPublisher: how these versions, each the number of a service and a template, have answered clients. The
+    answer is a `NodeAnswer` of `host`, with a list of samples for each (rollouts/error_rates.py)."""
+
+    ref: int
+    reply_to: str
+    host: str
+    cluster: str
+    versions: tuple[tuple[int, int], ...]
+
+
 class RemoveEngineVolume(Message, frozen=True, kw_only=True, gc=False):
     """Remove the copy of a volume that the engine of `node` has, as the log has decided. The answer is a `NodeAnswer`
     of `name` with `{"problem": why it still exists}`."""

@@ -41,6 +41,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     name: str
     replicas: int
     running: int = 0
+    running_new: int = 0
+    """How many replicas of a paused update are running, unless one of them has ended."""
     pending: int = 0
     given_up: int = 0
     version: int = 1
@@ -90,6 +92,8 @@ def _update(service: ServiceFacts) -> Found:
         return None
     what = service.update_message.partition(";")[0].strip()
     runs = "The previous version is still running." if service.running else "No replica is running."
+    if service.running_new:
+        runs = f"The new version is running in {service.running_new:,} of {counted(service.replicas, 'replica')}."
     reason = explained(_with_last_end(what, service), runs)
     kind = "update-failed" if service.update == "paused" else "rollback-failed"
     found = problem(kind, service=service.name, version=service.version, reason=reason) | _output(service.exit)
@@ -322,6 +326,9 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         other_writer=state.notice_about(name, OTHER_WRITER),
     )
     facts = _with_ends(facts, state, record, now_ms)
+    if facts.update == "paused" and facts.exit is None:
+        new = state.desired_tasks(name).of_version(record.template).running()
+        facts = msgspec.structs.replace(facts, running_new=len(new))
     if record.spec.volumes or record.has_volumes:
         facts = msgspec.structs.replace(facts, data=state.volumes.data_problem(name))
     if not record.pending and (record.misplaced or record.spec.volumes or record.spec.is_global):

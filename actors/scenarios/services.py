@@ -3,8 +3,10 @@ linearizable."""
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
-from typing import Any
+from contextlib import suppress
+from typing import Any, cast
 
 from ..errors import RaftyardError, Unavailable, UnknownService
 from ..messages import cluster_actor
@@ -13,6 +15,7 @@ from ..requests import (
     ChangeSettings,
     ChangeStack,
     DescribeRebalance,
+    DescribeRollout,
     DescribeStack,
     PauseUpdate,
     RebalanceRequest,
@@ -24,6 +27,8 @@ from ..requests import (
     RunService,
     SubmitServiceCall,
 )
+from ..responses import RolloutView
+from ..rollouts.waiting import poll_rollout, rollout_error, versions_in
 from ..system import ActorError, Promise
 from .client import CLIENT, Client, ReadService
 from .conditions import summary
@@ -59,59 +64,56 @@ class ServiceVerbs(Stage):
         """Set the numbers of replicas. With `within`, wait until they run, or a job has finished. Raises StepFailed
         if this does not happen in time, or immediately if the number is outside the bounds of an autoscaled service."""
         _need("scale", replicas)
-        versions = {}
+        changed = []
         for name, many in replicas.items():
-            service = self._change(name, {"replicas": many}, "scale")
-            _check_autoscale(name, many, service)
-            versions[name] = int(service["version"])
-
-        def is_done() -> bool:
-            return all(
-                _is_there(one, versions[one.name]) and (_is_job(one) or one.replicas == replicas[one.name])
-                for one in map(self.view.service, replicas)
-            )
-
-        self._wait_for("scale", within, is_done)
+            changed.append(self._change(name, {"replicas": many}, "scale"))
+            _check_autoscale(name, many, changed[-1])
+        self._wait_for_rollout("scale", changed, within)
 
     def update(self, specs: dict[str, dict[str, Any]], *, within: str | float | None = None) -> None:
         """Change parts of specs, and create services that do not exist. With `within`, wait until all replicas are
-        replaced, or a job has finished. Raises StepFailed if this does not happen in time, or the update is rolled
-        back."""
+        replaced, or a job has completed. Raises StepFailed if this does not happen in time, or the update fails."""
         _need("update", specs)
-        versions = {name: int(self._change(name, spec, "update")["version"]) for name, spec in specs.items()}
-
-        def is_done() -> bool:
-            found = [self.view.service(name) for name in specs]
-            return all(one.update in ("", "completed") and _is_there(one, versions[one.name]) for one in found)
-
-        self._wait_for("update", within, is_done)
+        self._wait_for_rollout("update", [self._change(name, spec, "update") for name, spec in specs.items()], within)
 
     def rollback(self, services: str | list[str], *, within: str | float | None = None) -> None:
         """Return services to the spec before their last update. With `within`, wait until their replicas are
         replaced, and jobs have finished, or raise StepFailed."""
-        versions = {
-            name: int(self.ask(RollBackService(service=name), f"rollback {name}")["version"])
-            for name in _listed(services)
-        }
-        self._wait_until_replaced("rollback", versions, within)
+        changed = [self.ask(RollBackService(service=name), f"rollback {name}") for name in _listed(services)]
+        self._wait_for_rollout("rollback", changed, within)
 
     def restart_service(self, services: str | list[str], *, within: str | float | None = None) -> None:
         """Replace all replicas of services, as in an update. With `within`, wait until that is complete, or raise
         StepFailed."""
-        versions = {
-            name: int(self.ask(RestartService(service=name), f"restart_service {name}")["version"])
-            for name in _listed(services)
-        }
-        self._wait_until_replaced("restart_service", versions, within)
+        changed = [self.ask(RestartService(service=name), f"restart_service {name}") for name in _listed(services)]
+        self._wait_for_rollout("restart_service", changed, within)
 
-    def _wait_until_replaced(self, verb: str, versions: dict[str, int], within: str | float | None) -> None:
+    def _wait_for_rollout(self, verb: str, changed: list[dict[str, Any]], within: str | float | None) -> None:
+        """Wait for the cluster's verdict on these changes. Raises StepFailed unless they succeed in time."""
+        if within is None or not changed:
+            return
+        services, within_s, end_ns = versions_in(changed), ns_of(within) / 1e9, self.now_ns + ns_of(within)
 
-        def is_done() -> bool:
-            found = [self.view.service(name) for name in versions]
-            ended = ("", "completed", "rollback_completed")
-            return all(one.update in ended and _is_there(one, versions[one.name]) for one in found)
+        def ask(max_monitor_s: float | None) -> RolloutView:
+            question = DescribeRollout(services=services, max_monitor_s=max_monitor_s)
+            answer = self.look_up(question, max(end_ns, self.now_ns + ns_of(READ_S)))
+            if answer is None:
+                raise Unavailable("the cluster does not answer")
+            return cast("RolloutView", answer)
 
-        self._wait_for(verb, within, is_done)
+        def is_visible() -> bool:
+            """Check that the next step sees the change, and that the current runs of cron services have ended."""
+            views = [(self.view.service(service["name"]), service["version"]) for service in services]
+            has_run = verb != "deploy" and any(_is_cron_run(view) for view, _ in views)
+            return not has_run and all(view.version >= version for view, version in views)
+
+        with suppress(Unavailable):
+            [rollout] = deque(poll_rollout(ask, lambda: self.now, self.wait, within_s), maxlen=1)
+            if rollout["state"] == "failed":
+                raise StepFailed(f"{verb}: {rollout['message']}") from rollout_error(rollout)
+            if rollout["state"] == "succeeded" and self.pass_until(end_ns, is_visible):
+                return
+        raise StepFailed(f"{verb}: not done within {within_s:g} s; {summary(self.view)}")
 
     def pause_update(self, services: str | list[str]) -> None:
         """Pause the updates of services. Raises StepFailed if there is none."""
@@ -162,7 +164,7 @@ class ServiceVerbs(Stage):
 
     def deploy(self, document: dict[str, Any], *, within: str | float | None = None) -> dict[str, Any]:
         """Deploy a Compose document that also contains the name of its `stack`, and return the stack as in REST. With
-        `within`, wait until all replicas are placed, or raise StepFailed."""
+        `within`, wait until all replicas run, or raise StepFailed."""
         if not isinstance(document.get("stack"), str):
             raise ValueError("deploy: 'stack' is missing: the name of the stack")
         body = {key: value for key, value in document.items() if key != "stack"}
@@ -170,13 +172,8 @@ class ServiceVerbs(Stage):
         shown: dict[str, Any] = self.ask(ChangeStack(stack=name, body=body), "deploy")
         if within is None:
             return shown
-        end_ns = self.now_ns + ns_of(within)
-        while shown["pending"]:
-            if self.now_ns >= end_ns:
-                raise StepFailed(f"deploy: {shown['pending']} replicas still wait after {ns_of(within) / 1e9:g} s")
-            self.wait(LOOK_S)
-            shown = self.look_up(DescribeStack(stack=name), end_ns) or shown
-        return shown
+        self._wait_for_rollout("deploy", [shown], within)
+        return shown | (self.look_up(DescribeStack(stack=name), self.now_ns + ns_of(READ_S)) or {})
 
     def undeploy(self, stacks: str | list[str], *, within: str | float | None = None) -> None:
         """Stop and remove stacks. With `within`, wait until their services no longer exist, or raise StepFailed."""
@@ -351,18 +348,8 @@ class ServiceVerbs(Stage):
         return promise
 
 
-def _is_job(service: ServiceView) -> bool:
-    return service.mode in ("replicated-job", "global-job", "cron")
-
-
-def _is_there(service: ServiceView, version: int) -> bool:
-    """Whether this version of a service is complete: its replicas run or have finished successfully, or, for a job,
-    every run has completed or was given up."""
-    if service.version < version:
-        return False
-    if _is_job(service):
-        return service.completed + service.given_up >= service.replicas and not service.placed
-    return service.placed + service.completed == service.replicas
+def _is_cron_run(service: ServiceView) -> bool:
+    return service.mode == "cron" and (service.placed > 0 or service.completed + service.given_up < service.replicas)
 
 
 def _check_autoscale(name: str, many: int, service: dict[str, Any]) -> None:

@@ -104,6 +104,8 @@ class Rules(IntEnum):
     DATABASES_HAVE_STANDBYS = 10
     """A service can be a database with standbys (`services/standbys.py`)."""
 
+    ERRORS_FAIL_UPDATES = 11
+    """An update fails if its replicas answer most requests with errors (`rollouts/error_rates.py`)."""
     REMOVALS_CAN_BE_UNDONE = 11
     """The definition and the anonymous volumes of a removed service are kept for seven days."""
     WRITERS_ARE_CHECKED = 11

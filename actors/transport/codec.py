@@ -36,6 +36,7 @@ MESSAGES: tuple[type, ...] = (
     *(m.FindImage, m.SendImage),
     m.StorageFailing,
     m.IntroduceHost,
+    m.AskAnswerCounts,
     *(m.OrderMembers, m.MembersReport),
 )
 FIRST_NAMES: dict[type, str] = {

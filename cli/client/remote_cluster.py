@@ -18,6 +18,7 @@ from raftyard.actors.messages import cluster_actor
 from raftyard.actors.scenarios.client import CLIENT, ReadService
 from raftyard.actors.system import Actor, Promise, System
 from raftyard.api.calling.http_client import PAGE, HttpClient
+from raftyard.api.calling.rollouts import RolloutReader
 
 PATIENCE_S = 10.0
 EVENTS_WAIT_S = 1
@@ -69,6 +70,7 @@ class RemoteCluster(Actor):
         self._api = api
         self._cluster = cluster
         self._with_events = with_events
+        self._rollout = RolloutReader(api, ())
         self._ended = Event()
         self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="raftyard-remote")
 
@@ -103,6 +105,10 @@ class RemoteCluster(Actor):
         match message:
             case m.SubmitServiceCall(body=body, wait_s=float(wait_s)):
                 return self._submit(body, wait_s)
+            case m.DescribeRollout(services=services):
+                if self._rollout.services != services:
+                    self._rollout = RolloutReader(self._api, services)
+                return self._rollout.read(message.max_monitor_s)
             case ReadService(service=service):
                 return self._read(service)
         return self._api.send(message)

@@ -13,7 +13,7 @@ from raftyard.actors.errors import StaleVersion
 from raftyard.actors.problems.words import counted
 from raftyard.api.client import Client
 
-from ..client.declaring import Commands, add_actions, as_json, for_each, name_of, shown_as, with_client
+from ..client.declaring import Commands, add_actions, as_json, name_of, shown_as, with_client
 from ..client.replica_names import replicas_of, service_and_slot
 from ..errors import Failed, Invalid
 from ..output.deployment_notes import finish
@@ -239,12 +239,20 @@ def _update(
 
 @service.command("rollback")
 @click.option("--to-version", type=click.IntRange(min=1), metavar="N", help="Roll back to this version.")
-@for_each("services")
-def _rollback(client: Client, name: str, to_version: int | None) -> str:
+@name_of("services", "names", nargs=-1, required=True)
+@with_wait
+@with_client
+def _rollback(
+    client: Client, names: tuple[str, ...], to_version: int | None, is_waiting: bool, timeout_s: float
+) -> None:
     """Roll back services to their previous spec."""
     body = None if to_version is None else {"to_version": to_version}
-    changed = client.ask("POST", f"services/{name}/rollback", body)
-    return f"{name} rolled back, version {changed['version']}"
+    changed = []
+    for name in names:
+        changed.append(client.ask("POST", f"services/{name}/rollback", body))
+        click.echo(f"{name} rolled back, version {changed[-1]['version']}")
+    if is_waiting:
+        raise click.exceptions.Exit(follow_services(client, changed, timeout_s))
 
 
 @service.command("restart")

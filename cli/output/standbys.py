@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator
 
 from .printing import Answer
@@ -20,14 +19,6 @@ def standbys_of(standbys: Answer) -> Iterator[str]:
         yield "another failure would stop it"
     elif any(member["state"] not in ("stopped", "unknown") for member in standbys["members"]):
         yield "it has no primary that accepts writes"
-
-
-def progress_of(standbys: Answer) -> str:
-    """`primary on node_0; standbys: 1 streaming, 1 copying`"""
-    if standbys["primary"] is None:
-        return "no primary yet"
-    states = Counter([member["state"] for member in standbys["members"] if member["role"] == "standby"])
-    return f"primary on {standbys['primary']}; standbys: {', '.join([f'{n} {state}' for state, n in states.items()])}"
 
 
 def _size(size: int) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import click
@@ -17,6 +18,9 @@ from ..output.rollout import follow
 from ..output.tables import SERVICES
 from .document import compose_document
 from .file_messages import echo_warnings, naming
+
+UP_MONITOR_S = 0.5
+"""For how long `up` watches a new service without a health check."""
 
 
 class Deployment(msgspec.Struct, frozen=True, kw_only=True):
@@ -65,8 +69,9 @@ def _put_stack(client: Client, deployment: Deployment, document: dict[str, Any])
 def _report_deployment(client: Client, deployment: Deployment, deployed: Answer) -> None:
     """Print what was deployed, and wait for it if the user asked to. Raises Exit only if it fails."""
     name, is_waiting, timeout_s = deployment.name, deployment.is_waiting, deployment.timeout_s
+    wait = partial(follow, client, deployed, timeout_s, max_monitor_s=UP_MONITOR_S if deployment.is_up else None)
     if deployment.is_json:
-        code = follow(client, deployed, timeout_s, is_quiet=True) if is_waiting else 0
+        code = wait(is_quiet=True) if is_waiting else 0
         echo_json(deployed if not is_waiting else deployed | client.ask("GET", f"stacks/{name}"))
         if code:
             raise click.exceptions.Exit(code)
@@ -76,4 +81,4 @@ def _report_deployment(client: Client, deployment: Deployment, deployed: Answer)
     if not is_waiting:
         for line in SERVICES.lines(deployed["services"], width=terminal_width()):
             click.echo(line)
-    finish(client, deployed, (lambda: follow(client, deployed, timeout_s)) if is_waiting else None)
+    finish(client, deployed, wait if is_waiting else None)

@@ -1,4 +1,5 @@
-"""`stack deploy --wait`: its progress messages, and when it ends."""
+"""`stack deploy --wait`: its progress messages, and when it ends. The server here is too old to decide that, so the
+client applies the same rules. tests/page/test_rollout_verdicts.py has a current server."""
 
 import click
 import pytest
@@ -6,8 +7,10 @@ from problem_examples import EXAMPLES
 
 from raftyard.actors import NoLeader
 from raftyard.actors.problems.kinds import problem
+from raftyard.api.calling.http_client import Rejected
+from raftyard.api.calling.rollouts import RolloutReader
 from raftyard.cli.output import rollout
-from raftyard.cli.output.rollout import follow, standing_of
+from raftyard.cli.output.rollout import follow
 
 
 def service(**fields):
@@ -16,6 +19,7 @@ def service(**fields):
         "version": 2,
         "mode": "replicated",
         "replicas": 3,
+        "placed": 0,
         "completed": 0,
         "given_up": 0,
     } | fields
@@ -25,8 +29,16 @@ def tasks(*states, age_s=60.0):
     return [{"state": state, "desired": "RUNNING", "age_s": age_s} for state in states]
 
 
+def verdict_on(shown, replicas, *problems, max_monitor_s=None):
+    """The progress of a service with these replicas, and whether it has succeeded."""
+    answers = Answers(problems=problems, **shown | {"placed": len(replicas)})
+    answers.all = lambda _: {"results": replicas}
+    [verdict] = RolloutReader(answers, [shown]).read(max_monitor_s)["services"]
+    return verdict["progress"], verdict["state"] == "succeeded"
+
+
 ONCE = {"restart": {"condition": "none"}}
-FAILURE = {"state": "FAILED", "exit_code": 3, "reason": "no database", "age_s": 60.0}
+FAILURE = {"version": 2, "state": "FAILED", "exit_code": 3, "reason": "no database", "age_s": 60.0}
 
 
 @pytest.mark.parametrize(
@@ -61,18 +73,17 @@ FAILURE = {"state": "FAILED", "exit_code": 3, "reason": "no database", "age_s": 
     ],
 )  # fmt: skip
 def test_a_service_is_told_by_what_its_replicas_do(fields, states, text, is_done):
-    standing = standing_of(service(**fields), tasks(*states), "web")
-    assert (standing.text, standing.is_done, standing.problem) == (text, is_done, None)
+    assert verdict_on(service(**fields), tasks(*states)) == (text, is_done)
 
 
 def test_a_replica_that_has_just_started_does_not_count_as_ready():
-    assert not standing_of(service(), tasks(*("RUNNING",) * 3, age_s=0.2), "web").is_done
+    assert not verdict_on(service(), tasks(*("RUNNING",) * 3, age_s=0.2))[1]
 
 
 def test_a_service_is_watched_for_as_long_as_its_updates_are():
     patient = service(spec={"update": {"monitor_s": 30.0}})
-    assert standing_of(service(), tasks("RUNNING", "RUNNING", "RUNNING", age_s=6.0), "web").is_done
-    assert not standing_of(patient, tasks("RUNNING", "RUNNING", "RUNNING", age_s=6.0), "web").is_done
+    assert verdict_on(service(), tasks("RUNNING", "RUNNING", "RUNNING", age_s=6.0))[1]
+    assert not verdict_on(patient, tasks("RUNNING", "RUNNING", "RUNNING", age_s=6.0))[1]
 
 
 class Answers:
@@ -83,6 +94,13 @@ class Answers:
         self.problems = problems
         self.errors = errors
         self.service = service(**fields)
+        self.cluster = "0"
+
+    def ask_server(self, method, path, body):
+        raise Rejected("no such route", status=404)
+
+    def all(self, path):
+        return self.ask("GET", path)
 
     def ask(self, method, path, body=None, **query):
         if self.errors:
@@ -90,8 +108,6 @@ class Answers:
             raise NoLeader("no leader yet")
         if path == "health":
             return {"problems": list(self.problems)}
-        if path.startswith("stacks/"):
-            return {"services": [self.service]}
         if path.endswith("/tasks"):
             running = self.counts.pop(0) if len(self.counts) > 1 else self.counts[0]
             return {"results": tasks(*("RUNNING",) * running)}
@@ -199,7 +215,9 @@ def test_a_problem_that_remains_is_the_reason_of_the_failure(capsys):
 def test_every_problem_is_reported_in_the_words_of_the_status(sentence, capsys):
     found = EXAMPLES[sentence]
     name = found.get("service", "shop_web")
-    answers = Answers(3, problems=[found], name=name, version=3)
+    states = {"update-failed": "paused", "rollback-failed": "rollback_paused", "rolled-back": "rollback_completed"}
+    update = {"state": states.get(found["kind"], "completed")}
+    answers = Answers(3, problems=[found], name=name, version=3, update=update)
 
     code = rollout.follow_services(answers, [service(name=name)], 900)
 
@@ -217,14 +235,25 @@ def test_what_happened_before_the_deployment_is_no_failure_of_it():
 def test_replicas_that_run_are_waited_for_until_they_listen():
     pending = EXAMPLES["web is not listening on port 80 yet."]
 
-    standing = standing_of(service(), tasks("RUNNING") * 3, "web", pending)
+    verdict = verdict_on(service(name="web"), tasks("RUNNING") * 3, pending)
 
-    assert (standing.text, standing.is_done) == ("3 of 3 running; not listening yet", False)
+    assert verdict == ("3 of 3 running; not listening yet", False)
 
 
 def test_an_update_does_not_fail_because_the_replicas_that_it_replaces_do_not_listen():
-    updating = service(update={"state": "updating"})
+    closed = EXAMPLES["Nothing listens on port 81 of web."] | {"service": "shop_web"}
 
-    standing = standing_of(updating, tasks("RUNNING") * 3, "web", EXAMPLES["Nothing listens on port 81 of web."])
+    assert follow(Answers(3, update={"state": "updating"}, problems=[closed]), DEPLOYED, 900) == 5
 
-    assert (standing.problem, standing.is_done) == (None, False)
+
+@pytest.mark.parametrize(
+    ("fields", "age_s", "is_done"),
+    [
+        ({}, 0.1, False),
+        ({}, 0.6, True),
+        ({"spec": {"healthcheck": {"http": "/"}}}, 0.1, True),
+        ({"history": [FAILURE]}, 0.6, False),
+    ],
+)
+def test_monitoring_can_be_shortened_unless_a_replica_has_crashed(fields, age_s, is_done):
+    assert verdict_on(service(**fields), tasks("RUNNING", age_s=age_s) * 3, max_monitor_s=0.5)[1] == is_done

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PURE = ("raft", "state", "scheduling", "parsing", "problems", "standbys")
+PURE = ("raft", "state", "scheduling", "parsing", "problems", "rollouts", "standbys")
 # What is in actors/, from top to bottom. Each uses only what is on the lines below its own.
 LAYERS = """
     scenarios
@@ -20,7 +20,7 @@ LAYERS = """
     runtimes
     leader  member
     transport
-    requests  problems
+    requests  problems  rollouts
     link  storage  responses
     messages  parsing
     scheduling  standbys
@@ -29,7 +29,7 @@ LAYERS = """
 """
 HEIGHTS = {name: -line for line, names in enumerate(LAYERS.splitlines()) for name in names.split()}
 # What api/ may use of actors/: the requests that it sends, and what it is answered.
-INTERFACE = ("errors", "messages", "requests", "responses", "units")
+INTERFACE = ("errors", "messages", "requests", "responses", "rollouts", "units")
 CHANCE = tuple("time datetime random numpy.random secrets uuid threading asyncio multiprocessing".split())
 WORLD = (*CHANCE, *"os sys io socket concurrent subprocess signal pathlib shutil sqlite3 logging".split())
 HANDED = ("orchestrator", "cluster", "node", "link", "leader", "frontdoor", "member", "host", "replicated")

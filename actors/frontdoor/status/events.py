@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ...host.home import Home
 from ...messages import (
     EventReport,
@@ -9,8 +11,8 @@ from ...messages import (
     ResendEvents,
     node_actor,
 )
+from ...state.values.records import StateEvent
 from ..base.part import Part, PartContext, handles
-from .metrics import Metrics
 
 ASK_AGAIN_S = 1.0
 ACKNOWLEDGE_EVERY = 8
@@ -20,9 +22,9 @@ ACKNOWLEDGE_EVERY = 8
 class Events(Part):
     """`home` remembers how far the events of the log have been added."""
 
-    def __init__(self, shared: PartContext, home: Home, metrics: Metrics) -> None:
+    def __init__(self, shared: PartContext, home: Home, *listeners: Callable[[StateEvent], None]) -> None:
         super().__init__(shared)
-        self._home, self._metrics = home, metrics
+        self._home, self._listeners = home, listeners
         self._unacknowledged = 0
         self._asked_again = (0, 0)
         """The term in which a leader was asked to repeat events, and the entry after which they start."""
@@ -48,7 +50,8 @@ class Events(Part):
             )
         home.told_index, home.knows_told = happening.index, True
         for event in happening.events:
-            self._metrics.happened(event)
+            for listener in self._listeners:
+                listener(event)
             context.emit(event.kind, cluster=self._door.id, node=message.node, term=message.term, **event.data)
         self._unacknowledged += 1
         if self._unacknowledged >= ACKNOWLEDGE_EVERY and self._directory.is_here(message.node):

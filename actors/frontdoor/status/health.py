@@ -10,7 +10,7 @@ from ...leader import VOTERS
 from ...leader.answers.health import HEALTH
 from ...leader.answers.notifying import SECRETS
 from ...leader.answers.stacks import STACK
-from ...messages import ORCHESTRATOR, AskClusters, AskHealth, AskSecrets, NodeAnswer, cluster_actor
+from ...messages import ORCHESTRATOR, AskClusters, AskHealth, AskSecrets, Author, NodeAnswer, cluster_actor
 from ...problems.headline import Activity, health_of, needs_attention, of_cluster, what_runs
 from ...problems.kinds import in_cluster, problem
 from ...problems.storage import with_storage_problems
@@ -68,6 +68,12 @@ class Health(Part):
             return self._ask_others().then(lambda others: self._view(found, _summed_up(others)))
 
         return self._gather().then(gathered)
+
+    def own_problems(self, by: Author) -> Promise:
+        """List the problems that somebody may see, without asking other clusters."""
+        if not by.reads_all:
+            return self.describe(DescribeHealth(by=by)).then(lambda health: health["problems"])
+        return self._gather().then(lambda found: self._view(found, [])["problems"])
 
     def of_all_clusters(self) -> Promise:
         """The health of this cluster and of the others on the same server, by ID."""

@@ -49,6 +49,8 @@ class PublishedPort(Message, frozen=True, kw_only=True, gc=False):
     """For a port without a fixed number: the one that it has on other hosts. 0: choose one."""
     rank: str = ""
     """For a service with standbys: the rank of the primary that serves it, see `Runtime.ranks`."""
+    versions: tuple[tuple[Backend, int, int], ...] = ()
+    """Each backend with the number of its service, and its template."""
 
 
 class PortStatus(Message, frozen=True, kw_only=True, gc=False):
@@ -105,7 +107,8 @@ class Proxy(Protocol):
         ...
 
     def traffic(self) -> Mapping[PortKey, dict[str, Any]]:
-        """What has passed through each TCP port, as `Traffic.view` in `programs/proxy/traffic.py`. Raises ProxyAway."""
+        """What has passed through each TCP port, as `Traffic.view` in `programs/proxy/traffic.py`. `replicas` lists
+        the host, port, good answers and errors of each replica since the last call. Raises ProxyAway."""
         ...
 
     def close(self) -> None:

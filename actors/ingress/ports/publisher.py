@@ -14,12 +14,22 @@ not list it in `leaving`. **To start one**, add it once it is healthy.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
 import msgspec
 
-from ...messages import DOMAIN_PUBLISHER, HOST, PORT_PUBLISHER, AskMetrics, Message, NodeAnswer, OfferPorts
+from ...messages import (
+    DOMAIN_PUBLISHER,
+    HOST,
+    PORT_PUBLISHER,
+    AskAnswerCounts,
+    AskMetrics,
+    Message,
+    NodeAnswer,
+    OfferPorts,
+)
 from ...messages.host import EngineStarted
 from ...system import Actor, Timer
 from ...transport.host_table import HostTable
@@ -38,6 +48,7 @@ from .proxy_interface import (
     PublishedPort,
     port_key,
 )
+from .version_answers import VersionAnswers
 
 __all__ = [
     "PORT_PUBLISHER",
@@ -134,6 +145,7 @@ class PortPublisher(Actor):
         self._state = ProxyState()
         self._knows_at_ns = 0
         self._failing = FailingPorts()
+        self._answers = VersionAnswers()
         self._own_before: tuple[PublishedPort, ...] = ()
         """The ports of this host before a restart."""
         self._untouched_until_ns = 0
@@ -184,6 +196,9 @@ class PortPublisher(Actor):
                     self._compare()
             case _Offer():
                 self._offer()
+            case AskAnswerCounts(cluster=cluster):
+                samples = [self._answers.list_samples((cluster, *key), self.context.now()) for key in message.versions]
+                self.context.send(message.reply_to, NodeAnswer(ref=message.ref, node=message.host, value=samples))
             case AskMetrics():
                 answer = NodeAnswer(ref=message.ref, node=self.context.name, value=self._traffic(message.cluster))
                 self.context.send(message.reply_to, answer)
@@ -203,6 +218,10 @@ class PortPublisher(Actor):
     def _tell(self) -> None:
         self._is_queued = False
         self._served = ports, is_complete, others = self._wanted()
+        own = self._own()
+        if self._answers.reuses_address(own):
+            self._read_traffic()
+        self._answers.set_replicas(own, self.context.now())
         try:
             if self._hosts is not None and self._knows_own():
                 self._proxy.admit(*_gate(self._hosts), others)
@@ -272,10 +291,7 @@ class PortPublisher(Actor):
 
     def _traffic(self, cluster: str) -> list[dict[str, Any]]:
         """Of the cluster's ports."""
-        try:
-            found = self._proxy.traffic()
-        except ProxyAway:
-            return []  # The next poll restarts it.
+        found = self._read_traffic()
         numbers = {port_key(port): port.number for port in self._state.ports}
         return [
             {"service": key[1], "port": numbers[key]} | traffic
@@ -286,11 +302,15 @@ class PortPublisher(Actor):
     def _sample(self) -> None:
         """Find out what clients have got. Without ports, there is no further poll."""
         if self._failing.is_due(self.context.now()) or not self._state.ports:
-            try:
-                traffic = self._proxy.traffic()
-            except ProxyAway:
-                traffic = {}  # The next poll restarts it.
-            self._failing.sample(traffic, self.context.now())
+            self._failing.sample(self._read_traffic(), self.context.now())
+
+    def _read_traffic(self) -> Mapping[PortKey, dict[str, Any]]:
+        try:
+            traffic = self._proxy.traffic()
+        except ProxyAway:
+            traffic = {}  # The next poll restarts it.
+        self._answers.take_counts(traffic, self.context.now())
+        return traffic
 
     def _poll(self) -> None:
         """Retry ports that could not be opened, and restart a proxy that has ended."""
@@ -358,7 +378,8 @@ def _joined(said: list[ServePorts]) -> tuple[PublishedPort, ...]:
         before = joined.get(port_key(port))
         backends = port.backends if before is None else before.backends + port.backends
         rank = port.rank if before is None else max(before.rank, port.rank)
-        joined[port_key(port)] = msgspec.structs.replace(port, backends=backends, rank=rank)
+        versions = port.versions if before is None else before.versions + port.versions
+        joined[port_key(port)] = msgspec.structs.replace(port, backends=backends, rank=rank, versions=versions)
     return tuple(joined.values())
 
 

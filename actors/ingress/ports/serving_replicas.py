@@ -27,7 +27,7 @@ def published_ports(
 ) -> tuple[PublishedPort, ...]:
     """The ports with mode `ingress` of these replicas. A replica that is not healthy (None) has its port, but does
     not serve it. `ranks`: see `Runtime.ranks`."""
-    found: dict[tuple[str, str, HostPort], list[Backend]] = {}
+    found: dict[tuple[str, str, HostPort], list[tuple[Backend, int, int]]] = {}
     primaries: dict[tuple[str, str], str] = {}
     for wanted, seen in replicas:
         if seen is not None and (rank := ranks.get(seen.id)):
@@ -39,13 +39,15 @@ def published_ports(
             backends = found.setdefault((wanted.key.cluster, wanted.service, address_of(port)), [])
             outside = 0 if seen is None else dict(seen.ports).get(inside, inside)
             if seen is not None and seen.address and outside:
-                backends.append(Backend(host=seen.address, port=outside, proxy_protocol=port.proxy_protocol))
+                backend = Backend(host=seen.address, port=outside, proxy_protocol=port.proxy_protocol)
+                backends.append((backend, wanted.number, wanted.version))
     return tuple(
         PublishedPort(
             cluster=cluster,
             service=service,
             port=port,
-            backends=tuple(sorted(backends)),
+            backends=tuple(sorted([backend for backend, _, _ in backends])),
+            versions=tuple(sorted(backends)),
             rank=primaries.get((cluster, service), ""),
         )
         for (cluster, service, port), backends in sorted(found.items(), key=lambda item: item[0][:2])

@@ -16,6 +16,7 @@ from . import (
     nodes,
     notifying,
     rebalancing,
+    rollouts,
     services,
     stacks,
     tasks,
@@ -25,7 +26,7 @@ from .kinds import Address, QuestionKind, Source
 
 _SUBJECTS = (
     *(access, cluster, domains, health, machines, nodes),
-    *(notifying, rebalancing, services, stacks, tasks, volumes),
+    *(notifying, rebalancing, rollouts, services, stacks, tasks, volumes),
 )
 KINDS = {kind.about: kind for subject in _SUBJECTS for kind in vars(subject).values() if isinstance(kind, QuestionKind)}
 

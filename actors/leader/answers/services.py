@@ -27,7 +27,7 @@ NODES_SHOWN = 100
 def _services(source: Source, question: Question) -> responses.ServiceList:
     def show(record: ServiceRecord) -> responses.ServiceSummary:
         view = summary(source.state, record, source.cluster, source.now_ms, source.loop)
-        _add_ages((view,), record, source.loop)
+        add_ages((view,), record, source.loop)
         return view
 
     return page(source.state.services(), question, show)
@@ -117,6 +117,18 @@ def _whole_service(
     unmet = state.unmet(record.name)
     if unmet:
         view["depends_on_unmet"] = list(unmet)
+    add_progress(view, record, Source(state, address, loop, cluster, now_ms))
+    view["earlier"] = [
+        {"version": version, "spec": spec_view(spec, rules=state.rules)} for version, spec in reversed(record.earlier)
+    ]
+    add_ages((view, *view["earlier"]), record, loop)
+    usage.add_facts(view, state, record, loop)
+    return view
+
+
+def add_progress(view: responses.ServiceDetail, record: ServiceRecord, source: Source, max_history: int = 100) -> None:
+    """Add how far the update has come, and the last replicas that have ended."""
+    state, address, loop, _, now_ms = source
     nodes = state.node_table().records
     if record.update is not None:
         view["update"]["waiting"] = why_update_waits(state, record.name, now_ms)
@@ -127,17 +139,11 @@ def _whole_service(
     exits = {exit.task: exit for exit in state.exits(record.name).values()}
     view["history"] = [
         _past(past, address(nodes[past.node].name), now_ms, exits.get(past.task))
-        for past in state.history(record.name)
+        for past in state.history(record.name, max_history)
     ]
-    view["earlier"] = [
-        {"version": version, "spec": spec_view(spec, rules=state.rules)} for version, spec in reversed(record.earlier)
-    ]
-    _add_ages((view, *view["earlier"]), record, loop)
-    usage.add_facts(view, state, record, loop)
-    return view
 
 
-def _add_ages(
+def add_ages(
     views: Iterable[responses.ServiceSummary | responses.EarlierSpec], record: ServiceRecord, loop: ControlLoop | None
 ) -> None:
     """Since when the service has or had these versions, and who has set them."""

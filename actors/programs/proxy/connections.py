@@ -207,8 +207,10 @@ class Side:
             if size > HEAD_BYTES:
                 self.end = _BUFFER[size - END_BYTES : size]
             if self.head.startswith(HTTP):
+                replica = self.connection.replica
+                replica.traffic.count_for_replica(replica.address, self.head)
                 if not other.is_forwarded:
-                    self.connection.replica.traffic.answered(self.head, self.loop.now - other.heard_at)
+                    replica.traffic.answered(self.head, self.loop.now - other.heard_at)
             elif before.startswith(HTTP):
                 other.pipelines = True  # This is the rest of an earlier answer.
         self.streak += size
@@ -342,6 +344,8 @@ class Side:
     def _end(self) -> None:
         """No more data will arrive from here. All of it was forwarded, because otherwise this side would not have
         been read."""
+        if self.other.is_http and not self.passed and not self.other.has_ended:
+            self.connection.replica.traffic.count_hang_up(self.connection.replica.address)
         if self.other.question and self.connection.ask_again():
             return
         self.has_ended = True

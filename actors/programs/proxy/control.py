@@ -94,7 +94,11 @@ class OpenPorts:
         for name, traffic in found.items():
             if name in self._here:
                 traffic.refused += self._here[name].replicas.traffic.refused
-        return {name: traffic.view() for name, traffic in found.items()}
+        views = {name: traffic.view() for name, traffic in found.items()}
+        for name, port in (*[(port.replicas.name, port) for port in self._open.values()], *self._here.items()):
+            if port.replicas.traffic.by_replica and name in views:
+                views[name].setdefault("replicas", []).extend(port.replicas.traffic.take_replica_counts())
+        return views
 
     def _all(self) -> list[StreamPort | DatagramPort]:
         return [*self._open.values(), *self._here.values(), *self._closed]

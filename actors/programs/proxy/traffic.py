@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import defaultdict
 from itertools import accumulate
 from typing import Any
 
 _BOUNDS_S = (0.005, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0)
 _CLASS = 9
 """Where the class of its status is in an answer: `HTTP/1.1 200 OK`"""
+_SERVER_ERROR = ord("5")
 
 
 class Traffic:
     """The counts of one port since it was opened for its service."""
 
-    __slots__ = ("answers", "connections", "received", "refused", "sent", "took_s", "unanswered", "unserved")
+    __slots__ = (
+        *("answers", "by_replica", "connections", "received", "refused"),
+        *("sent", "took_s", "unanswered", "unserved"),
+    )
 
     def __init__(self) -> None:
         self.connections = 0
@@ -29,6 +34,23 @@ class Traffic:
         self.answers = {kind: [0] * (len(_BOUNDS_S) + 1) for kind in b"2345"}
         """For each class, how many answers began within each bound, and later. Interim ones (1xx) do not count."""
         self.took_s = 0.0
+        self.by_replica: defaultdict[tuple[str, int], list[int]] = defaultdict(lambda: [0, 0])
+        """The good answers and the errors of each address, since they were last taken."""
+
+    def count_for_replica(self, address: tuple[str, int], head: bytearray) -> None:
+        """Count an answer of a replica, also to a client of another host."""
+        if len(head) > _CLASS and head[_CLASS] in self.answers:
+            self.by_replica[address][head[_CLASS] == _SERVER_ERROR] += 1
+
+    def count_hang_up(self, address: tuple[str, int]) -> None:
+        """Count as an error that a replica has closed a new connection instead of answering its request."""
+        self.by_replica[address][1] += 1
+
+    def take_replica_counts(self) -> list[tuple[str, int, int, int]]:
+        """Return the host, port, good answers and errors of each replica, and count from 0 again."""
+        counts = [(*address, good, errors) for address, (good, errors) in self.by_replica.items()]
+        self.by_replica.clear()
+        return counts
 
     def answered(self, head: bytearray, took_s: float) -> None:
         """An answer with this beginning has begun, so long after the end of the request."""

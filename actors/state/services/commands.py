@@ -232,7 +232,7 @@ def fail_update(tables: ClusterTables, change: Change, command: c.FailUpdate) ->
     service = tables.services.known(command.name)
     if service.template != command.template or service.update is None or not service.update.is_active:
         return Outcome(duplicate=True, version=service.version)
-    updates.fail(service, change, command.reason, tables.clock_ms)
+    updates.fail(service, change, command.reason, tables.clock_ms, may_continue=command.may_continue)
     tables.services.settle(service)
     return Outcome(services=True, version=service.version)
 

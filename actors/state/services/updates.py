@@ -100,14 +100,16 @@ def count_failures(
     pause(service, change, f"{told}; paused until the service is changed")
 
 
-def fail(service: Service, change: Change, reason: str, clock_ms: int) -> None:
-    """The update cannot continue. It is rolled back if its policy says so, and paused otherwise."""
+def fail(service: Service, change: Change, reason: str, clock_ms: int, *, may_continue: bool = False) -> None:
+    """Roll back or pause a failed update, as its policy says. With `may_continue`, it can also go on."""
     update = service.update
     assert update is not None, "only an update can fail"
     service.update = msgspec.structs.replace(update, failures=update.failures + 1)
     is_back = policy_of(service).failure_action == "rollback" and update.state == "updating"
     if is_back and service.previous is not None:
         roll_back(service, change, clock_ms, message=f"{reason}; rolled back", keeps_count=True)
+    elif may_continue and policy_of(service).failure_action == "continue":
+        service.update = msgspec.structs.replace(service.update, message=f"{reason}; the update continues")
     else:
         pause(service, change, f"{reason}; paused until the service is changed")
 

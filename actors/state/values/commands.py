@@ -48,6 +48,7 @@ NEWER: dict[str, int] = {
     "Notice": 7,
     "Observe.notices": 7,
     "FailUpdate": 7,
+    "FailUpdate.may_continue": 11,
     "ExecuteCall.until": 7,
     "ClaimAddresses": 8,
     "ReleaseAddresses": 8,
@@ -361,6 +362,8 @@ class FailUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
     name: str
     template: int
     reason: str
+    may_continue: bool = False
+    """Whether its replicas run, so that `failure_action: continue` applies."""
 
 
 class ResumeUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="resume-update"):

@@ -9,6 +9,9 @@ const json = (method, path, body, says, step) => ({method, path, body, says, ste
 /** An action for which the right to deploy a stack is enough: `owner` names it, or one of its services. */
 const own = (owner, action) => ({...action, ...owner});
 
+/** An action that replaces replicas: `succeeded` is shown once the server says so. */
+const followed = (succeeded, action) => ({...action, succeeded});
+
 /** All actions on one cluster. */
 export const actionsOn = cluster => {
   const at = path => `/clusters/${cluster}${path}`;
@@ -26,10 +29,10 @@ export const actionsOn = cluster => {
     },
     scale: (name, replicas) => json('PATCH', service(name), {replicas}, `${name} scaled to ${replicas}`, {scale: {[name]: replicas}}),
     remove: name => own({service: name}, json('DELETE', service(name), undefined, `${name} removed`, {delete: name})),
-    change: (name, patch) => json('PATCH', service(name), patch, `${name} is being updated`, {update: {[name]: patch}}),
-    pull: name => json('PATCH', `${service(name)}?pull=true`, {}, `Checking for a newer image of ${name}`),
-    restart: name => own({service: name}, json('POST', `${service(name)}/restart`, undefined, `${name} is being restarted`)),
-    rollBack: (name, version) => json('POST', `${service(name)}/rollback`, {to_version: version}, `${name} returns to version ${version}`),
+    change: (name, patch) => followed(`${name} was updated`, json('PATCH', service(name), patch, `${name} is being updated`, {update: {[name]: patch}})),
+    pull: name => followed(`${name} has the newest image`, json('PATCH', `${service(name)}?pull=true`, {}, `Checking for a newer image of ${name}`)),
+    restart: name => followed(`${name} was restarted`, own({service: name}, json('POST', `${service(name)}/restart`, undefined, `${name} is being restarted`))),
+    rollBack: (name, version) => followed(`${name} was rolled back`, json('POST', `${service(name)}/rollback`, {to_version: version}, `${name} returns to version ${version}`)),
     pause: name => own({service: name}, json('POST', `${service(name)}/pause`, undefined, `The update of ${name} is paused`)),
     resume: name => own({service: name}, json('POST', `${service(name)}/resume`, undefined, `The update of ${name} continues`)),
     deployStack: (name, sent, version) => own({stack: name}, json('PUT', at(`/stacks/${encodeURIComponent(name)}?version=${version}`), sent, `Stack ${name} deployed`)),

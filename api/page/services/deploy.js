@@ -2,11 +2,12 @@
 
 import {changing} from '../base/frame.js';
 import {h} from '../base/draw.js';
-import {severe} from '../problems/problems.js';
+import {wordOf} from '../problems/problems.js';
 import {remedy} from '../problems/remedies.js';
 import {ask} from '../base/rest.js';
+import {followRollout} from './rollouts.js';
 import {domainLinks, portLinks} from './specs.js';
-import {stateMark, stateOf} from './states.js';
+import {stateMark} from './states.js';
 import {missing, variablesForm, variablesOf} from './variables.js';
 import {inWords} from './versions.js';
 import {number, plural} from '../base/words.js';
@@ -27,7 +28,8 @@ export class Deployment {
   values = {}; // of its variables, also of those that a change of the text has removed for a moment
   plan = null;
   problem = '';
-  began = null; // once deployed: the names of its services
+  began = null; // once deployed: the response
+  rollout = null; // the server's verdict on it
   isDraft = false; // whether somebody has written something
   #timer = 0;
   #turn = 0; // answers to earlier texts do not count
@@ -83,8 +85,9 @@ export class Deployment {
 
   /** What was previewed is what is deployed: the server refuses it if the stack has changed meanwhile. */
   async send({actions, run}) {
-    const names = this.own.filter(service => !service.is_removed).map(({name}) => name);
-    if (await run(actions.deployStack(this.name, this.#sent, this.plan.version ?? 0))) this.began = names;
+    const began = await run(actions.deployStack(this.name, this.#sent, this.plan.version ?? 0));
+    Object.assign(this, {began, rollout: {state: 'in-progress', services: []}});
+    if (began) followRollout(this.cluster, began, () => this.began === began, rollout => { this.rollout = rollout; this.changed(); });
     this.changed();
   }
 }
@@ -109,7 +112,7 @@ export function deployView(app) {
         placeholder: isChange ? 'Paste the changed file here, or drop it.' : 'Paste a Compose file here, or drop one.',
         onmake: node => node.focus(), ondraw: edited, oninput: event => deployment.write({text: event.target.value})})),
     h('section', {key: 'plan', class: 'plan', 'aria-live': 'polite', 'aria-label': 'plan'},
-      began ? progress(app, began) : [variablesForm(variables, values, changed => deployment.write({values: changed})), planned(deployment),
+      began ? progress(app) : [variablesForm(variables, values, changed => deployment.write({values: changed})), planned(deployment),
         plan && h('div', {class: 'confirm'}, h('button', changing(app, {class: 'primary', form: 'editor'}, name), name ? `Deploy ${name}` : 'Enter a name to deploy'))]),
   ];
 }
@@ -152,17 +155,18 @@ function effect({is_new: isNew, is_removed: isRemoved, replicas, starts, replace
   return parts.filter(Boolean).join(', ') || (changes.length ? 'changed without a restart' : 'unchanged');
 }
 
-/** Each service of the deployment, as it starts. */
-function progress(app, names) {
-  const {cluster, deployment, isSimulated, now, specs, ui} = app, found = severe(ui.health);
-  const all = names.map(name => [name, now.services.get(name), found.find(one => one.service === name)]);
-  const bad = all.filter(([, , problem]) => problem), isBusy = all.some(([, service]) => !service || stateOf(service).level === 'wait');
-  const {name: stack} = deployment, needs = bad.length === 1 ? 'needs' : 'need';
+const MARKS = {'in-progress': {word: 'deploying', level: 'wait'}, succeeded: {word: 'done', level: 'well'}};
+
+/** The server's verdict on the deployment, and on each of its services. */
+function progress(app) {
+  const {cluster, deployment: {name: stack, rollout}, isSimulated, specs} = app;
+  const titles = {'in-progress': `Deploying ${stack}…`, succeeded: `${stack} is running.`, failed: `The deployment of ${stack} failed.`};
   return [
-    h('h2', null, bad.length ? `${plural(bad.length, 'service')} of ${stack} ${needs} attention.` : isBusy ? `Deploying ${stack}…` : `${stack} is running.`),
-    h('ul', null, all.map(([name, service, problem]) => {
-      const state = service ? stateOf(service, problem) : {word: 'starting', level: 'wait', note: ''};
-      return h('li', {key: name}, h('a', {href: `#${cluster}/services/${encodeURIComponent(name)}`}, name), stateMark(state), h('span', {class: 'soft'}, state.note),
+    h('h2', null, titles[rollout.state] ?? `The result of the deployment is unknown: ${rollout.message}`),
+    h('ul', null, rollout.services.map(({name, state, cause, progress: note, problem = rollout.problems.find(one => one.service === name)}) => {
+      const mark = MARKS[state] ?? {word: wordOf({kind: cause}), level: 'bad'};
+      return h('li', {key: name}, h('a', {href: `#${cluster}/services/${encodeURIComponent(name)}`}, name), stateMark(mark),
+        h('span', {class: 'soft'}, problem ? `${problem.sentence} ${problem.reason}` : note),
         h('span', {key: 'ports'}, domainLinks(specs.domainsOf(name), !isSimulated && !problem), portLinks(specs.of(name), !isSimulated && !problem)), problem && remedy(app, problem));
     })),
     h('div', {class: 'confirm'}, h('a', {class: 'button', href: `#${cluster}/services`}, 'All services')),

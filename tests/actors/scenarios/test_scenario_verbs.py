@@ -499,7 +499,7 @@ def test_an_update_replaces_the_replicas_or_says_that_it_was_rolled_back(sim: Si
     sim.update({"web": {"image": "web:2"}}, within="10s")
     assert sim.view.service("web").update == "completed"
     assert not first & {task.id for task in sim.inside.state().tasks_of("node_0") if task.desired < 640}
-    with pytest.raises(StepFailed, match="update: not done within 20 s"):
+    with pytest.raises(StepFailed, match="update: The last update of web failed and was rolled back"):
         sim.update({"web": {"simulate": {"fails_to_start": True}}}, within="20s")
     sim.expect("service('web').update == 'rollback_completed'")
     with pytest.raises(StepFailed, match="update web: unknown field imge"):
@@ -564,9 +564,10 @@ def test_scale_and_update_wait_until_a_job_is_done(clock: str):
 
 
 @pytest.mark.slow
-def test_a_job_that_gives_up_is_done_too_and_one_that_is_not_says_how_far_it_is(sim: Simulation):
+def test_a_job_that_gives_up_has_failed_and_one_that_is_late_says_how_far_it_is(sim: Simulation):
     failing = {"mode": "replicated-job", "replicas": 3, "restart": {"max_attempts": 1, "delay_s": 1}}
-    sim.update({"bad": failing | {"simulate": {"fails_to_start": True}}}, within="60s")
+    with pytest.raises(StepFailed, match="update: bad has failed"):
+        sim.update({"bad": failing | {"simulate": {"fails_to_start": True}}}, within="60s")
     sim.expect("service('bad').given_up == 3 and service('bad').completed == 0")
     with pytest.raises(StepFailed, match=r"update: not done within 1\.5 s; now: .* job 2/6 \(2 completed\)"):
         sim.update({"job": JOB}, within="1.5s")
@@ -880,7 +881,7 @@ def test_a_stack_is_deployed_and_what_left_its_document_goes(sim):
 @pytest.mark.slow
 def test_a_stack_that_does_not_fit_says_how_much_waits(sim):
     huge = {"stack": "shop", "services": {"web": {"deploy": {"replicas": 9999}}}}
-    with pytest.raises(StepFailed, match=r"deploy: \d+ replicas still wait after 1 s"):
+    with pytest.raises(StepFailed, match=r"deploy: not done within 1 s; .*shop_web 500/9999"):
         sim.deploy(huge, within="1s")
 
 

@@ -13,9 +13,9 @@ from served_database import served_database
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.compose.writer import compose_file
+from raftyard.actors.rollouts import progress
 from raftyard.actors.runtimes.simulated.database_data import DatabaseData
 from raftyard.cli.client.replica_names import running_replica
-from raftyard.cli.output import rollout
 
 pytestmark = pytest.mark.slow
 
@@ -104,8 +104,8 @@ def test_a_drain_does_not_wait_for_global_services_beside_a_single_database():
 
 
 def test_a_long_copy_is_no_failed_deployment(tmp_path, monkeypatch):
-    monkeypatch.setattr(rollout, "COPY_S", 2.0)
-    monkeypatch.setattr(rollout, "MONITOR_S", 0.0)
+    monkeypatch.setattr(progress, "COPY_S", 2.0)
+    monkeypatch.setattr(progress, "MONITOR_S", 0.0)
     file, uploads = tmp_path / "compose.json", {"web": {"image": "web", "volumes": ["uploads:/uploads"]}}
     file.write_text(json.dumps(shop(more=uploads) | {"volumes": {"data": None, "uploads": None}}))
     with served_database() as served:

@@ -1,0 +1,90 @@
+"""Answers whether a change has succeeded, from what the leader and the engines of all hosts know."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from ...errors import InvalidRequest
+from ...leader.answers.rollouts import ROLLOUT, encode_changes
+from ...messages import Author
+from ...requests import DescribeRollout
+from ...responses import ProblemView, RolloutView
+from ...rollouts.facts import RolloutFacts
+from ...rollouts.progress import update_state
+from ...rollouts.verdicts import Rollout
+from ...system import Promise
+from ..base.part import Part, PartContext, handles
+from ..replicas.details import ReplicaDetails
+from ..status.health import Health
+
+MAX_FOLLOWED = 256
+FORGET_S = 120.0
+"""If nobody has asked about a change for this long, its problems get their time to pass again."""
+
+Facts = dict[str, RolloutFacts | None]
+
+
+class Rollouts(Part):
+    """The changes that clients of this host are waiting for."""
+
+    def __init__(self, shared: PartContext, replicas: ReplicaDetails, health: Health) -> None:
+        super().__init__(shared)
+        self._replicas, self._health = replicas, health
+        self._followed: dict[tuple[str, ...], Rollout] = {}
+        """The most recently used comes last."""
+
+    @handles(DescribeRollout)
+    def describe(self, request: DescribeRollout) -> Promise:
+        """Judge a change. Problems are read last, so that they explain a failure that the facts show."""
+        if not request.services:
+            hint = "send the name and the version of each service, from the response to the change"
+            raise InvalidRequest("expected at least one service", path="$.services", hint=hint)
+
+        def judge(facts: Facts, problems: list[ProblemView]) -> RolloutView:
+            existing = {service["name"]: service for service in request.services if facts[service["name"]]}
+            rollout = self._follow_change(encode_changes(existing.values()))
+            return rollout.judge(facts, problems, self._door.context.now(), request.max_monitor_s)
+
+        asked = self._questions.ask_leader(ROLLOUT(names=encode_changes(request.services)))
+        complete = asked.then(partial(_hide_other_stacks, request.by)).then(self._add_engine_details)
+        return complete.then(lambda facts: self._health.own_problems(request.by).then(partial(judge, facts)))
+
+    def _follow_change(self, key: tuple[str, ...]) -> Rollout:
+        now_s = self._door.context.now()
+        rollout = self._followed.pop(key, None)
+        if rollout is None or now_s - rollout.judged_s > FORGET_S:
+            rollout = Rollout(now_s)
+        self._followed[key] = rollout
+        if len(self._followed) > MAX_FOLLOWED:
+            del self._followed[next(iter(self._followed))]
+        return rollout
+
+    def _add_engine_details(self, services: Facts) -> Promise | Facts:
+        """Add the progress of pulls to the services that are starting replicas."""
+        starting = {name: facts for name, facts in services.items() if facts is not None and _is_starting(facts)}
+        if not starting or not self._replicas.has_engines:
+            return services
+        promise = self._door.context.promise()
+
+        def add(name: str, detailed: Promise) -> None:
+            services[name] = starting.pop(name) | {"service": detailed.result()}
+            if not starting:
+                promise.keep(services)
+
+        for name, facts in tuple(starting.items()):
+            self._replicas.add_to_service(facts["service"]).on_settled(partial(add, name))
+        return promise
+
+
+def _is_starting(facts: RolloutFacts) -> bool:
+    service = facts["service"]
+    is_updating = update_state(service) in ("updating", "rollback_started")
+    return is_updating or "image_check" in service or service["running"] + service["completed"] < service["replicas"]
+
+
+def _hide_other_stacks(by: Author, services: Facts) -> Facts:
+    """Treat the services that somebody may not see like those that do not exist."""
+    return {
+        name: facts if facts and (by.reads_all or facts["service"].get("stack") in (by.stacks or ())) else None
+        for name, facts in services.items()
+    }

@@ -1,0 +1,105 @@
+"""The leader's facts about changed services, from which the front door decides whether the change has succeeded."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import pairwise
+from typing import cast
+
+from msgspec.structs import replace
+
+from ...messages import Question
+from ...responses import ChangedService, ServiceDetail
+from ...rollouts.error_rates import Release
+from ...rollouts.facts import Fate, RolloutFacts
+from ...state.specs.service import ServiceSpec, is_same_template
+from ...state.values.records import ServiceRecord
+from ...state.values.task_states import TaskState
+from .kinds import QuestionKind, Source
+from .services import add_ages, add_progress, summary
+
+
+def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
+    """Return the `names` of the question about these services."""
+    return tuple([f"{service['version']} {service.get('log_index', 0)} {service['name']}" for service in services])
+
+
+def _rollout(source: Source, question: Question) -> dict[str, RolloutFacts | None]:
+    parts = [text.split(" ", 2) for text in question.names]
+    changes = {name: (int(version), int(log_index)) for version, log_index, name in parts}
+    return {name: _gather_facts(source, name, *change) for name, change in changes.items()}
+
+
+def _gather_facts(source: Source, name: str, version: int, log_index: int) -> RolloutFacts | None:
+    state, now_ms = source.state, source.now_ms
+    record = state.service(name)
+    if record is None:
+        return None
+    view = cast(ServiceDetail, summary(state, record, source.cluster, now_ms, source.loop))
+    add_progress(view, record, source, max_history=1)
+    add_ages((view,), record, source.loop)
+    replicas = state.desired_tasks(name)
+    has_crashed = any(past.version == record.template for past in state.history(name, 1))
+    stable_since_ms = now_ms
+    if running := replicas.running():
+        stable_since_ms = running.last_change_ms(0) if has_crashed else running.first_change_ms()
+    members = state.task_page(name, 0, 100)[1] if record.spec.standbys else ()
+    return {
+        "service": dict(view),
+        "fate": _find_fate(record, version, log_index),
+        "began_update": record.template >= version and log_index <= record.updated_index,
+        "age_s": view.get("version_age_s", 0.0) if log_index in (0, record.updated_index) else 0.0,
+        "pulling": len(replicas.in_state(TaskState.PREPARING)),
+        "stable_s": max(0, now_ms - stable_since_ms) / 1_000,
+        "has_crashed": has_crashed,
+        "member_ages_s": [(task.id, (now_ms - task.updated_ms) / 1_000) for task in members],
+    }
+
+
+def _find_fate(record: ServiceRecord, version: int, log_index: int) -> Fate:
+    """Find out what later changes have done to a version. A restart or a newer image continues it. So does scaling,
+    unless the version itself only scaled the service."""
+    if record.version <= version:
+        is_recreated = record.version < version or 0 < log_index < record.updated_index
+        return "overtaken" if is_recreated else "current"
+    specs = dict((*record.earlier, (record.version, record.spec)))
+    if version < min(specs) and record.template > version:
+        return "overtaken"  # So many changes have followed that its spec is forgotten.
+    since = [spec for number, spec in specs.items() if number >= version]
+    steps = [(before, after) for before, after in pairwise(since) if not _is_scaling(before, after)]
+    if any(before != after for before, after in steps[:-1]):
+        return "overtaken"
+    if steps:
+        before, after = steps[-1]
+        is_rollback = record.update is not None and record.update.state.startswith("rollback")
+        if is_rollback and (before == after or not is_same_template(before, after)):
+            return "rolled-back"
+        if before != after:
+            return "overtaken"
+    was_scaling = version - 1 in specs and _is_scaling(specs[version - 1], since[0])
+    return "overtaken" if was_scaling and since[0].replicas != record.spec.replicas else "current"
+
+
+def _is_scaling(before: ServiceSpec, after: ServiceSpec) -> bool:
+    return before.replicas != after.replicas and replace(before, replicas=after.replicas) == after
+
+
+def _releases(source: Source, _: Question) -> list[Release]:
+    """List the updates whose answers to clients can be compared with those of a version that was running."""
+    return [
+        {
+            "service": service.name,
+            "number": service.number,
+            "new": service.template,
+            "old": service.previous[0],
+            "age_s": (source.now_ms - update.started_ms) / 1_000,
+        }
+        for service in source.state.service_table().unsettled()
+        if (update := service.update) is not None and service.previous is not None
+        if update.state == "updating" and update.previous_ran and not update.message
+        if service.spec.ports or service.spec.domains
+    ]
+
+
+ROLLOUT = QuestionKind("rollout", _rollout)
+RELEASES = QuestionKind("releases", _releases)

@@ -1,0 +1,28 @@
+"""What the verdict on a changed service follows from."""
+
+from __future__ import annotations
+
+from typing import Any, Literal, TypedDict
+
+Fate = Literal["current", "rolled-back", "overtaken"]
+"""What later changes have done to a version."""
+
+
+class RolloutFacts(TypedDict):
+    """The facts about one service. Hosts exchange this, so fields are only added."""
+
+    service: dict[str, Any]
+    """As in REST, with the progress of its update and the last replica that has ended."""
+    fate: Fate
+    began_update: bool
+    """Whether the last update, if there is any, is the result of this change."""
+    age_s: float
+    """The time since the change. 0 if it is unknown, or if the change has created no version."""
+    pulling: int
+    """How many of its placed replicas wait for their image."""
+    stable_s: float
+    """For how long this version has been running without a crash."""
+    has_crashed: bool
+    """Whether a replica of this version has ended by itself."""
+    member_ages_s: list[tuple[int, float]]
+    """For a database with standbys: each task, and the time since its state has changed."""

@@ -1,0 +1,140 @@
+"""How far the replicas of a changed service have come: whether they are ready, and a line that describes them."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+from .facts import RolloutFacts
+
+JOBS = ("replicated-job", "global-job")
+MONITOR_S = 5.0
+"""The default of `update.monitor_s`, which responses omit."""
+COPY_S = 30.0
+"""How long a rollout waits for a standby that copies its database."""
+_COUNTDOWN = re.compile(r"; next attempt in [\d.]+ s|, for up to \d+ s| after \d+ s")
+"""Numbers that change all the time are not reported as progress."""
+_UNFINISHED = ("updating", "rollback_started", "paused", "rollback_paused")
+
+Service = dict[str, Any]
+
+
+def update_state(service: Service) -> str:
+    """Return the state of the last update, or an empty string if there was none."""
+    return str(service.get("update", {}).get("state", ""))
+
+
+def are_replicas_ready(facts: RolloutFacts, max_monitor_s: float | None) -> bool:
+    """Check that exactly the desired replicas run or have completed, and that they were monitored for long enough."""
+    service = facts["service"]
+    if _is_looking_for_image(service):
+        return False
+    if service["mode"] == "cron":
+        return True
+    if service["mode"] in JOBS:
+        return bool(service["completed"] >= service["replicas"])
+    if service["running"] and facts["stable_s"] < _monitor_s(facts, max_monitor_s):
+        return False
+    if "standbys" in service and service["replicas"]:
+        return _is_database_ready(facts)
+    ready = service["running"] + service["completed"] + _count_exited(service)
+    return ready >= service["replicas"] >= service["placed"] and update_state(service) not in _UNFINISHED
+
+
+def _monitor_s(facts: RolloutFacts, max_monitor_s: float | None) -> float:
+    """Return how long a version must run without a crash. A simulated replica only ends if its spec says so."""
+    service, spec = facts["service"], facts["service"].get("spec", {})
+    if service.get("runtime") == "simulated" and spec.get("simulate", {}).get("run_s") is None:
+        return 0.0
+    policy = spec.get("rollback" if update_state(service).startswith("rollback") else "update", {})
+    monitor_s: float = policy.get("monitor_s", MONITOR_S)
+    if max_monitor_s is None or facts["has_crashed"]:
+        return monitor_s
+    check = spec.get("healthcheck") or {}
+    return 0.0 if check and not check.get("disable") else min(monitor_s, max_monitor_s)
+
+
+def _is_database_ready(facts: RolloutFacts) -> bool:
+    """Check that a database serves with the new version. Standbys that copy for a long time, or whose hosts are away,
+    are only a warning."""
+    service = facts["service"]
+    standbys, is_updating = service["standbys"], update_state(service) in _UNFINISHED
+    if standbys["primary"] is None:
+        return False
+    if standbys["survives_failure"]:
+        return not is_updating
+    if is_updating and service["update"].get("replaced") != service["replicas"]:
+        return False
+    ages_s = dict(facts["member_ages_s"])
+    missing = [member for member in standbys["members"] if member["state"] not in ("serving", "streaming")]
+    return bool(missing) and all(
+        member["state"] == "unreachable" or (member["state"] == "copying" and ages_s.get(member["task"], 0) >= COPY_S)
+        for member in missing
+    )
+
+
+def _is_looking_for_image(service: Service) -> bool:
+    return bool(service.get("image_check", {}).get("state") == "checking")
+
+
+def _count_exited(service: Service) -> int:
+    """Count the replicas that have failed once, and are not to be restarted. Compose files use such services for
+    optional steps. Jobs are different: others wait for their success."""
+    policy = service.get("spec", {}).get("restart", {})
+    if policy.get("condition") != "none" or service["mode"] not in ("replicated", "global"):
+        return 0
+    last: dict[str, Any] = next(iter(service.get("history", ())), {})
+    has_run = last.get("exit_code") is not None and "could not be started" not in (last.get("reason") or "")
+    return int(service["given_up"]) if has_run else 0
+
+
+def describe_replicas(service: Service) -> str:
+    """Say how many replicas run or have completed."""
+    exited, running, wanted = _count_exited(service), service["running"], service["replicas"]
+    if "standbys" in service and wanted:
+        return _describe_members(service["standbys"])
+    if service["mode"] == "cron":
+        return "runs on schedule"
+    if service["mode"] in JOBS:
+        return "completed" if service["completed"] >= wanted else f"{service['completed']} of {wanted} completed"
+    # With start-first, there can be one more for a moment.
+    text = f"{min(running, wanted)} of {wanted} running" if running or not service["completed"] else "completed"
+    if not exited:
+        return text
+    code = service["history"][0]["exit_code"]
+    return f"exited ({code})" if exited == wanted else f"{text}; {exited} exited ({code})"
+
+
+def _describe_members(standbys: dict[str, Any]) -> str:
+    """`primary on node_0; standbys: 1 streaming, 1 copying`"""
+    if standbys["primary"] is None:
+        return "no primary yet"
+    states = Counter([member["state"] for member in standbys["members"] if member["role"] == "standby"])
+    return f"primary on {standbys['primary']}; standbys: {', '.join([f'{n} {state}' for state, n in states.items()])}"
+
+
+def describe_delays(facts: RolloutFacts) -> Iterator[str]:
+    """Say what the replicas that do not run yet are doing, and why others wait."""
+    service = facts["service"]
+    starting = service["placed"] - service["running"] - facts["pulling"]
+    if starting > 0 and "standbys" not in service:
+        yield f"{starting} starting"
+    percent = service.get("pull", {}).get("percent")
+    pulling = "pulling" if percent is None else f"pulling {percent:.0f} %"
+    if facts["pulling"]:
+        yield f"{facts['pulling']} {pulling}"
+    elif percent is not None:
+        yield pulling  # The replicas that need the image wait for others to stop.
+    if _is_looking_for_image(service):
+        yield "looking for a newer image"
+    reason, waiting = service.get("reason"), service.get("update", {}).get("waiting")
+    if why := (waiting or reason) if "standbys" in service else (reason or waiting):
+        yield _COUNTDOWN.sub("", why)
+
+
+def describe_remarks(service: Service) -> Iterator[str]:
+    """Say what is unusual about a service whose replicas are ready."""
+    if service.get("reason") and not _count_exited(service):
+        yield _COUNTDOWN.sub("", service["reason"])

@@ -1,0 +1,158 @@
+"""Decides whether a change is in progress, has succeeded, or has failed and why."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from ..responses import ProblemView, RolloutView, ServiceRollout
+from .facts import RolloutFacts
+from .progress import (
+    JOBS,
+    are_replicas_ready,
+    describe_delays,
+    describe_remarks,
+    describe_replicas,
+    update_state,
+)
+
+_NOT_LISTENING = ("port-pending", "not-listening", "listens-elsewhere")
+_OF_UPDATES = ("update-failed", "rollback-failed", "rolled-back")
+"""These problems may be about another version, so they only explain a failure that the facts show."""
+_OF_RUNS = ("failed", "crashing")
+"""A change of a cron service does not affect its last run."""
+
+Failure = tuple[str, ProblemView]
+"""The cause, and its description."""
+
+
+class Rollout:
+    """Follows one change from `began_s` on, and remembers for how long its problems have lasted."""
+
+    def __init__(self, began_s: float) -> None:
+        self._began_s = self.judged_s = began_s
+        self._problem_since: dict[str, tuple[str, float]] = {}
+
+    def judge(
+        self,
+        services: Mapping[str, RolloutFacts | None],
+        problems: Sequence[ProblemView],
+        now_s: float,
+        max_monitor_s: float | None = None,
+    ) -> RolloutView:
+        """Return the verdict on these services. Those without facts no longer exist."""
+        self.judged_s = now_s
+        by_service: dict[str | None, list[ProblemView]] = {}
+        for problem in problems:
+            by_service.setdefault(problem.get("service"), []).append(problem)
+        general = [problem for problem in by_service.get(None, ()) if "fails_after_s" in problem]
+        verdicts = [
+            _judge_removed(name)
+            if facts is None
+            else self._judge_service(facts, by_service.get(name, []), general, max_monitor_s)
+            for name, facts in services.items()
+        ]
+        warnings = [
+            problem
+            for problem in problems
+            if problem["severity"] != "notice" and ("service" not in problem or problem["service"] in services)
+        ]
+        return _sum_up(verdicts, warnings)
+
+    def _judge_service(
+        self, facts: RolloutFacts, own: list[ProblemView], general: list[ProblemView], max_monitor_s: float | None
+    ) -> ServiceRollout:
+        service = facts["service"]
+        name, is_ready = service["name"], are_replicas_ready(facts, max_monitor_s)
+        obstacles = self._find_obstacles(facts, own, is_ready=is_ready) + ([] if is_ready else general)
+        lasting = self._lasting_obstacle(name, obstacles)
+        failure = _find_failure(facts, own) or (None if lasting is None else ("stuck", lasting))
+        parts = [describe_replicas(service)]
+        if is_ready and not obstacles and failure is None:
+            parts += () if own else describe_remarks(service)
+            return {"name": name, "state": "succeeded", "progress": "; ".join(parts)}
+        if obstacles and obstacles[0]["kind"] in _NOT_LISTENING:
+            parts.append("not listening yet")
+        progress = "; ".join((*parts, *describe_delays(facts)))
+        if failure is None:
+            return {"name": name, "state": "in-progress", "progress": progress}
+        verdict = ServiceRollout(name=name, state="failed", progress=progress, cause=failure[0], problem=failure[1])
+        if failure[0] == "rolled-back" and update_state(service) == "rollback_started" and lasting is None:
+            verdict["is_rolling_back"] = True
+        return verdict
+
+    def _find_obstacles(self, facts: RolloutFacts, problems: list[ProblemView], *, is_ready: bool) -> list[ProblemView]:
+        """Select the problems that prevent success. What happened before the change may no longer be true, and until
+        the replicas are ready, a closed port may belong to those that are being replaced."""
+        age_s = max(facts["age_s"], self.judged_s - self._began_s)
+        is_cron = facts["service"]["mode"] == "cron"
+        ignored = (*_OF_UPDATES, *(() if is_ready else _NOT_LISTENING), *(_OF_RUNS if is_cron else ()))
+        return [
+            problem
+            for problem in problems
+            if "fails_after_s" in problem and problem["kind"] not in ignored and problem.get("age_s", 0.0) <= age_s
+        ]
+
+    def _lasting_obstacle(self, service: str, obstacles: list[ProblemView]) -> ProblemView | None:
+        """Return the worst obstacle if it has not passed in the time that its kind is given."""
+        kind, since_s = self._problem_since.pop(service, ("", 0.0))
+        if not obstacles:
+            return None
+        worst = obstacles[0]
+        if worst["kind"] != kind:
+            since_s = self.judged_s
+        self._problem_since[service] = worst["kind"], since_s
+        return worst if self.judged_s - since_s >= worst["fails_after_s"] else None
+
+
+def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure | None:
+    """Find a failure that waiting cannot end. If the status reports it, too, its words are used."""
+    service = facts["service"]
+    name, state, message = service["name"], update_state(service), service.get("update", {}).get("message", "")
+    reported = {problem["kind"]: problem for problem in problems}
+
+    def failure(cause: str, sentence: str, *kinds: str) -> Failure:
+        known = (reported[kind] for kind in kinds if kind in reported)
+        return cause, next(known, _describe_failure(cause, name, sentence))
+
+    why = f": {message.partition(';')[0]}" if message else ""
+    if facts["fate"] == "overtaken":
+        author = f" by {service['version_author']}" if "version_author" in service else ""
+        now = f"{name} is now at version {service['version']}"
+        return failure("overtaken", f"Another change{author} has overtaken this one: {now}.")
+    if facts["fate"] == "rolled-back":
+        return failure("rolled-back", f"The update of {name} was rolled back{why}.", *_OF_UPDATES)
+    if state.endswith("paused") and message.startswith("paused by request"):
+        return failure("paused", f"The update of {name} was paused by request. Resume it, or roll it back.")
+    if service["mode"] in JOBS and (service["given_up"] or state == "paused"):
+        kinds = ("update-failed", "not-allowed", "cannot-start", *_OF_RUNS)
+        return failure("job-failed", f"The job {name} failed.", *kinds)
+    if state == "rollback_paused":
+        return failure("rollback-failed", f"The rollback of {name} failed{why}.", "rollback-failed")
+    has_continued = message and (state == "updating" or (state == "completed" and facts["began_update"]))
+    if state == "paused" or has_continued:
+        return failure("update-failed", f"The update of {name} failed{why}.", "update-failed")
+    if "exited" in reported and reported["exited"].get("stops") == "clients":
+        return "stuck", reported["exited"]
+    return None
+
+
+def _judge_removed(name: str) -> ServiceRollout:
+    problem = _describe_failure("removed", name, f"Another change has removed {name}.")
+    return {"name": name, "state": "failed", "progress": "removed", "cause": "removed", "problem": problem}
+
+
+def _describe_failure(cause: str, service: str, sentence: str) -> ProblemView:
+    return {"kind": cause, "severity": "error", "sentence": sentence, "reason": "", "command": "", "service": service}
+
+
+def _sum_up(services: list[ServiceRollout], problems: list[ProblemView]) -> RolloutView:
+    """Combine the verdicts: a change fails with its first service, and succeeds with its last."""
+    view = RolloutView(state="succeeded", is_final=True, message="", services=services, problems=problems)
+    if failures := [service["problem"] for service in services if "problem" in service]:
+        sentences = dict.fromkeys([f"{problem['sentence']} {problem['reason']}".strip() for problem in failures])
+        is_final = not any(service.get("is_rolling_back") for service in services)
+        return view | {"state": "failed", "is_final": is_final, "message": " ".join(sentences)}
+    if late := [service for service in services if service["state"] == "in-progress"]:
+        message = ", ".join([f"{service['name']} ({service['progress']})" for service in late])
+        return view | {"state": "in-progress", "is_final": False, "message": message}
+    return view

@@ -1,0 +1,65 @@
+"""Waits for the server's verdict on a change, in real or in virtual time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from ..errors import RolloutFailed, RolloutStuck, Unavailable
+
+if TYPE_CHECKING:
+    from ..responses import ChangedService, RolloutView
+
+MIN_PAUSE_S, MAX_PAUSE_S = 0.05, 0.3
+PAUSE_SHARE = 0.04
+"""Between these limits, the pause between questions is this share of the time that has passed."""
+
+
+def versions_in(answers: Iterable[Mapping[str, Any]]) -> tuple[ChangedService, ...]:
+    """List the versions that changes have set, from the answers to them: services, or stacks with their services."""
+    return tuple(
+        {"name": service["name"], "version": service["version"], "log_index": answer.get("log_index", 0)}
+        for answer in answers
+        for service in answer.get("services", [answer])
+    )
+
+
+def poll_rollout(
+    ask: Callable[[float | None], RolloutView],
+    now: Callable[[], float],
+    sleep: Callable[[float], object],
+    timeout_s: float,
+    max_monitor_s: float | None = None,
+) -> Iterator[RolloutView]:
+    """Yield the results of `ask(max_monitor_s)` until one is final, or the time is up. The time limit also ends the
+    monitoring of new services. Raises Unavailable if there is no answer at the end, and no failure is known."""
+    began_s, has_failed = now(), False
+    while True:
+        is_last = now() - began_s >= timeout_s - 1e-6
+        try:
+            rollout = ask(0.0 if is_last else max_monitor_s)
+        except Unavailable:
+            # During an election there is no answer, but the change is already in the log.
+            if is_last and not has_failed:
+                raise
+        else:
+            yield rollout
+            has_failed = rollout["state"] == "failed"
+            is_last |= rollout["is_final"]
+        if is_last:
+            return
+        passed_s = now() - began_s
+        sleep(max(0.0, min(max(MIN_PAUSE_S, passed_s * PAUSE_SHARE), MAX_PAUSE_S, timeout_s - passed_s)))
+
+
+def rollout_error(rollout: RolloutView) -> RolloutFailed:
+    """Return the exception for a rollout that has failed."""
+    causes = {service["name"]: service["cause"] for service in rollout["services"] if "cause" in service}
+    problem = next(service["problem"] for service in rollout["services"] if "problem" in service)
+    is_stuck = all(cause in ("stuck", "update-failed") for cause in causes.values())
+    hint = "fix the cause, or roll back" if is_stuck else ""
+    error = (RolloutStuck if is_stuck else RolloutFailed)(rollout["message"], hint=hint, command=problem["command"])
+    error.causes = causes
+    if output := problem.get("output"):
+        error.add_note(output)
+    return error

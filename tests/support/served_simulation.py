@@ -1,0 +1,100 @@
+"""A simulated cluster with containers and visitors, behind REST. Time passes while it is asked, or a client sleeps."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from threading import RLock
+from typing import Any
+
+import click.testing
+import pytest
+from msgspec.structs import replace
+
+from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
+from raftyard.actors.scenarios import Simulation
+from raftyard.actors.scenarios.format import ClusterShape, EngineShape
+from raftyard.actors.system import Promise
+from raftyard.api import Client, client, create_server
+from raftyard.api.calling import rollouts
+from raftyard.cli import main
+from raftyard.cli.output import rollout
+from raftyard.server.rest_to_actors import ActorClusters
+
+
+class VisitedProxy(SimulatedProxy):
+    """Each replica has had ten visitors whenever it is asked. `errors(template)` of them got an error."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.errors: Callable[[int], int] = lambda _: 0
+        self._ports: tuple[Any, ...] = ()
+
+    def serve(self, ports: tuple[Any, ...], is_complete: bool, notes: str = "") -> Any:
+        self._ports = ports
+        return super().serve(ports, is_complete, notes)
+
+    def traffic(self) -> dict[Any, dict[str, Any]]:
+        def count(port: Any) -> list[tuple[str, int, int, int]]:
+            errors = {backend: self.errors(template) for backend, _, template in port.versions}
+            return [(backend.host, backend.port, 10 - count, count) for backend, count in errors.items()]
+
+        return {(port.cluster, port.service, port.port): {"replicas": count(port)} for port in self._ports}
+
+
+class ServedSimulation:
+    """What `ActorClusters` needs of a system, and a clock for clients. `before_request` sees each request."""
+
+    def __init__(self, sim: Simulation, proxy: VisitedProxy) -> None:
+        self.sim, self.proxy, self.lock, self.url = sim, proxy, RLock(), ""
+        self.before_request: Callable[[Any], object] = lambda _: None
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.sim.system, name)
+
+    def ask_later(self, actor: str, message: Any, **_: Any) -> Promise:
+        with self.lock:
+            self.before_request(message)
+            promise = self.sim.system.ask_later(actor, message)
+            self.sim.pass_until(self.sim.now_ns + 30 * 10**9, lambda: promise.kept)
+        return promise
+
+    def ask(self, actor: str, message: Any, **_: Any) -> Any:
+        return self.ask_later(actor, message).result()
+
+    def monotonic(self) -> float:
+        return self.sim.now
+
+    def sleep(self, seconds: float) -> None:
+        """Clients ask less often than they want to, which makes tests faster."""
+        with self.lock:
+            self.sim.wait(max(seconds, 0.5))
+
+    @property
+    def client(self) -> Client:
+        return Client(self.url)
+
+    def run(self, *words: str, **options: Any) -> click.testing.Result:
+        """Run `raftyard WORDS`."""
+        return click.testing.CliRunner().invoke(main, words, catch_exceptions=False, **options)
+
+
+@contextmanager
+def served_simulation() -> Iterator[ServedSimulation]:
+    """One node, on which nothing is deployed yet."""
+    sim, proxy = Simulation(1, cluster=ClusterShape(engine=EngineShape()), always=()), VisitedProxy()
+    sim.orchestrator_settings = replace(sim.orchestrator_settings, proxy=proxy)
+    with sim, pytest.MonkeyPatch.context() as patch:
+        sim.eventually("leader is not None")
+        sim.wait(1)
+        served = ServedSimulation(sim, proxy)
+        server = create_server(ActorClusters(served), page="secure")  # type: ignore[arg-type]
+        server.start()
+        served.url = f"http://localhost:{server.open(0)}"
+        patch.setenv("RAFTYARD_API", served.url)
+        for module in (client, rollout, rollouts):
+            patch.setattr(module, "time", served)
+        try:
+            yield served
+        finally:
+            server.stop(1.0)
