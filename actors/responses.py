@@ -585,6 +585,45 @@ class StackMounts(TypedDict):
     """The volumes that exist, each with the services that use it."""
 
 
+class PermissionView(TypedDict):
+    """One thing that a stack may use on a host."""
+
+    cluster: str
+    stack: str
+    kind: str
+    """`mount` or `privilege`."""
+    name: str
+    """The source of the mount, or a setting such as `cap_add=SYS_ADMIN`."""
+    path: str
+    """Where the source led when it was granted."""
+    read_only: bool
+    written: str
+    """The relative path in the Compose file, if it has one."""
+
+
+class PermissionHost(TypedDict):
+    """What a command on the same machine needs to know to grant permissions."""
+
+    installation: str
+    cluster: str
+    folder: str
+    """Where permissions are stored. Empty if no containers run on this machine."""
+    socket: str
+    policy: dict[str, Any]
+    """What the settings allow for all stacks."""
+    nodes: list[str]
+    is_alone: bool
+    """Whether all nodes of the cluster are on this host."""
+
+
+class PermissionList(TypedDict):
+    """The permissions on the host that answers."""
+
+    metadata: Metadata
+    results: list[PermissionView]
+    host: PermissionHost
+
+
 class StackDocument(TypedDict):
     """A Compose file that deploys the stack as it is."""
 
@@ -814,6 +853,8 @@ class PlanView(TypedDict):
     """This and the following field are only for {"loss": "each"}."""
     not_looked_at: NotRequired[list[str]]
     """Nodes that were not checked, because too many are nearly full."""
+    notes: NotRequired[list[ProblemView]]
+    """What the deployment of the stack or service will say."""
     warnings: NotRequired[list[StackWarning]]
     """Only for a stack."""
 

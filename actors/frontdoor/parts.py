@@ -73,7 +73,7 @@ class Parts:
             PastUsage(shared, home),
             Stacks(shared, others, notes),
             MountChecks(shared, offer),
-            PlanPreviews(shared, others),
+            PlanPreviews(shared, others, notes),
             Rebalancing(shared),
             Channels(shared, replicas, offer.cluster),
             Volumes(shared, replicas),

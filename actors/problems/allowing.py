@@ -20,6 +20,7 @@ from ..state.specs.directories import is_data
 PRIVILEGED = "ALLOW_PRIVILEGED=1"
 MOUNTS = "ALLOW_MOUNTS"
 _ADVICE = "Restart the server with "
+_FOR_STACK = "To allow this for the stack, run this on its host: sudo "
 _DATA = (
     " With several hosts, do so on the one that has the files: replicas stay with the directories that they write to."
 )
@@ -42,15 +43,18 @@ class Allowance(msgspec.Struct, frozen=True, kw_only=True):
         return PRIVILEGED if self.privileged else f"{MOUNTS}={shlex.quote(':'.join(_named(self.mounts)))}"
 
 
-def advice(needed: Allowance) -> str:
-    """What to do, in a sentence that does not end with the setting, so that it can be copied."""
+def advice(needed: Allowance, command: str = "") -> str:
+    """What to do, in a sentence that does not end with the setting, so that it can be copied. `command` grants the
+    same to a single stack."""
+    if command:
+        return f"{_FOR_STACK}{command}\n{_ADVICE}{needed.setting} to allow it for all stacks instead."
     has_data = any(is_data(Mount(type="bind", source=path, target=path)) for path in needed.mounts)
     return f"{_ADVICE}{needed.setting} to allow this.{_DATA if has_data and not needed.privileged else ''}"
 
 
 def divided(refusal: str) -> tuple[str, str]:
     """What is refused, and the advice. The latter is empty if no setting would help."""
-    what, sign, more = refusal.strip().partition(_ADVICE)
+    what, sign, more = refusal.strip().partition(_FOR_STACK if _FOR_STACK in refusal else _ADVICE)
     return what.strip().rstrip("."), sign + more
 
 
@@ -75,8 +79,11 @@ def with_joint_setting(problems: Iterable[ProblemView]) -> list[ProblemView]:
     needed = Allowance()
     for one in refused.values():
         needed |= one or Allowance()
-    joint: Any = {"reason": advice(needed)}
-    return [one | joint if refused.get(id(one)) else one for one in problems]
+
+    def joint_reason(problem: ProblemView) -> Any:
+        return {"reason": advice(needed, problem["reason"].partition(_FOR_STACK)[2].partition("\n")[0])}
+
+    return [one | joint_reason(one) if refused.get(id(one)) else one for one in problems]
 
 
 def _named(paths: tuple[str, ...]) -> tuple[str, ...]:

@@ -111,6 +111,17 @@ class CheckAccess(Message, frozen=True, kw_only=True, gc=False):
     reply_to: str
     engine: str
     services: tuple[tuple[str, ServiceSpec], ...]
+    cluster: str = "0"
+    stack: str = ""
+
+
+class DescribeAccess(Message, frozen=True, kw_only=True, gc=False):
+    """From a front door to the `engine` of its own host. The answer is a `NodeAnswer` with `Runtime.host_access`, or
+    with the reason why that has failed."""
+
+    ref: int
+    reply_to: str
+    engine: str
 
 
 class CheckLogin(Message, frozen=True, kw_only=True, gc=False):

@@ -20,6 +20,7 @@ from ..state.specs.service import ServiceSpec
 from ..state.values.registry_logins import RegistryLogin
 from ..state.values.volume_backups import BackupJobKind, Snapshot, SshKey
 from ..state.values.volume_sharing import AllowedWriters
+from .permissions import HostAccess
 
 if TYPE_CHECKING:
     from .channel_buffers import ChannelBuffers
@@ -345,7 +346,13 @@ class Runtime(Protocol):
         """
         ...
 
-    def refusals(self, services: tuple[tuple[str, ServiceSpec], ...]) -> tuple[tuple[str, str], ...]:
+    def host_access(self) -> HostAccess:
+        """Describe what replicas may use on this machine. Needs no answer of the engine."""
+        ...
+
+    def refusals(
+        self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str = "0", stack: str = ""
+    ) -> tuple[tuple[str, str], ...]:
         """(name, reason) of services that `create` will refuse because of a setting. Needs no answer of the engine."""
         ...
 

@@ -106,6 +106,8 @@ class Rules(IntEnum):
 
     ERRORS_FAIL_UPDATES = 11
     """An update fails if its replicas answer most requests with errors (`rollouts/error_rates.py`)."""
+    NESTED_MOUNTS_NEED_ADMIN = 11
+    """A token for single stacks cannot change a service that could replace the source of a mount by a link."""
     REMOVALS_CAN_BE_UNDONE = 11
     """The definition and the anonymous volumes of a removed service are kept for seven days."""
     WRITERS_ARE_CHECKED = 11

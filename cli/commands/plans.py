@@ -16,10 +16,13 @@ from raftyard.api.client import Client
 
 from ..client.declaring import as_json, name_of, with_client, with_node_names
 from ..compose.sources import Sources
+from ..output.deployment_notes import finish
 from ..output.printing import echo_json
 from ..stacks.document import compose_document
 from ..stacks.file_messages import echo_warnings, naming
-from ..stacks.options import with_sources
+from ..stacks.host_access import AccessOptions
+from ..stacks.options import with_project, with_send, with_sources
+from ..stacks.server_host import describe_host
 from .nodes import with_pace
 from .service_options import ServiceChange, version_option, with_change
 
@@ -51,16 +54,31 @@ def _service(client: Client, name: str, change: ServiceChange, version: int | No
 
 @plan.command("stack")
 @with_sources
+@with_send
 @click.option("--version", type=click.IntRange(min=0), help="Fail unless the stack has this version.")
 @as_json
 @with_client
-def _stack(client: Client, sources: Sources, name: str, version: int | None, is_json: bool) -> None:
+def _stack(
+    client: Client, sources: Sources, name: str, send: tuple[str, ...], version: int | None, is_json: bool
+) -> None:
     """Preview `raftyard stack deploy` with the same arguments."""
-    document, _ = compose_document(client, sources, name)
+    document, _ = compose_document(client, sources, name, AccessOptions(is_preview=True, send=send))
     asked = {"name": name, "document": document}
     _echo(
         client, {"stack": asked | ({} if version is None else {"version": version})}, is_json, sources.label
     )
+
+
+@plan.command("up")
+@with_project
+@with_send
+@as_json
+@with_client
+def _up(client: Client, sources: Sources, name: str, send: tuple[str, ...], is_json: bool) -> None:
+    """Preview `raftyard up`, including the permissions that it will ask for."""
+    document, _ = compose_document(client, sources, name, AccessOptions(is_up=True, is_preview=True, send=send))
+    body = {"stack": {"name": name, "document": document}}
+    _echo(client, body, is_json, sources.label, will_grant=describe_host(client).is_here)
 
 
 @plan.command("drain")
@@ -101,15 +119,18 @@ def _loss(client: Client, nodes: tuple[str, ...], each: bool, is_json: bool) -> 
         raise click.exceptions.Exit(_WAITS)
 
 
-def _echo(client: Client, body: dict[str, Any], is_json: bool, label: str = "") -> None:
+def _echo(client: Client, body: dict[str, Any], is_json: bool, label: str = "", *, will_grant: bool = False) -> None:
     with naming(label):
         planned = client.ask("POST", "plan", body)
+    if will_grant:
+        planned["notes"] = [note for note in planned.get("notes", ()) if note["kind"] != "not-allowed"]
     if is_json:
         echo_json(planned)
     else:
         echo_warnings(planned.get("warnings", []), label)
         for line in _lines(with_node_names(client, planned, for_sentences=True)):
             click.echo(line)
+        finish(client, planned)
     if planned["summary"]["waits"] > planned["summary"]["waited"]:
         raise click.exceptions.Exit(_WAITS)
 

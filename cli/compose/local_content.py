@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Literal, NamedTuple
 
+from .owners import Ownership, read_ownership
 from .secrets import MOST_BYTES
 
 MOST_FILES = 100
@@ -25,7 +26,7 @@ class LocalFile(NamedTuple):
     path: str
     name: str
     content: bytes
-    is_executable: bool
+    ownership: Ownership
 
     @property
     def is_data(self) -> bool:
@@ -97,4 +98,4 @@ def _read(file: Path, path: str, most_bytes: int) -> LocalFile:
         content = opened.read(most_bytes + 1)
     if len(content) > most_bytes:
         raise _Obstacle(f"has more than {MOST_BYTES:,} bytes")
-    return LocalFile(path, file.name, content, bool(file.stat().st_mode & stat.S_IXUSR))
+    return LocalFile(path, file.name, content, read_ownership(file))

@@ -1,10 +1,11 @@
-"""Decides what a relative path becomes that the server may not mount: configs, or a volume."""
+"""Decides what a relative path becomes: a mount in place, configs, or a volume."""
 
 from __future__ import annotations
 
 import os
 import posixpath
 import re
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from hashlib import sha256
 from pathlib import Path, PurePosixPath
@@ -13,6 +14,10 @@ from typing import Any, Literal, NamedTuple
 from .binds import Bind
 from .local_content import LocalContent, local_content
 
+TIED_TO = "raftyard.tied-to"
+"""The label of a service that uses the files or permissions of a host, with the names of that host's nodes."""
+MAX_SMALL_FILE_BYTES = 32_000
+"""On the server, read-only files up to this size are sent, so that they do not tie their services to it."""
 _FILE_NAME = re.compile(
     r".*\.(conf|cfg|cnf|ini|env|json|toml|ya?ml|xml|properties|sql|sh|py|js|php|html|txt|pem|crt|key|db|sqlite3?|log)"
     r"|Caddyfile"
@@ -22,6 +27,28 @@ _ONLY_READ = re.compile(
     r"|/usr/share/nginx/html(/.*)?|/usr/local/apache2/(conf|htdocs)(/.*)?|/docker-entrypoint[^/]*\.d|.*/conf\.d"
 )
 """Directories that well-known images only read, and that Compose files commonly mount without `:ro`."""
+
+
+class PathOptions(NamedTuple):
+    """How a command treats the relative paths of the project in `folder`."""
+
+    folder: Path
+    is_in_place: bool = False
+    elsewhere: frozenset[str] = frozenset()
+    """The services that cannot use this machine's files in place."""
+    send: frozenset[str] = frozenset()
+    """The sources that the user has declared to be settings."""
+    import_data: bool = False
+    command: str = ""
+    """The same deployment, for advice."""
+    in_place_command: str = ""
+    used_in_place: Mapping[str, str] = {}
+    """By written path, the server's directory to which the stack has written, even if the stack is down now."""
+
+
+def tied_nodes(service: Mapping[str, Any]) -> list[str]:
+    """Return the nodes to which a deployed service is tied, if any."""
+    return [*filter(None, service["spec"].get("labels", {}).get(TIED_TO, "").split(","))]
 
 
 class RelativePath(NamedTuple):
@@ -68,28 +95,86 @@ class Decision(NamedTuple):
     text: str = ""
     content: LocalContent = LocalContent("missing")
     source: str = ""
+    can_be_sent: bool = False
+    """Whether `--send` would help."""
+
+
+def decide_in_place(
+    path: RelativePath, deployed: Deployed, binds: Sequence[Bind], others: Mapping[str, Sequence[str]]
+) -> Decision | None:
+    """Decide on the server, where the content does not matter. `binds` are those of all services. None if the stack has
+    something else for this path, which `decide` protects."""
+    mounted, is_file = _mounted_from(path, deployed), os.path.isfile(path.source)
+    if path.volume in deployed.volumes and not is_file and not mounted:
+        return None
+    is_missing = not os.path.exists(path.source)
+    if os.path.exists(f"{path.source}/0@home") or (is_missing and _was_sent(path, deployed, others)):
+        return None
+    earlier = [source for source in mounted.values() if source != path.source and os.path.exists(source)]
+    if earlier and (path.is_writable or is_missing):
+        text = f"stays the mount of {earlier[0]} that the stack has (to change that, run `raftyard down` first)"
+        return Decision("bind", text, source=earlier[0])
+    if is_file and not mounted and _can_travel(path, binds, others):
+        content = local_content(Path(path.source))
+        if content.files and not content.files[0].is_data:
+            return Decision("configs", "is sent as a config by each `raftyard up`", content)
+    if is_missing and _FILE_NAME.fullmatch(posixpath.basename(path.written)):
+        return Decision("bind", "does not exist, so it becomes a directory, as in Compose", source=path.source)
+    return Decision("bind", source=path.source)
+
+
+def _can_travel(path: RelativePath, binds: Sequence[Bind], others: Mapping[str, Sequence[str]]) -> bool:
+    """Check whether a file is small, read-only, no link, and independent of all other mounts."""
+    return not (
+        path.is_writable
+        or os.path.getsize(path.source) > MAX_SMALL_FILE_BYTES
+        or os.path.realpath(path.source) != path.source
+        or any(path.source.startswith(f"{bind.source}/") for bind in binds)
+        or any(bind.target.startswith(f"{target}/") for bind in path.binds for target in others[bind.service])
+    )
+
+
+def decide_to_send(path: RelativePath, others: Mapping[str, Sequence[str]]) -> Decision:
+    """Decide on a path of which the user has said that it contains settings."""
+    content = local_content(Path(path.source), _mounted_over(path, others))
+    if not content.files:
+        return Decision("refused", f"{content.obstacle or f'is {content.kind}'}, so it cannot be sent; omit --send")
+    return _as_configs(path, content)
 
 
 def decide(
-    path: RelativePath, is_allowed: bool, deployed: Deployed, stack: str, others: Mapping[str, Sequence[str]]
+    path: RelativePath,
+    is_allowed: bool,
+    deployed: Deployed,
+    stack: str,
+    others: Mapping[str, Sequence[str]],
+    options: PathOptions,
 ) -> Decision:
     """`others` are, by service, the targets of all its mounts, configs and secrets. Where data is already wins over
     what is on this machine, so that every checkout decides the same."""
     mounted = _mounted_from(path, deployed)
     has_volume = path.volume in deployed.volumes
-    is_running = any(deployed.services[service].get("running") for service in mounted)
+    is_running = any(deployed.services[name].get("running") or tied_nodes(deployed.services[name]) for name in mounted)
     if (path.source in mounted.values() and (is_allowed or is_running)) or (is_allowed and not has_volume):
         return Decision("bind", source=path.source)
     content = local_content(Path(path.source), _mounted_over(path, others))
     if content.kind == "special":
         return Decision("bind", source=path.source)
+    are_settings = content.files and not any(file.is_data for file in content.files)
+    if are_settings and not mounted and _was_sent(path, deployed, others):
+        return _as_configs(path, content)
     if has_volume and content.kind != "file" and not mounted:
         unused = ", so the files in the directory are not used" if content.kind == "directory" else ""
         return Decision("volume", f"is the volume {stack}_{path.volume}{unused}", LocalContent(content.kind))
     decision = _by_content(path, content, f"{stack}_{path.volume}")
     if mounted and (is_running or decision.kind != "configs" or not content.files):
         source = next(iter(mounted.values()))
-        return Decision("bind", f"stays the mount of {source} that the stack has", source=source)
+        unused = ", so the files here are not used" if content.files and source != path.source else ""
+        return Decision("bind", f"stays the mount of {source} that the stack has{unused}", source=source)
+    if decision.kind == "volume" and (on_server := options.used_in_place.get(path.written)):
+        revoke = shlex.join(("raftyard", "permission", "revoke", stack, on_server))
+        text = f"has its data in {on_server} on the server; to start without it, run there: sudo {revoke}"
+        return Decision("refused", text)
     if content.kind in ("missing", "empty") and _was_sent(path, deployed, others):
         return Decision("refused", f"is {content.kind}, but the stack has files from it; put them back, or remove it")
     return decision
@@ -106,13 +191,19 @@ def _by_content(path: RelativePath, content: LocalContent, volume: str) -> Decis
     if content.kind == "file" and content.obstacle:
         return Decision("refused", f"{content.obstacle}; mount a directory with it, or put it into the image")
     if content.kind == "file" and is_written:
-        return Decision("refused", "looks like a file that programs write; mount a directory with it, or add :ro")
+        text = "looks like a file that programs write; mount a directory with it, or add :ro"
+        return Decision("refused", text, can_be_sent=not content.files[0].is_data)
     if os.path.exists(f"{path.source}/0@home"):
         return Decision("refused", "is the data directory of a Raftyard server; choose another one, or name a volume")
     if is_written:
-        return Decision("import", "contains data" + ("" if content.obstacle else " (add :ro if replicas only read it)"))
+        can_be_sent = not content.obstacle and not any(file.is_data for file in content.files)
+        return Decision("import", "contains data" + (" or settings" if can_be_sent else ""), can_be_sent=can_be_sent)
     if content.obstacle:
         return Decision("import", content.obstacle)
+    return _as_configs(path, content)
+
+
+def _as_configs(path: RelativePath, content: LocalContent) -> Decision:
     lost = ", and what replicas write to it is not kept" if path.is_writable else ""
     return Decision("configs", f"is sent as {'a config' if content.kind == 'file' else 'configs'}{lost}", content)
 
@@ -155,6 +246,9 @@ def _below(target: str, paths: Sequence[str]) -> Iterator[str]:
 def _was_sent(path: RelativePath, deployed: Deployed, others: Mapping[str, Sequence[str]]) -> bool:
     """Whether the stack has files there that do not come from anywhere else."""
     for bind in path.binds:
+        mounts = deployed.parts(bind.service, "volumes")
+        if any(mount["target"] == bind.target and mount.get("type") != "tmpfs" for mount in mounts):
+            continue
         inner = [f"{bind.target}/{one}" for one in _below(bind.target, others[bind.service])]
         for file in deployed.parts(bind.service, "configs", "secrets"):
             target = PurePosixPath(file["target"])

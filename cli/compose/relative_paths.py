@@ -1,12 +1,13 @@
-"""Replaces mounts of relative paths that the server may not mount by what their author meant (`path_decisions.py`)."""
+"""Replaces mounts of relative paths that do not stay in place by what their author meant (`path_decisions.py`)."""
 
 from __future__ import annotations
 
 import posixpath
+import shlex
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from hashlib import sha256
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
 import msgspec
@@ -17,7 +18,17 @@ from raftyard.api.client import Client
 from ..client.volume_import import importer_of
 from .binds import Bind, bind_of, binds_in, inherited_binds, listed, target_of
 from .file import WrongFile
-from .path_decisions import Decision, Deployed, RelativePath, decide, separated
+from .owners import ownership_of_file, ownership_of_volume
+from .path_decisions import (
+    Decision,
+    Deployed,
+    PathOptions,
+    RelativePath,
+    decide,
+    decide_in_place,
+    decide_to_send,
+    separated,
+)
 from .secrets import definition_of
 
 MOST_REQUEST_BYTES = 1 << 20
@@ -33,11 +44,19 @@ class Replaced(NamedTuple):
 
 
 def replace_relative_paths(
-    client: Client, document: dict[str, Any], relative: Mapping[str, str], stack: str, *, import_command: str = ""
+    client: Client,
+    document: dict[str, Any],
+    relative: Mapping[str, str],
+    stack: str,
+    services: Mapping[str, Any],
+    options: PathOptions,
 ) -> Replaced:
-    """Change the document, whose `relative` sources were written as these paths. Directories with data are refused
-    with the `import_command`, and imported if there is none. Raises WrongFile."""
+    """Change the document, whose `relative` sources were written as these paths. `services` are the deployed ones.
+    Raises WrongFile."""
     paths = _paths(document, relative)
+    for source in sorted(options.send.difference(path.source for path in paths)):
+        known = ", ".join(path.shown for path in paths) or "none"
+        raise WrongFile(f"--send {source}: no service mounts this as a relative path (the relative paths are: {known})")
     if not paths:
         return Replaced()
     asked = {"paths": [path.source for path in paths], "volumes": [path.volume for path in paths]}
@@ -46,16 +65,31 @@ def replace_relative_paths(
     except (NotFound, NotPermitted):
         return Replaced()  # The server is older, or the token is for other stacks. The deployment says what is refused.
     complete = [name for name, users in answer["volumes"].items() if importer_of(f"{stack}_{name}") not in users]
-    deployed = Deployed(_services(client, stack), frozenset(complete))
+    deployed = Deployed(services, frozenset(complete))
     targets = {name: [*_targets(service)] for name, service in document["services"].items()}
-    decisions = {path: decide(path, path.source not in answer["refused"], deployed, stack, targets) for path in paths}
+    binds = binds_in(document)
+
+    def decide_path(path: RelativePath) -> Decision:
+        if path.source in options.send:
+            return decide_to_send(path, targets)
+        is_here = options.is_in_place and options.elsewhere.isdisjoint(bind.service for bind in path.binds)
+        in_place = decide_in_place(path, deployed, binds, targets) if is_here else None
+        return in_place or decide(path, path.source not in answer["refused"], deployed, stack, targets, options)
+
+    decisions = {path: decide_path(path) for path in paths}
     for path in paths:
         if path.volume in answer["volumes"] and path.volume not in complete and decisions[path].kind == "volume":
             decisions[path] = Decision("refused", _unfinished(f"{stack}_{path.volume}"))
-    _check(decisions, import_command)
+    _check(decisions, options)
     for path, decision in decisions.items():
         for bind in path.binds:
-            _apply(document, path, bind, decision, targets[bind.service])
+            _replace_mount(document, path, bind, decision)
+            _add_files(document, bind, decision, targets[bind.service], deployed, options.folder)
+        owner = _owner_of_volume(document, path, deployed, options.folder) if decision.kind == "volume" else None
+        if owner is not None:
+            definition = document["volumes"][path.volume] or {}
+            settings = {"owner": owner} | (definition.get("x-raftyard") or {})
+            document["volumes"][path.volume] = definition | {"x-raftyard": settings}
     sent = [path.shown for path, decision in decisions.items() if decision.content.files]
     if sent and len(msgspec.json.encode(document)) > MOST_REQUEST_BYTES - 1_000:
         raise WrongFile(
@@ -67,6 +101,9 @@ def replace_relative_paths(
         for path, one in decisions.items()
         if one.text
     ]
+    in_place = [path.shown for path, decision in decisions.items() if decision.kind == "bind" and not decision.text]
+    if in_place and options.is_in_place:
+        notes.insert(0, f"{', '.join(in_place)} {'is' if len(in_place) == 1 else 'are'} used in place")
     return Replaced("; ".join(notes), imports)
 
 
@@ -89,10 +126,11 @@ def _is_container(service: dict[str, Any]) -> bool:
     return bool(service.get("image") or service.get("build")) and not is_process
 
 
-def _services(client: Client, stack: str) -> dict[str, Any]:
-    with suppress(NotFound):
-        names = [service["name"] for service in client.ask("GET", f"stacks/{stack}")["services"]]
-        return {name.removeprefix(f"{stack}_"): client.service(name) for name in names}
+def deployed_services(client: Client, stack: str) -> dict[str, Any]:
+    """Fetch the services that the stack has now, by their names in the Compose file."""
+    with suppress(NotFound, NotPermitted):
+        services = client.ask("GET", f"stacks/{stack}")["services"]
+        return {service["name"].removeprefix(f"{stack}_"): service for service in services}
     return {}
 
 
@@ -111,7 +149,7 @@ def _unfinished(volume: str) -> str:
     )
 
 
-def _check(decisions: Mapping[RelativePath, Decision], import_command: str) -> None:
+def _check(decisions: Mapping[RelativePath, Decision], options: PathOptions) -> None:
     """Raises WrongFile with everything that is refused."""
     lines = [f"{path.shown} {one.text}" for path, one in decisions.items() if one.kind == "refused"]
     lines += [
@@ -119,20 +157,44 @@ def _check(decisions: Mapping[RelativePath, Decision], import_command: str) -> N
         for outer, inner in separated(decisions)
     ]
     with_data = [f"{path.shown} {one.text}" for path, one in decisions.items() if one.kind == "import"]
-    if with_data and import_command:
-        lines += [*with_data, f"to copy the data to the cluster, stop what writes to it, and run: {import_command}"]
+    lines += [] if options.import_data else with_data
+    if lines:
+        lines += _remedies(decisions, options)
     unused = [path for path, one in decisions.items() if (one.kind, one.content.kind) == ("volume", "directory")]
-    if not import_command and not with_data:
+    if options.import_data and not with_data:
         lines += [
             f"{path.shown} has a volume already, which an import never replaces; omit --import-data, or remove the "
             "stack and the volume first"
             for path in unused
         ]
     if lines:
-        raise WrongFile("\n  ".join(("the server's ALLOW_MOUNTS does not cover these paths:", *lines)))
+        raise WrongFile("\n  ".join(("these paths cannot be deployed as they are:", *lines)))
 
 
-def _apply(document: dict[str, Any], path: RelativePath, bind: Bind, decision: Decision, targets: list[str]) -> None:
+def _remedies(decisions: Mapping[RelativePath, Decision], options: PathOptions) -> Iterator[str]:
+    """Yield the commands that deploy the files unchanged."""
+    if options.in_place_command:
+        yield f"to use the paths in place, as Compose does, run this on the server: sudo {options.in_place_command}"
+        setting = f"ALLOW_MOUNTS={shlex.quote(str(options.folder))}"
+        yield f"  (a server on this machine with the setting {setting} does that for every deployment)"
+    if settings := [f"--send {shlex.quote(path.shown)}" for path, one in decisions.items() if one.can_be_sent]:
+        command = " ".join((options.command, *settings))
+        yield f"to send settings with every deployment (what replicas write there is lost), run: {command}"
+    if not options.import_data and any(decision.kind == "import" for decision in decisions.values()):
+        yield f"to copy data to the cluster once, stop what writes to it, and run: {options.command} --import-data"
+
+
+def _owner_of_volume(document: dict[str, Any], path: RelativePath, deployed: Deployed, folder: Path) -> Any:
+    """Return the setting `owner` for the volume of a path, or None. It stays as it is once the volume exists."""
+    if path.volume in deployed.volumes:
+        mounts = [mount for service in deployed.services for mount in deployed.parts(service, "volumes")]
+        return next((mount.get("owner") for mount in mounts if mount.get("source") == path.volume), None)
+    users = [str(document["services"][bind.service].get("user", "")) for bind in path.binds]
+    ownership = ownership_of_volume(Path(path.source), folder, users)
+    return ownership and ownership._asdict()
+
+
+def _replace_mount(document: dict[str, Any], path: RelativePath, bind: Bind, decision: Decision) -> None:
     service = document["services"][bind.service]
     entries = listed(service, "volumes")
     if decision.kind == "bind":
@@ -151,13 +213,21 @@ def _apply(document: dict[str, Any], path: RelativePath, bind: Bind, decision: D
     if decision.content.kind != "file":
         # Like a mounted directory, this hides what the image has there.
         service["volumes"].append({"type": "tmpfs", "target": bind.target, "read_only": True})
+
+
+def _add_files(
+    document: dict[str, Any], bind: Bind, decision: Decision, targets: list[str], deployed: Deployed, folder: Path
+) -> None:
+    service, is_running = document["services"][bind.service], deployed.services.get(bind.service, {}).get("running")
+    running = {file["target"]: file for file in deployed.parts(bind.service, "configs", "secrets") if is_running}
     hidden = [target for target in targets if target.startswith(f"{bind.target}/")]
     for file in decision.content.files:
         target = PurePosixPath(bind.target, file.path)
         if not any(map(target.is_relative_to, hidden)):
             kind, name = "secrets" if file.is_secret else "configs", f"file-{sha256(file.content).hexdigest()[:16]}"
             _section(document, kind)[name] = definition_of(file.content)
-            entry = {"source": name, "target": str(target), "mode": 0o555 if file.is_executable else 0o444}
+            owner = ownership_of_file(file.ownership, folder, running.get(str(target)), is_writable=not bind.read_only)
+            entry = {"source": name, "target": str(target), **owner._asdict()}
             service[kind] = [*listed(service, kind), entry]
 
 

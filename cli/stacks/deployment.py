@@ -18,6 +18,7 @@ from ..output.rollout import follow
 from ..output.tables import SERVICES
 from .document import compose_document
 from .file_messages import echo_warnings, naming
+from .host_access import AccessOptions
 
 UP_MONITOR_S = 0.5
 """For how long `up` watches a new service without a health check."""
@@ -36,6 +37,7 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     pull: bool = False
     build: bool = True
     import_data: bool = False
+    send: tuple[str, ...] = ()
     import_image: str = IMAGE
     is_waiting: bool = False
     timeout_s: float = 300.0
@@ -45,9 +47,10 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
 def deploy_stack(client: Client, deployment: Deployment) -> None:
     """Create or update a stack, and print the result. Raises Failed, or Exit if its services do not start."""
     sources, name = deployment.sources, deployment.name
-    document, imports = compose_document(
-        client, sources, name, build=deployment.build, import_data=deployment.import_data
+    access = AccessOptions(
+        is_up=deployment.is_up, is_agreed=deployment.is_agreed, import_data=deployment.import_data, send=deployment.send
     )
+    document, imports = compose_document(client, sources, name, access, build=deployment.build)
     with naming(sources.label, sources):
         if imports:
             _plan_stack(client, deployment, document)  # No data is copied for a stack that will be refused.

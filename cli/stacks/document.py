@@ -8,21 +8,20 @@ from typing import Any
 import click
 import msgspec
 
-from raftyard.actors.errors import command_line
 from raftyard.api.client import Client
 
 from ..compose.build import prepare_images
 from ..compose.file import WrongFile
 from ..compose.loader import load
-from ..compose.relative_paths import replace_relative_paths
 from ..compose.sources import Sources
 from ..errors import Invalid
+from .host_access import AccessOptions, prepare_access
 
 
 def compose_document(
-    client: Client, sources: Sources, name: str, *, build: bool = False, import_data: bool = False
+    client: Client, sources: Sources, name: str, access: AccessOptions, *, build: bool = False
 ) -> tuple[dict[str, Any], Mapping[str, str]]:
-    """The content of the Compose files as one document for this stack, and with `import_data` the directories that its
+    """The content of the Compose files as one document for this stack, and for an import the directories that its
     volumes need, by volume. With `build`, images are built if necessary. Raises Failed."""
     url = click.get_current_context().params.get("url") or ""
     sources = msgspec.structs.replace(sources, url=url)
@@ -32,19 +31,6 @@ def compose_document(
         raise Invalid(str(error)) from None
     for warning in loaded.warnings:
         click.echo(f"raftyard: {sources.label}: {warning}", err=True)
-    command = "" if import_data else _import_command(sources, name)
-    try:
-        replaced = replace_relative_paths(client, loaded.document, loaded.relative, name, import_command=command)
-    except WrongFile as error:
-        raise Invalid(f"{sources.label}: {error}") from None
-    if replaced.note:
-        click.echo(f"raftyard: {sources.label}: {replaced.note}", err=True)
+    imports = prepare_access(client, sources, name, loaded, access)
     prepare_images(client, sources, loaded.document, name, build=build)
-    return loaded.document, replaced.imports
-
-
-def _import_command(sources: Sources, name: str) -> str:
-    """The deployment of the same files to the same cluster, with their data."""
-    cluster = click.get_current_context().params.get("cluster") or "0"
-    url = ("--url", sources.url) if sources.url else ()
-    return command_line("stack", "deploy", *sources.file_options(), name, *url, "--import-data", cluster=cluster)
+    return loaded.document, imports

@@ -16,7 +16,11 @@ from ..compose.sources import Sources
 from ..errors import Invalid
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
+with_send = click.option(
+    "--send", multiple=True, metavar="PATH", help="Send this mounted directory of settings with every deployment."
+)
 _DEPLOYMENT_OPTIONS = (
+    with_send,
     click.option(
         "--version",
         type=click.IntRange(min=0),

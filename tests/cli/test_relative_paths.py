@@ -22,8 +22,8 @@ from raftyard.api.calling.http_client import _rejection
 from raftyard.cli.client.volume_import import _importer_spec, importer_of
 from raftyard.cli.compose import loader
 from raftyard.cli.compose.file import WrongFile
-from raftyard.cli.compose.path_decisions import RelativePath
-from raftyard.cli.compose.relative_paths import Replaced, replace_relative_paths
+from raftyard.cli.compose.path_decisions import PathOptions, RelativePath
+from raftyard.cli.compose.relative_paths import Replaced, deployed_services, replace_relative_paths
 from raftyard.cli.compose.sources import Sources
 from raftyard.server.rest_to_actors import ActorClusters
 
@@ -66,7 +66,9 @@ class Shop:
         document = {"services": {name: {"image": "app:1", "restart": "always"} | one for name, one in keys.items()}}
         (self.folder / "compose.yaml").write_text(yaml.safe_dump(document))
         loaded = loader.load(Sources(files=(str(self.folder / "compose.yaml"),)), "shop")
-        replaced = replace_relative_paths(self, loaded.document, loaded.relative, "shop", import_command=import_command)
+        options = PathOptions(self.folder, import_data=not import_command, command=import_command)
+        deployed = deployed_services(self, "shop")
+        replaced = replace_relative_paths(self, loaded.document, loaded.relative, "shop", deployed, options)
         if not replaced.imports:
             self.ask("PUT", "stacks/shop", loaded.document)
         return replaced
@@ -132,7 +134,7 @@ def test_a_small_directory_is_sent_with_binary_nested_and_executable_files(shop:
     assert shop.mounts("web") == {"/site": ("tmpfs", "")}
     assert sorted(files) == ["/site/img/logo.png", "/site/run"]
     assert base64.b64decode(files["/site/img/logo.png"]["content"]) == b"\x89PNG\xff"
-    assert files["/site/run"]["mode"] == 0o555
+    assert files["/site/run"]["mode"] == 0o700
     assert list(shop.files("web", "secrets")) == ["/site/tls.key"]
 
 

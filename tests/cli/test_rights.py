@@ -328,3 +328,17 @@ class TestDeploying:
         planned = server.ask(self.ci, "POST", "/clusters/0/plan", {"stack": {"name": "shop", "document": document}})
         assert planned.status_code == self.put(server, web | {"image": "shop:2"}, volumes=volumes).status_code == 200
         assert self.put(server, web, volumes={"data": None}).status_code == 403
+
+
+@pytest.mark.parametrize(("inner", "status"), [("/srv/other:/b", 200), ("/srv/a/b:/a/b", 200), ("/srv/a/b:/b", 403)])
+def test_a_deploy_token_cannot_change_a_service_that_could_turn_a_mount_into_a_link(
+    server: Server, inner: str, status: int
+) -> None:
+    def deploy(token: str, image: str) -> int:
+        document = {"services": {"app": {"image": image, "volumes": ["/srv/a:/a", inner]}}}
+        return server.ask(token, "PUT", "/clusters/0/stacks/shop", document).status_code
+
+    token = server.token("ci", "deploy:shop")
+    deploy("secret", "app:1")
+
+    assert (deploy(token, "app:1"), deploy(token, "app:2")) == (200, status)

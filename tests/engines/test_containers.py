@@ -198,7 +198,7 @@ def test_the_machine_is_out_of_reach_unless_a_setting_allows_it(containers: Dock
         },
         "ALLOW_MOUNTS=.*/run/docker.sock": {"volumes": (Mount(type="bind", source="/run/docker.sock", target="/x"),)},
     }
-    containers._policy = Policy(mounts=(f"{tmp_path}/data",))
+    containers._access._policy = Policy(mounts=(f"{tmp_path}/data",))
     for setting, spec in refusals.items():
         with pytest.raises(EngineRefused, match=setting):
             containers.create(container(1, **spec))

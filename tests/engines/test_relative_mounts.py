@@ -1,12 +1,21 @@
 """A Compose file with relative paths runs on real engines without ALLOW_MOUNTS."""
 
+import json
 import os
 import shlex
 from pathlib import Path
+from typing import Any
 
 import pytest
 from conftest import Raftyard
+from engine_case import needs_python, output, until, wanted
 from inside_replicas import printed
+
+from raftyard.actors.runtimes.containers import access_checks
+from raftyard.actors.runtimes.containers.runtime import DockerRuntime
+from raftyard.actors.runtimes.interface import EngineRefused
+from raftyard.actors.runtimes.permissions import Permission, write_permissions
+from raftyard.actors.state.specs.containers import Mount, MountedFile, VolumeOwner
 
 pytestmark = pytest.mark.engines
 
@@ -43,3 +52,62 @@ def test_the_command_in_the_refusal_deploys_the_stack_with_its_files_and_data(
     report = printed(raftyard.environment, "exec", "paths_app.1", "sh", "-c", f"touch /new/x && {REPORT}")
     assert report.splitlines() == ["conf", "bin", "hello", "orders", "999 700", "999 640"]
     assert printed(raftyard.environment, "service", "list", "-o", "name").split() == ["paths_app"]
+
+
+def test_the_command_in_the_refusal_lets_a_deployed_stack_start(raftyard: Raftyard, tmp_path: Path) -> None:
+    service = {"image": "busybox:1", "command": "touch /media/photo", "volumes": [f"{tmp_path}/media:/media"]}
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"app": service}}))
+    refused = raftyard("stack", "deploy", "granted", "--wait")
+    assert refused.returncode == 1
+    command = (refused.stdout + refused.stderr).partition("sudo raftyard ")[2].partition("\n")[0]
+
+    assert "granted_app is starting" in printed(raftyard.environment, *shlex.split(command), "--yes")
+
+    until((tmp_path / "media/photo").exists)
+
+
+def test_a_config_only_hides_the_file_of_a_volume_that_has_its_owner(containers: DockerRuntime) -> None:
+    volumes = (Mount(source="site", target="/var/spool", owner=VolumeOwner(uid=7, gid=8, mode=0o775)),)
+    config = MountedFile(target="/var/spool/a", content="mounted\n", uid=7, mode=0o600)
+
+    def run(script: str, **spec: Any) -> list[str]:
+        id = containers.create(
+            wanted(1, "sh", "-c", script, kind="container", image="busybox:1", volumes=volumes, **spec)
+        )
+        lines = output(containers, id)
+        containers.remove(id)
+        return lines
+
+    def count_volumes() -> int:
+        with containers._api.client() as client:
+            return len(client.volumes()["Volumes"])
+
+    assert run("cd /var/spool; echo own >a; stat -c '%u %g %a' .", user="9:8") == ["7 8 775"]
+    before = count_volumes()
+    assert run("cd /var/spool; cat a; stat -c '%u %a' a", configs=(config,), read_only=True) == [
+        "mounted",
+        "7 600",
+    ]
+    assert run("cat /var/spool/a") == ["own"]
+    assert count_volumes() == before
+
+
+@needs_python
+def test_links_are_found_where_the_server_cannot_look(
+    containers: DockerRuntime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(access_checks, "_is_hidden", lambda path: True)  # Nothing is hidden from root.
+    data = f"{tmp_path}/data"
+    write_permissions(tmp_path, [Permission(cluster="0", stack="shop", kind="mount", name=data, path=data)])
+    spec = {
+        "kind": "container",
+        "image": "busybox:1",
+        "volumes": (Mount(type="bind", source=data, target="/data"),),
+    }
+    assert output(containers, containers.create(wanted(1, "echo", "runs", **spec))) == ["runs"]
+
+    os.rmdir(data)
+    os.symlink(tmp_path / "private", data)
+
+    with pytest.raises(EngineRefused, match=f"now leads to {tmp_path}/private"):
+        containers.create(wanted(2, **spec))

@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+import msgspec
+
 from ...problems.deployments import notes_on
 from ...problems.kinds import in_cluster
 from ...problems.single_hosts import single_host_note
 from ...replicas.desired_replicas import RuntimeOffer
 from ...replicas.engine_messages import CheckAccess, engine_actor
-from ...state.specs.service import ServiceSpec, wanted_runtime
+from ...state.specs.service import ServiceSpec, runtime_of, wanted_runtime
 from ...system import Promise
 from ..base.part import Part, PartContext, kept
 
@@ -37,16 +39,36 @@ class DeploymentNotes(Part):
             return shown | ({"notes": [in_cluster(one, self._door.id) for one in notes]} if notes else {})
 
         containers = tuple([one for one in services if wanted_runtime(one[1]) == "container"])
-        return self._refusals(containers).then(checked)
+        stack = shown["name"] if "services" in shown else shown.get("stack", "")
+        return self._refusals(containers, stack).then(checked)
 
-    def _refusals(self, containers: tuple[tuple[str, ServiceSpec], ...]) -> Promise:
+    def add_to_plan(self, plan: dict[str, Any], stack: str, services: Sequence[tuple[str, ServiceSpec]]) -> Promise:
+        """Add the notes that the deployment of these services will have."""
+        counts = {service["name"]: service["replicas"]["after"] for service in plan.get("services", ())}
+        views = [
+            {
+                "name": name,
+                "stack": stack,
+                "mode": spec.mode,
+                "replicas": counts.get(name, spec.replicas),
+                "runtime": runtime_of(spec, self._offer.kinds),
+                "spec": msgspec.to_builtins(spec),
+            }
+            for name, spec in services
+        ]
+        noted = self.add_to({"name": stack, "services": views}, services)
+        return noted.then(lambda shown: plan | ({"notes": shown["notes"]} if "notes" in shown else {}))
+
+    def _refusals(self, containers: tuple[tuple[str, ServiceSpec], ...], stack: str) -> Promise:
         """What the engine of this host would refuse."""
         if not containers or "container" not in self._offer.kinds:
             return kept(())
         engine, me = engine_actor("container"), self._door.context.name
 
         def message(ref: int, name: str) -> CheckAccess:
-            return CheckAccess(ref=ref, reply_to=me, engine=name, services=containers)
+            return CheckAccess(
+                ref=ref, reply_to=me, engine=name, services=containers, cluster=self._offer.cluster, stack=stack
+            )
 
         asked = self._questions.ask_actors({engine: engine}, message, CHECK_S)
         return asked.then(lambda answers: answers[engine].value if answers else ())

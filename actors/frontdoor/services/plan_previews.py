@@ -24,8 +24,9 @@ from ...system import Promise
 from ..access.other_clusters import OtherClusters
 from ..base.addresses import resolve
 from ..base.deployers import check_specs
-from ..base.part import Part, PartContext, handles
+from ..base.part import Part, PartContext, handles, kept
 from ..base.refusals import HOW_TO_PERMIT, refusal
+from .deployment_notes import DeploymentNotes
 from .stacks import warnings
 
 PLAN_S = 20.0
@@ -35,9 +36,9 @@ PLAN_S = 20.0
 class PlanPreviews(Part):
     """The plans of one cluster, for clients."""
 
-    def __init__(self, shared: PartContext, others: OtherClusters) -> None:
+    def __init__(self, shared: PartContext, others: OtherClusters, notes: DeploymentNotes) -> None:
         super().__init__(shared)
-        self._others = others
+        self._others, self._notes = others, notes
 
     @handles(DescribePlan)
     def describe(self, request: DescribePlan) -> Promise:
@@ -90,7 +91,18 @@ class PlanPreviews(Part):
                 shown["warnings"] = warnings(plan_request.ignored)
             return shown
 
-        return self._questions.ask_leader(PLAN(of=plan_request), within_s=PLAN_S).then(planned)
+        asked = self._questions.ask_leader(PLAN(of=plan_request), within_s=PLAN_S).then(planned)
+        return asked.then(lambda plan: self._add_notes(plan, plan_request))
+
+    def _add_notes(self, plan: dict[str, Any], plan_request: PlanRequest) -> Promise:
+        if isinstance(plan_request, StackPlanRequest):
+            return self._notes.add_to_plan(plan, plan_request.name, plan_request.services)
+        if not isinstance(plan_request, ServicePlanRequest):
+            return kept(plan)
+        services = [(plan_request.name, plan_request.spec)]
+        known = self._questions.ask_leader(SERVICE(plan_request.name))
+        stack = known.then(lambda shown: shown.get("stack", "") if shown else "")
+        return stack.then(lambda name: self._notes.add_to_plan(plan, name, services))
 
     def _check_possible(self, value: dict[str, Any], path: str) -> None:
         """Raise what the change itself would be answered."""

@@ -1,16 +1,19 @@
-"""Tells the command line what it needs to know about relative paths before it deploys a stack."""
+"""Tells the command line what it needs to know about paths and permissions before it deploys a stack."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from ...errors import Unavailable
+import msgspec
+
+from ...errors import Conflict, Unavailable
 from ...leader.answers.access import HOLDINGS
 from ...leader.answers.volumes import VOLUMES
 from ...replicas.desired_replicas import RuntimeOffer
-from ...replicas.engine_messages import CheckAccess, engine_actor
-from ...requests import CheckStackMounts
-from ...responses import StackMounts, VolumeList
+from ...replicas.engine_messages import CheckAccess, DescribeAccess, engine_actor
+from ...requests import CheckStackMounts, DescribePermissions
+from ...responses import PermissionList, StackMounts, VolumeList
+from ...runtimes.permissions import HostAccess
 from ...state.rules import Rules
 from ...state.specs.containers import Mount
 from ...state.specs.service import ServiceSpec
@@ -34,6 +37,40 @@ class MountChecks(Part):
             return self._volumes(request).then(lambda volumes: StackMounts(refused=refused, volumes=volumes))
 
         return self._refused(request).then(with_volumes)
+
+    @handles(DescribePermissions)
+    def list_permissions(self, request: DescribePermissions) -> Promise:
+        if "container" not in self._offer.kinds:
+            return kept(self._permission_list(HostAccess()))
+        engine, me = engine_actor("container"), self._door.context.name
+
+        def message(ref: int, name: str) -> DescribeAccess:
+            return DescribeAccess(ref=ref, reply_to=me, engine=name)
+
+        def read(answers: dict[str, Any]) -> PermissionList:
+            if not answers:
+                raise Unavailable("the container engine is too busy to say what stacks may use")
+            if isinstance(access := answers[engine].value, str):
+                raise Conflict(access)
+            return self._permission_list(access)
+
+        return self._questions.ask_actors({engine: engine}, message, CHECK_S).then(read)
+
+    def _permission_list(self, access: HostAccess) -> PermissionList:
+        permissions = [permission for permission in access.permissions if permission.cluster == self._offer.cluster]
+        return {
+            "metadata": {"count": len(permissions)},
+            "results": msgspec.to_builtins(permissions),
+            "host": {
+                "installation": self._offer.home,
+                "cluster": self._offer.cluster,
+                "folder": access.folder,
+                "socket": access.socket,
+                "policy": msgspec.to_builtins(access.policy),
+                "nodes": [node.name for node in self._directory.here()],
+                "is_alone": not self._directory.elsewhere(),
+            },
+        }
 
     def _volumes(self, request: CheckStackMounts) -> Promise:
         """Those that exist, with their services. Tokens for single stacks only learn of those of the stack."""
@@ -63,7 +100,8 @@ class MountChecks(Part):
         ]
 
         def message(ref: int, name: str) -> CheckAccess:
-            return CheckAccess(ref=ref, reply_to=me, engine=name, services=tuple(mounting))
+            cluster, stack = self._offer.cluster, request.stack
+            return CheckAccess(ref=ref, reply_to=me, engine=name, services=(*mounting,), cluster=cluster, stack=stack)
 
         def read(answers: dict[str, Any]) -> list[str]:
             if not answers:

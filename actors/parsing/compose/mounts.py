@@ -131,10 +131,15 @@ def _with_own_settings(mount: dict[str, Any], given: Any, path: str, notes: Note
     return mount | flags
 
 
-def _flags(given: Mapping[str, Any], path: str, notes: Notes) -> dict[str, bool]:
-    """`anywhere` and `shared` in the `x-raftyard` of a volume or mount."""
-    ours = notes.keys(given.get("x-raftyard"), f"{path}.x-raftyard", _OURS, _OF_BACKUPS)
-    return {key: True for key, value in ours.items() if boolean(value, f"{path}.x-raftyard.{key}")}
+def _flags(given: Mapping[str, Any], path: str, notes: Notes) -> dict[str, Any]:
+    """`anywhere`, `shared` and `owner` in the `x-raftyard` of a volume or mount."""
+    path = f"{path}.x-raftyard"
+    ours = notes.keys(given.get("x-raftyard"), path, (*_OURS, "owner"), _OF_BACKUPS)
+    flags: dict[str, Any] = {key: True for key in _OURS if key in ours and boolean(ours[key], f"{path}.{key}")}
+    if ours.get("owner") is not None:
+        owner = notes.keys(ours["owner"], f"{path}.owner", ("uid", "gid", "mode"))
+        flags["owner"] = _owner_and_mode(owner, f"{path}.owner")
+    return flags
 
 
 def _short_volume(volume: str, path: str, notes: Notes) -> dict[str, Any]:
@@ -248,6 +253,11 @@ def _file(given: object, path: str, kind: str, notes: Notes, shared: Shared) -> 
     for key in NOT_FOR_FILES:
         if definition.get(key):
             notes.ignore(f"$.{kind}.{name}.{key}", "the content is used as it is")
+    return found | _owner_and_mode(wanted, path)
+
+
+def _owner_and_mode(wanted: Mapping[str, Any], path: str) -> dict[str, int]:
+    found = {}
     for key in ("uid", "gid"):
         if wanted.get(key) is not None:
             found[key] = whole(plain(wanted[key], f"{path}.{key}"), f"{path}.{key}")

@@ -1,11 +1,13 @@
 """What else Raftyard does with directories of a host, for which its own user may lack the rights.
 
     python -m mirror.directories fingerprint ROOT PATH     ROOT is where the file system of the host is mounted
+    python -m mirror.directories resolve ROOT PATHS        PATHS is a list in JSON
     python -m mirror.directories discard DIRECTORY JOURNAL
 """
 
 from __future__ import annotations
 
+import json
 import os
 import stat
 import sys
@@ -56,6 +58,9 @@ def main(action: str, folder: str, argument: str) -> None:
         if action == "fingerprint":
             os.chroot(folder)  # So that links lead where they do on the host.
             sys.stdout.write(fingerprint(argument))
+        elif action == "resolve":
+            os.chroot(folder)
+            json.dump({path: os.path.realpath(path) for path in json.loads(argument)}, sys.stdout)
         else:
             Journal(argument, os.open(folder, os.O_RDONLY | os.O_DIRECTORY), waits=False).undo()
     except BlockingIOError:

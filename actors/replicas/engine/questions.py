@@ -18,8 +18,9 @@ from ...runtimes.interface import (
     Runtime,
 )
 from ...runtimes.last_output import LastOutput, matching
+from ...runtimes.permissions import HostAccess
 from ...units import NS_PER_S
-from ..engine_messages import CallResult, CheckAccess, MeasureReplicas, ReplicasUse
+from ..engine_messages import CallResult, CheckAccess, DescribeAccess, MeasureReplicas, ReplicasUse
 from ..engine_part import EngineCore
 from ..images.engine_images import EngineImages
 from ..usage import used_by_service
@@ -80,6 +81,8 @@ class EngineQuestions:
                 self._measure(question)
             case CheckAccess():
                 self._check_access(question)
+            case DescribeAccess():
+                self._describe_access(question)
             case AskMetrics():
                 self._answer(question, self._usage(question.cluster))
             case _:
@@ -206,7 +209,17 @@ class EngineQuestions:
                 question.reply_to, NodeAnswer(ref=question.ref, node=question.engine, value=value)
             )
 
-        self._engine.calls.run(Runtime.refusals, question.services, lane="read", then=done)
+        arguments = question.services, question.cluster, question.stack
+        self._engine.calls.run(Runtime.refusals, *arguments, lane="read", then=done)
+
+    def _describe_access(self, question: DescribeAccess) -> None:
+        def done(result: CallResult[HostAccess]) -> None:
+            value = result.reason if result.problem else result.value
+            self._engine.context.send(
+                question.reply_to, NodeAnswer(ref=question.ref, node=question.engine, value=value)
+            )
+
+        self._engine.calls.run(Runtime.host_access, lane="read", then=done)
 
     def _answer(self, question: ReadOutput | DescribeReplicas | AskMetrics, value: Any) -> None:
         self._engine.context.send(

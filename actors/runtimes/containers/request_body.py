@@ -274,6 +274,7 @@ def _host_config(wanted: DesiredReplica, *, publish_at: str, host_ip: str) -> di
             continue
         config["Mounts"].append(
             {"Type": mount.type, "Source": source, "Target": mount.target, "ReadOnly": mount.read_only}
+            | ({"VolumeOptions": {"NoCopy": True}} if mount.owner else {})
         )
     return {name: value for name, value in config.items() if value}
 
@@ -304,8 +305,20 @@ def _bindings(spec: ServiceSpec, *, publish_at: str, host_ip: str) -> dict[str, 
     return bindings
 
 
+def files_inside_mounts(spec: ServiceSpec) -> tuple[MountedFile, ...]:
+    """Select the secrets and configs whose place is in a volume, or in a directory of the host."""
+    return tuple([file for file in (*spec.secrets, *spec.configs) if _is_inside_mount(file, spec)])
+
+
+def _is_inside_mount(file: MountedFile, spec: ServiceSpec) -> bool:
+    target = posixpath.normpath(file.target)
+    around = [mount for mount in spec.volumes if target.startswith(f"{mount.target.rstrip('/')}/")]
+    return bool(around) and max(around, key=lambda mount: len(mount.target)).type != "tmpfs"
+
+
 def _files(spec: ServiceSpec) -> tuple[MountedFile, ...]:
-    return *spec.secrets, *spec.configs
+    """The secrets and configs that are copied into the container."""
+    return tuple([file for file in (*spec.secrets, *spec.configs) if not _is_inside_mount(file, spec)])
 
 
 def _filled_directories(spec: ServiceSpec) -> tuple[str, ...]:
@@ -326,7 +339,6 @@ def file_volumes(spec: ServiceSpec) -> tuple[str, ...]:
     Engines refuse to write into read-only containers and into a tmpfs, even before the start.
     """
     in_memory = [mount.target.rstrip("/") + "/" for mount in spec.volumes if mount.type == "tmpfs"]
-    volumes = [mount.target for mount in spec.volumes if mount.type != "tmpfs"]
     filled = _filled_directories(spec)
     found: dict[str, None] = {}
     for file in [file for file in _files(spec) if not _filled_directory_of(file, filled)]:
@@ -336,7 +348,7 @@ def file_volumes(spec: ServiceSpec) -> tuple[str, ...]:
             or directory == "/run/secrets"
             or any(f"{directory}/".startswith(path) for path in in_memory)
         )
-        if needs_one and directory not in volumes:
+        if needs_one:
             if directory == "/":
                 raise EngineRefused(
                     f"a read-only container cannot have {file.target}: put it into a directory"
@@ -353,10 +365,11 @@ def archive_of(spec: ServiceSpec) -> list[tuple[str, bytes]]:
         directory = posixpath.dirname(posixpath.normpath(file.target))
         place = _filled_directory_of(file, filled) or (directory if directory in volumes else "/")
         by_place.setdefault(place, []).append(file)
-    return [(place, _tar(place, files)) for place, files in by_place.items()]
+    return [(place, tar_of_files(place, files)) for place, files in by_place.items()]
 
 
-def _tar(place: str, files: list[MountedFile]) -> bytes:
+def tar_of_files(place: str, files: list[MountedFile]) -> bytes:
+    """Pack files for extraction in the directory `place`."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as archive:
         for file in files:

@@ -41,8 +41,9 @@ from ..interface import (
 )
 from ..machine_usage import MachineMeter
 from ..output_store import LINES, OUTPUT, OutputStore
+from ..permissions import HostAccess, Policy
 from ..reasons import why_ended
-from .access_policy import Policy, permitted, refuse_local_paths
+from .access_checks import AccessChecks
 from .client.api import EngineApi, EngineFailure, Identity, refusing
 from .commands.health import ContainerChecks
 from .commands.interactive import ContainerCommand
@@ -99,8 +100,8 @@ class DockerRuntime:
         # An address of this machine means nothing on another one.
         self._host_ip = "" if self._api.is_remote else host_ip
         self._home = home
-        self._policy = policy or Policy()
         self._folder = folder.resolve()
+        self._access = AccessChecks(self._api, home, self._folder, policy or Policy())
         self.images = Images(self._api, folder / images)
         self._life = f"{os.getpid()}-{time.time_ns()}"
         self._start_errors: dict[str, str] = {}
@@ -109,7 +110,7 @@ class DockerRuntime:
         """The containers that `remove` is working on."""
         self.networks = SpanningNetworks(self._api, home, self._folder)
         self._shared = StackResources(self._api, home, self.networks)
-        self.volumes = ContainerVolumes(self._api, home, self._folder, self._permitted)
+        self.volumes = ContainerVolumes(self._api, home, self._folder, self._access.permit_spec)
         self._checks = ContainerChecks(self._api)
         self._usage = ContainerUsage(self._api)
         self._start_commands = StartCommands(self._api)
@@ -268,23 +269,23 @@ class DockerRuntime:
     def events(self) -> Iterator[None]:
         return self._list.events()
 
-    def refusals(self, services: tuple[tuple[str, ServiceSpec], ...]) -> tuple[tuple[str, str], ...]:
+    def refusals(
+        self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str = "0", stack: str = ""
+    ) -> tuple[tuple[str, str], ...]:
         found = []
         for name, spec in services:
             try:
-                self._permitted(spec)
+                self._access.permit_spec(spec, cluster, stack, is_preview=True)
             except EngineRefused as error:
                 found.append((name, str(error)))
         return tuple(found)
 
-    def _permitted(self, spec: ServiceSpec) -> ServiceSpec:
-        """Raises EngineRefused."""
-        if self._api.is_remote:
-            refuse_local_paths(spec, self._api.url)
-        return permitted(spec, self._policy, self._api.socket)
+    def host_access(self) -> HostAccess:
+        return self._access.describe_access()
 
     def create(self, wanted: DesiredReplica) -> str:
-        wanted = msgspec.structs.replace(wanted, spec=self._permitted(wanted.spec))
+        spec = self._access.permit_spec(wanted.spec, wanted.key.cluster, wanted.stack)
+        wanted = msgspec.structs.replace(wanted, spec=spec)
         wanted = self._sharing(wanted)
         with refusing(self._api) as client:
             if wanted.spec.standbys:
@@ -316,7 +317,8 @@ class DockerRuntime:
                         profiles=None if self._api.is_remote else self._folder / "seccomp",
                     )
                 new = f"new-{self._life}-{wanted.key.task}-{time.monotonic_ns()}"
-                id: str = client.create_container_from_config(body, new)["Id"]
+                with self._shared.preparation.mounting_files(wanted.spec, body) as body:
+                    id: str = client.create_container_from_config(body, new)["Id"]
                 try:
                     self._podman_logs.prepare(id)
                     self._complete(client, id, wanted, endpoints(wanted, resolvers, aliased))

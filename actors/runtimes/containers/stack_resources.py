@@ -20,6 +20,7 @@ from .networks.connector_request import LABEL as CONNECTOR
 from .networks.podman_networks import create_in_podman
 from .networks.spanning_networks import SpanningNetworks
 from .request_body import LABEL, networks_of
+from .volumes.preparation import VolumePreparation
 
 _ON_LAN = ("macvlan", "ipvlan")
 """With these drivers, containers have addresses of the machine's own network."""
@@ -45,6 +46,7 @@ class StackResources:
         self._api = api
         self._spanning = spanning
         self._home = home
+        self.preparation = VolumePreparation(api, home)
         self._lock = Lock()
         self._in_use: Counter[str] = Counter()
         """Networks of containers that are being created."""
@@ -128,6 +130,8 @@ class StackResources:
                     raise
                 # Another replica has just created it, which Podman may notice too late.
                 made = self._make_volume(wanted, mount, name)
+            if mount.owner is not None and name in new:
+                self.preparation.set_owner(name, mount)
             self._is_foreign("volume", name, made)
             if not mount.exact_name:
                 _check_cluster("volume", name, wanted, made)

@@ -67,6 +67,7 @@ from ..listening import check_process
 from ..machine_usage import MachineMeter
 from ..oom_scores import unprotected
 from ..output_store import LINES, OUTPUT, OutputStore
+from ..permissions import HostAccess
 from ..process_table import ProcessId, group_usage
 from ..reasons import problem_of, signal_number, why_ended
 from ..shell_scripts import read_script
@@ -453,7 +454,12 @@ class ProcessRuntime:
     def machine_usage(self) -> MachineUsage | None:
         return self._meter.measure()
 
-    def refusals(self, services: tuple[tuple[str, ServiceSpec], ...]) -> tuple[tuple[str, str], ...]:
+    def host_access(self) -> HostAccess:
+        return HostAccess()
+
+    def refusals(
+        self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str = "0", stack: str = ""
+    ) -> tuple[tuple[str, str], ...]:
         """None: no setting restricts processes."""
         return ()
 

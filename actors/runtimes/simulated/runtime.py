@@ -42,6 +42,7 @@ from ..interface import (
     ReplicaUsage,
 )
 from ..last_output import LINES
+from ..permissions import HostAccess
 from .commands import SimulatedReplicas
 from .databases import SimulatedDatabases
 from .images import SimulatedImages
@@ -130,6 +131,7 @@ class SimulatedEngine:
         self._writes: dict[str, tuple[ReplicaKey, list[SimulatedVolume]]] = {}
         """To which volumes running replicas write, by their IDs."""
         self.machine: MachineUsage | None = None
+        self.access = HostAccess()
         self.refuses_mounts = ""
         """Why containers with host directories are refused. Empty: they are allowed."""
         self.ports: dict[str, PortCheck] = {}
@@ -155,7 +157,7 @@ class SimulatedEngine:
             case _ if "." in method:
                 of_part: Steps[Any] = attrgetter(method)(self)(*arguments)
                 return of_part
-            case "create" | "logs" | "usage" | "prune" | "refusals" | "check_ports":
+            case "create" | "logs" | "usage" | "prune" | "refusals" | "host_access" | "check_ports":
                 own: Steps[Any] = getattr(self, f"_{method}")(*arguments)
                 return own
             case "keep_output":
@@ -191,7 +193,11 @@ class SimulatedEngine:
         yield Step(kind="list")
         return self.images.find(image, platform)
 
-    def _refusals(self, services: tuple[tuple[str, ServiceSpec], ...]) -> Steps[Any]:
+    def _host_access(self) -> Steps[HostAccess]:
+        yield from ()
+        return self.access
+
+    def _refusals(self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str, stack: str) -> Steps[Any]:
         yield from ()
         return tuple([(name, self.refuses_mounts) for name, spec in services if self._refuses(spec)])
 

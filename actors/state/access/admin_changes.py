@@ -6,6 +6,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec.structs import replace
 
+from ..rules import Rules
+from ..specs.directories import normalized
 from ..specs.redaction import unknown_secret, with_credentials_of, with_secrets_of
 from ..specs.service import ServiceSpec, in_notation_of, in_order_of, is_same_template, is_temporary
 from ..tables.services import Service
@@ -32,6 +34,34 @@ def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> 
         if key not in new and not part.is_reference:
             raise _not_removable(name, part, "this token lacks it, so keep that in the file")
     _check_guards(deployed, after.values())
+    if rules >= Rules.NESTED_MOUNTS_NEED_ADMIN:
+        _check_nested_mounts(before, after)
+
+
+def _check_nested_mounts(before: Specs, after: Specs) -> None:
+    """Raise Refused if a service changes that can replace the source of another mount by a symbolic link. Hosts look
+    for such links, but a program could create one between that check and the mount."""
+    binds = [mount for spec in before.values() for mount in spec.volumes if mount.type == "bind"]
+    sources = sorted({normalized(mount.source) for mount in binds})
+    for name, spec in before.items():
+        source = _replaceable_source(spec, sources)
+        if source and name in after and not _runs_the_same(spec, after[name]):
+            raise _refused(
+                f"{name} could replace the mounted path {source} by a link, so changing its replicas needs the right "
+                "admin; this token lacks it"
+            )
+
+
+def _replaceable_source(spec: ServiceSpec, sources: Sequence[str]) -> str:
+    """Find a source inside a directory that the service may write. A container cannot rename its own mount points."""
+    targets = {normalized(mount.target) for mount in spec.volumes}
+    for mount in spec.volumes:
+        if mount.type == "bind" and not mount.read_only:
+            outer = f"{normalized(mount.source)}/"
+            for inner in [source.removeprefix(outer) for source in sources if source.startswith(outer)]:
+                if "/" in inner or normalized(f"{mount.target}/{inner}") not in targets:
+                    return outer + inner
+    return ""
 
 
 def check_removal(deployed: Sequence[Service], leaving: Collection[str]) -> None:

@@ -32,6 +32,14 @@ def security_option(text: str) -> tuple[str, str]:
     return name, text[len(name) + 1 :]
 
 
+class VolumeOwner(_Part, frozen=True, kw_only=True):
+    """The owner and the permission bits of a new volume, which then gets none of the image's files."""
+
+    uid: UserId = 0
+    gid: UserId = 0
+    mode: Annotated[int, between(0, 0o7777)] = 0o755
+
+
 class Mount(_Part, frozen=True, kw_only=True):
     """A named volume, a directory or file of the host, or a file system in memory, at `target` in the container.
 
@@ -56,6 +64,7 @@ class Mount(_Part, frozen=True, kw_only=True):
     options: str = ""
     anywhere: bool = False
     shared: bool = False
+    owner: VolumeOwner | None = None
 
 
 class MountedFile(_Part, frozen=True, kw_only=True):

@@ -401,6 +401,8 @@ NEWER_IN_SPECS = {
     "ServiceSpec.container_name": 7,
     "Mount.anywhere": 7,
     "Mount.shared": 7,
+    "Mount.owner": 11,
+    "VolumeOwner": 11,
     "Subnet.aux_addresses": 7,
     "EngineOptions.unset_env": 7,
     "EngineOptions.post_start": 7,

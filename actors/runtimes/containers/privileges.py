@@ -1,0 +1,57 @@
+"""Finds the settings in a spec that give a container control over its machine."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from hashlib import sha256
+
+from ...state.specs.containers import Mount, security_option
+from ...state.specs.service import ServiceSpec
+
+POWERFUL = frozenset({"ALL", "BPF", "DAC_READ_SEARCH", "SYS_ADMIN", "SYS_MODULE", "SYS_PTRACE", "SYS_RAWIO"})
+"""Capabilities with which a process can escape from its container."""
+_REMOTE = ("nfs", "nfs4", "cifs", "tmpfs")
+"""Types of file systems that do not contain the machine's own files."""
+
+
+def privileges_of(spec: ServiceSpec) -> Iterator[tuple[str, str]]:
+    """Yield the name and the description of each. Permissions store the names, so these must never change."""
+    options = spec.engine_options
+    if spec.privileged:
+        yield "privileged", "a privileged container"
+    if any(command.privileged for command in options.post_start):
+        yield "post_start=privileged", "a privileged command after the start"
+    namespaces = {"cgroup": options.cgroup, "userns_mode": options.userns_mode, "uts": options.uts}
+    for key, mode in ({"pid": spec.pid, "ipc": spec.ipc} | namespaces).items():
+        if mode == "host":
+            yield f"{key}=host", f"sharing a namespace with the machine ({key}: host)"
+    for rule in options.device_cgroup_rules:
+        yield f"device_cgroup_rules={rule}", f"access to the devices {rule}"
+    for capability in spec.cap_add:
+        if (name := capability.upper().removeprefix("CAP_")) in POWERFUL:
+            yield f"cap_add={name}", f"the capability {capability}"
+    for mount in filter(_is_of_the_machine, spec.volumes):
+        device = mount.driver_opts.get("device")
+        name = f"driver_opts={device or ''}@{_digest(repr(sorted(mount.driver_opts.items())))}"
+        yield name, f"a volume that is {device or 'a part'} of the machine"
+    for device in spec.devices:
+        yield f"devices={device.partition(':')[0]}", f"the device {device}"
+    for option in spec.security_opt:
+        name, value = security_option(option)
+        if value == "unconfined" or (name, value) == ("label", "disable"):
+            yield f"security_opt={name}:{value}", f"security_opt {option}"
+        if name == "seccomp" and value.startswith("{"):  # It can allow as much as none.
+            yield f"security_opt=seccomp@{_digest(value)}", "a seccomp profile"
+
+
+def _digest(text: str) -> str:
+    return sha256(text.encode()).hexdigest()[:20]
+
+
+def _is_of_the_machine(mount: Mount) -> bool:
+    """Whether the options of a volume mount a directory or disk, which must not bypass the rules for bind mounts."""
+    flags = mount.driver_opts.get("o", "").split(",")
+    return bool(mount.driver_opts) and (
+        mount.driver_opts.get("type") not in _REMOTE
+        or any(flag in flags for flag in ("bind", "rbind", "move", "remount"))
+    )

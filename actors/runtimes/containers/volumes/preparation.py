@@ -1,0 +1,77 @@
+"""Writes to volumes before a container has them, through helper containers that are never started."""
+
+from __future__ import annotations
+
+import io
+import tarfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from msgspec.structs import replace
+
+from ....state.specs.containers import Mount
+from ....state.specs.service import ServiceSpec
+from ..client.api import EngineApi
+from ..helper_containers import HelperContainers, machine_program
+from ..request_body import files_inside_mounts, tar_of_files
+
+_LABEL = "raftyard.preparation"
+_FILES = "/.raftyard-files"
+
+
+class VolumePreparation:
+    """The engine does the writing, so this works for every user of the server, and on other machines."""
+
+    def __init__(self, api: EngineApi, home: str) -> None:
+        self._api = api
+        self._helpers = HelperContainers(api, _LABEL, home)
+
+    def set_owner(self, volume: str, mount: Mount) -> None:
+        """Give a new volume the owner and the mode in its mount."""
+        assert mount.owner is not None
+        entry, buffer = tarfile.TarInfo("data"), io.BytesIO()
+        entry.type, entry.uid, entry.gid, entry.mode = (
+            tarfile.DIRTYPE,
+            mount.owner.uid,
+            mount.owner.gid,
+            mount.owner.mode,
+        )
+        with tarfile.open(fileobj=buffer, mode="w") as archive:
+            archive.addfile(entry)
+        with (
+            self._helper({"HostConfig": {"Binds": [f"{volume}:/data"]}}) as helper,
+            self._api.client() as client,
+        ):
+            client.put_archive(helper, "/", buffer.getvalue())
+
+    @contextmanager
+    def mounting_files(self, spec: ServiceSpec, body: dict[str, Any]) -> Iterator[dict[str, Any]]:
+        """Yield the body of a container whose secrets and configs are mounted over its volumes, because copying them
+        would overwrite the volumes' own files. They are in an anonymous volume, which ends with the container."""
+        files = files_inside_mounts(spec)
+        if not files:
+            yield body
+            return
+        numbered = [replace(file, target=f"{_FILES}/{number}") for number, file in enumerate(files)]
+        with self._helper({"Volumes": {_FILES: {}}, "HostConfig": {}}) as helper:
+            with self._api.client() as client:
+                client.put_archive(helper, _FILES, tar_of_files(_FILES, numbered))
+                [volume] = client.inspect_container(helper)["Mounts"]
+            access = "ro" if spec.read_only else "rw"
+            binds = [
+                f"{volume['Source']}/{number}:{file.target}:{access}" for number, file in enumerate(files)
+            ]
+            host = body["HostConfig"]
+            yield body | {
+                "HostConfig": host | {"Binds": [*host.get("Binds", ()), *binds], "VolumesFrom": [helper]}
+            }
+
+    @contextmanager
+    def _helper(self, settings: dict[str, Any]) -> Iterator[str]:
+        self._helpers.clear()
+        helper = self._helpers.create(machine_program(["true"]) | settings)
+        try:
+            yield helper
+        finally:
+            self._helpers.remove(helper)

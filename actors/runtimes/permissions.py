@@ -1,0 +1,112 @@
+"""What single stacks may use on this host, beyond what its settings allow for all.
+
+Like the settings, permissions are a file of the host. The server only reads it, and no request changes it, so granting
+one takes an account that can write to the server's data directory.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Literal
+
+import msgspec
+
+from ..storage.durable_files import replace_file
+
+FILE = "permissions.json"
+_PLACEHOLDER = re.compile(r"\{\{[^{}]*\}\}")
+_NUMBER = re.compile(r"\d+")
+
+
+class Policy(msgspec.Struct, frozen=True, kw_only=True):
+    """mounts: directories that may be mounted, including subdirectories, and the engine's socket if it is named itself
+    (ALLOW_MOUNTS). engine_socket: the same for the socket alone (ALLOW_ENGINE_SOCKET). privileged: allows privileged
+    containers, devices and powerful capabilities, and all mounts, because such containers can read every file anyway
+    (ALLOW_PRIVILEGED)."""
+
+    mounts: tuple[str, ...] = ()
+    privileged: bool = False
+    engine_socket: bool = False
+
+
+class Permission(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """One thing that a stack may use. `cluster` is as in the keys of replicas.
+
+    name: the source of a mount, or a privilege such as `cap_add=SYS_ADMIN`. path: where the source led when it was
+    granted. written: the relative path by which the Compose file names it.
+    """
+
+    cluster: str
+    stack: str
+    kind: Literal["mount", "privilege"]
+    name: str
+    path: str = ""
+    read_only: bool = False
+    written: str = ""
+
+    def granted_path(self, source: str) -> str:
+        """Return where a mount's source has to lead. Empty if this permission is for something else."""
+        if self.kind != "mount":
+            return ""
+        if source == self.name:
+            return self.path
+        start = self.name.find("{{")
+        if start < 0 or not re.fullmatch(
+            r"\w[\w.-]*".join(map(re.escape, _PLACEHOLDER.split(self.name))), source
+        ):
+            return ""
+        return self.path.partition("{{")[0] + source[start:]
+
+    def allows_mount(self, source: str, actual: str, *, read_only: bool) -> bool:
+        """Check a mount whose source leads to `actual`. A link that is only read may move on to the next version of its
+        target, as those of certbot do."""
+        granted = self.granted_path(source)
+        if not granted or (self.read_only and not read_only):
+            return False
+        has_versions = self.read_only and self.name != self.path
+        return actual == granted or (has_versions and _without_version(actual) == _without_version(granted))
+
+
+def _without_version(path: str) -> tuple[str, str]:
+    folder, _, name = path.rpartition("/")
+    return folder, _NUMBER.sub("0", name)
+
+
+class HostAccess(msgspec.Struct, frozen=True, kw_only=True):
+    """What decides on the access of containers to a host. `folder` contains the file of permissions, and is empty if
+    the engine cannot mount this machine's files. `socket` is the engine's."""
+
+    folder: str = ""
+    socket: str = ""
+    policy: Policy = Policy()
+    permissions: tuple[Permission, ...] = ()
+
+
+class UnreadablePermissions(Exception):
+    """The file of permissions is damaged. The message says what to do."""
+
+
+class _Stored(msgspec.Struct, forbid_unknown_fields=True):
+    format: Literal[1]
+    permissions: tuple[Permission, ...]
+
+
+def read_permissions(folder: Path) -> tuple[Permission, ...]:
+    """Read the permissions of all stacks. Raises UnreadablePermissions."""
+    try:
+        return msgspec.json.decode((folder / FILE).read_bytes().decode("utf-8-sig"), type=_Stored).permissions
+    except FileNotFoundError:
+        return ()
+    except (OSError, UnicodeDecodeError, msgspec.DecodeError) as error:
+        raise UnreadablePermissions(
+            f"{folder / FILE} cannot be read ({error}); delete it, and run `raftyard permission grant STACK` for each "
+            "stack"
+        ) from None
+
+
+def write_permissions(folder: Path, permissions: Iterable[Permission]) -> None:
+    """Replace the permissions of all stacks, in a file that the folder's owner can read. Raises OSError."""
+    content = msgspec.json.format(msgspec.json.encode(_Stored(1, tuple(permissions))))
+    replace_file(folder / FILE, content, owner=(folder.stat().st_uid, -1))

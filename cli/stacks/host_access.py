@@ -1,0 +1,156 @@
+"""Settles what a stack uses of its host before it is deployed: relative paths, permissions, and where services run."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import click
+
+from raftyard.actors.errors import command_line
+from raftyard.actors.parsing.errors import InvalidCall
+from raftyard.api.client import Client
+
+from ..compose.build import name_images
+from ..compose.file import WrongFile
+from ..compose.loader import Loaded
+from ..compose.path_decisions import PathOptions, tied_nodes
+from ..compose.relative_paths import deployed_services, replace_relative_paths
+from ..compose.sources import Sources, project_folder
+from ..errors import Invalid
+from .host_ties import services_elsewhere, tie_service
+from .server_host import ServerHost, describe_host
+
+if TYPE_CHECKING:
+    from raftyard.actors.state.specs.service import ServiceSpec
+
+_OF_THE_HOST = frozenset(
+    "volumes privileged cap_add devices device_cgroup_rules security_opt pid ipc uts cgroup userns_mode post_start "
+    "pre_stop x-raftyard".split()
+)
+"""A service without these keys needs no permission, so the parser, which takes time to load, is not needed."""
+
+
+class AccessOptions(NamedTuple):
+    """The options of a command that concern paths and permissions. A preview asks nothing and grants nothing."""
+
+    is_up: bool = False
+    is_agreed: bool = False
+    is_preview: bool = False
+    import_data: bool = False
+    send: tuple[str, ...] = ()
+
+
+def prepare_access(
+    client: Client, sources: Sources, stack: str, loaded: Loaded, options: AccessOptions
+) -> Mapping[str, str]:
+    """Change the loaded document, and return the directories that have to be imported, by volume. Raises Failed."""
+    document, folder = loaded.document, project_folder(sources)
+    services = [service for service in document["services"].values() if isinstance(service, dict)]
+    if not options.send and all(_OF_THE_HOST.isdisjoint(service) for service in services):
+        return {}
+    host = describe_host(client) if options.is_up or loaded.relative else ServerHost()
+    deployed, is_on_server = deployed_services(client, stack), options.is_up and host.is_here
+    elsewhere = services_elsewhere(client, host, stack, document, deployed) if is_on_server else frozenset()
+    paths = PathOptions(
+        folder=folder,
+        is_in_place=is_on_server and not options.import_data,
+        elsewhere=elsewhere,
+        send=frozenset([os.path.normpath(folder / path) for path in options.send]),
+        import_data=options.import_data,
+        command=_repeated_command(sources, stack, options),
+        in_place_command="" if is_on_server else _command("up", *sources.file_options(), "-p", stack),
+        used_in_place={item.written: item.name for item in host.permissions_of(stack) if not item.read_only},
+    )
+    try:
+        replaced = replace_relative_paths(client, document, loaded.relative, stack, deployed, paths)
+    except WrongFile as error:
+        raise Invalid(f"{sources.label}: {error}") from None
+    if replaced.note:
+        click.echo(f"raftyard: {sources.label}: {replaced.note}", err=True)
+    ties = {name: nodes for name, service in deployed.items() if (nodes := tied_nodes(service))}
+    if is_on_server or ties:
+        specs = _read_specs(stack, document)
+        ties = {name: ties[name] for name in _services_with_needs(ServerHost(), stack, specs) if name in ties}
+        if is_on_server:
+            ties = {name: nodes for name, nodes in ties.items() if name in elsewhere}
+            ties |= _settle_on_host(host, stack, specs, loaded.relative, paths, options)
+        for name, nodes in ties.items():
+            tie_service(document["services"][name], nodes)
+    return replaced.imports
+
+
+def _read_specs(stack: str, document: dict[str, Any]) -> dict[str, ServiceSpec]:
+    """Parse the services, by their names in the file. Empty if the file is invalid, which the server will explain."""
+    from raftyard.actors.parsing.compose.document import read_stack
+
+    name_images(document, stack)
+    try:
+        return {name.removeprefix(f"{stack}_"): spec for name, spec in read_stack(stack, document).services}
+    except InvalidCall:
+        return {}
+
+
+def _services_with_needs(host: ServerHost, stack: str, specs: Mapping[str, ServiceSpec]) -> list[str]:
+    from .needs import find_needs
+
+    return [name for need in find_needs(host, stack, specs, {}) for name in need.services]
+
+
+def _settle_on_host(
+    host: ServerHost,
+    stack: str,
+    specs: Mapping[str, ServiceSpec],
+    relative: Mapping[str, str],
+    paths: PathOptions,
+    options: AccessOptions,
+) -> dict[str, list[str]]:
+    """Grant what the stack needs on this machine, and return the nodes of the services that have to stay here."""
+    from .needs import confirm_needs, echo_needs, find_needs, is_in_project, missing_needs
+
+    needs = find_needs(host, stack, specs, relative)
+    missing = missing_needs(host, stack, needs)
+    if questions := [need for need in missing if not is_in_project(need, paths.folder, host)]:
+        echo_needs(stack, questions)
+        if not options.is_agreed and not options.is_preview:
+            confirm_needs(stack)
+    if missing and not options.is_preview:
+        host.grant_permissions([need.permission for need in missing])
+    permitted = {name for need in needs for name in need.services}
+    tied = [
+        name
+        for name, spec in specs.items()
+        if name not in paths.elsewhere and _must_stay(spec, relative, needs_permission=name in permitted)
+    ]
+    if tied:
+        text = (
+            "is tied to this host, because it uses"
+            if len(tied) == 1
+            else "are tied to this host, because they use"
+        )
+        click.echo(f"raftyard: {', '.join(tied)} {text} the host's files or permissions", err=True)
+    return {name: [*host.nodes] for name in tied}
+
+
+def _must_stay(spec: ServiceSpec, relative: Mapping[str, str], *, needs_permission: bool) -> bool:
+    """Check whether a service needs a tie. Writable directories that the settings allow keep their replicas anyway, and
+    can move. Where the user has chosen the nodes, absolute paths mean theirs."""
+    if spec.is_global or spec.standbys:
+        return False
+    mounts = [mount for mount in spec.volumes if mount.source in relative and not mount.anywhere]
+    if needs_permission:
+        return bool(mounts) or not spec.placement.constraints
+    return any(mount.read_only for mount in mounts)
+
+
+def _repeated_command(sources: Sources, stack: str, options: AccessOptions) -> str:
+    """Write the command that deploys the same files to the same cluster."""
+    files = sources.file_options()
+    words = ["up", *files, "-p", stack] if options.is_up else ["stack", "deploy", *files, stack]
+    words += ["--url", sources.url] if sources.url else []
+    return _command(*words, *[word for path in options.send for word in ("--send", path)])
+
+
+def _command(*words: str) -> str:
+    return command_line(*words, cluster=click.get_current_context().params.get("cluster") or "0")

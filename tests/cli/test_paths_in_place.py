@@ -1,0 +1,211 @@
+"""`raftyard up` on the server uses paths in place and asks for the rest. The advice of each refusal works."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+import yaml
+from click.testing import CliRunner, Result
+from yard_process import until
+
+from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
+from raftyard.actors.runtimes.permissions import HostAccess, read_permissions
+from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
+from raftyard.api import Client, create_server
+from raftyard.cli import main
+from raftyard.cli.compose import loader
+from raftyard.server.rest_to_actors import ActorClusters
+
+pytestmark = pytest.mark.slow
+
+UP = "up --no-wait"
+TIE = {"constraints": ["node.name in (node_0)"]}
+
+
+class Project:
+    """The project `shop` in the current directory, and a server whose settings allow no mounts."""
+
+    def __init__(self, client: Client, engine: SimulatedEngine, runtimes: Path) -> None:
+        self.client, self._engine, self._runtimes = client, engine, runtimes
+        self.is_on_server = True
+
+    def write(self, files: dict[str, str] | None = None, **services: list[str] | dict[str, Any]) -> None:
+        """Each service is its list of volumes, or its keys."""
+        keys = {name: one if isinstance(one, dict) else {"volumes": one} for name, one in services.items()}
+        document = {"services": {name: {"image": "app:1", "restart": "always"} | one for name, one in keys.items()}}
+        for name, text in ({"compose.yaml": yaml.safe_dump(document)} | (files or {})).items():
+            Path(name).parent.mkdir(parents=True, exist_ok=True)
+            Path(name).write_text(text)
+
+    def run(self, command: str, code: int = 0, answer: str = "") -> Result:
+        (self._runtimes / "id").write_text("home" if self.is_on_server else "another")
+        self._engine.access = HostAccess(folder=str(self._runtimes), permissions=read_permissions(self._runtimes))
+        result = CliRunner().invoke(main, shlex.split(command), input=answer, catch_exceptions=False)
+        assert result.exit_code == code, result.output
+        return result
+
+    def spec(self, service: str) -> dict[str, Any]:
+        return self.client.service(f"shop_{service}")["spec"]
+
+    def sources(self, service: str) -> list[str]:
+        return [mount.get("source", "").replace(os.getcwd(), ".") for mount in self.spec(service).get("volumes", ())]
+
+    def granted(self) -> list[str]:
+        return self.run("permission list shop -o name").stdout.replace(os.getcwd(), ".").split()
+
+
+@pytest.fixture
+def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Project]:
+    for name in ("shop", "runtimes"):
+        (tmp_path / name).mkdir()
+    monkeypatch.chdir(tmp_path / "shop")
+    monkeypatch.setattr(loader, "reference_loader", lambda: None)
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/no-engine")
+    engine = SimulatedEngine(Random(1))
+    engine.refuses_mounts = "mounting is not allowed"
+    with Live() as system:
+        server = create_server(ActorClusters(system))
+        start_orchestrator(system, OrchestratorSettings(nodes=1, engines={"container": engine}, home="home"))
+        server.start()
+        url = f"http://localhost:{server.open(0)}"
+        monkeypatch.setenv("RAFTYARD_API", url)
+        yield Project(Client(url), engine, tmp_path / "runtimes")
+        server.stop()
+
+
+def advised(result: Result, purpose: str) -> str:
+    [command] = re.findall(rf"{purpose}.*: (?:sudo )?raftyard (.*)", result.stderr)
+    return command
+
+
+def test_the_directories_of_the_project_need_no_question_and_tie_their_services(project: Project) -> None:
+    files = {"data/db/table": "rows", "app.log": "", "nginx.conf": "a"}
+    project.write(files, app=["./data:/data", "./app.log:/log"], db=["./data/db:/db"], web=["./nginx.conf:/n:ro"])
+
+    assert "app, db are tied to this host" in project.run(UP).stderr
+
+    assert project.sources("app") + project.sources("db") == project.granted() == ["./data", "./app.log", "./data/db"]
+    assert project.spec("db")["placement"] == TIE
+    assert project.spec("web")["configs"] == [{"target": "/n", "content": "a", "mode": 0o644}]
+    assert "placement" not in project.spec("web")
+
+
+def test_everything_else_is_listed_once_and_only_granted_with_consent(project: Project, tmp_path: Path) -> None:
+    media = f"{tmp_path}/media"
+    project.write(a={"volumes": [f"{media}:/m:ro"], "cap_add": ["SYS_ADMIN"]}, b=["../media:/m"])
+    question = f"  the capability SYS_ADMIN (a)\n  writing to {media} (a, b)\n"
+
+    assert question in project.run("plan up").stderr
+    assert question in project.run(UP, 1, "n\n").stderr
+    assert "again with --yes" in project.run(UP, 1).stderr
+    assert project.granted() == project.client.all("stacks")["results"] == []
+
+    project.run(f"{UP} --yes")
+    assert "needs permission" not in project.run(UP).stderr
+    project.run(f"{UP} -p other", 1)
+    project.run("permission revoke shop ../media")
+    assert project.granted() == ["cap_add=SYS_ADMIN"]
+    assert "SYS_ADMIN" not in project.run(UP, 0, "y\n").stderr
+
+
+def test_a_link_out_of_the_project_is_asked_for_and_a_later_one_is_refused(project: Project, tmp_path: Path) -> None:
+    project.write({"data/x": ""}, app=["./data:/data", "./media:/media"], web=["./data/public:/www:ro"])
+    Path("media").symlink_to(tmp_path / "disk")
+    assert f"(a link to {tmp_path}/disk)" in project.run(UP, 0, "y\n").stderr
+
+    Path("data/public").symlink_to(tmp_path / "private")
+    for command in (UP, "permission grant shop"):
+        assert "remove the link" in project.run(f"{command} --yes", 1).stderr
+
+    Path("data/public").unlink()
+    project.run(UP)
+
+
+def test_a_stack_keeps_the_volumes_that_it_has_for_its_paths(project: Project) -> None:
+    project.write(db=["./data:/data"])
+    project.run("stack deploy shop")
+    until(lambda: project.client.service("shop_db")["running"])
+
+    project.run(UP)
+
+    assert (project.sources("db"), project.granted()) == (["dir-data"], [])
+
+
+def test_another_machine_neither_loses_the_directories_nor_changes_permissions(project: Project) -> None:
+    project.write({"site/index": "a"}, db=["./data:/data", "./site:/site:ro"])
+    project.run(UP)
+    before = project.spec("db")
+    os.rename("../shop", "../checkout")
+    project.is_on_server = False
+
+    project.run(f"{UP} -p shop")
+    assert project.spec("db") == before
+    assert "with sudo" in project.run("permission revoke shop", 1).stderr
+
+    project.run("stack remove shop")
+    refused = project.run(f"{UP} -p shop", 2)
+    project.is_on_server = True
+    project.run(advised(refused, "to start without it"))
+    project.run("stack deploy shop")
+    assert "dir-data" in project.sources("db")
+
+
+def test_a_second_checkout_on_the_server_does_not_replace_the_data(project: Project) -> None:
+    project.write({"data/table": "rows"}, db=["./data:/data"])
+    project.run(UP)
+    Path("second").mkdir()
+
+    assert "stays the mount of" in project.run(f"{UP} --yes -p shop -f compose.yaml --project-directory second").stderr
+    assert project.sources("db") == ["./data"]
+
+
+def test_settings_are_sent_with_every_deployment_after_the_advised_command(project: Project) -> None:
+    project.is_on_server = False
+    project.write({"my settings/app.yml": "first"}, app=["./my settings:/etc/app"])
+    assert "the relative paths are: ./my settings" in project.run(f"{UP} --send setings", 2).stderr
+
+    project.run(advised(project.run(UP, 2), "to send settings") + " --no-wait")
+    Path("my settings/app.yml").write_text("second")
+    project.run(UP)
+
+    assert [file["content"] for file in project.spec("app")["configs"]] == ["second"]
+
+
+def test_the_advised_command_deploys_in_place_whatever_cannot_be_sent(project: Project) -> None:
+    files = {"app.db": "rows", "big": "x" * 500_001, "data/db/PG_VERSION": "17"}
+    paths = ["./app.db", "./big", "./data", "./data/db", "./missing.conf"]
+    project.write(files, app=[f"{path}:/{number}" for number, path in enumerate(paths)])
+    refused = project.run("stack deploy shop", 2)
+    assert all(f"\n  {path} " in refused.stderr for path in paths)
+
+    project.run(advised(refused, "in place") + " --no-wait")
+
+    assert project.sources("app") == paths
+
+
+def test_sent_files_and_new_volumes_keep_their_owner_and_mode(project: Project) -> None:
+    project.write({"key": "a", "uploads/.keep": ""}, app=["./key:/key:ro", "./uploads:/uploads"])
+    Path("key").chmod(0o600)
+    Path("uploads").chmod(0o777)
+
+    project.run("stack deploy shop")
+
+    [key], [uploads] = project.spec("app")["configs"], project.spec("app")["volumes"]
+    assert (key.get("uid", 0), key["mode"], uploads["owner"]["mode"]) == (os.getuid(), 0o600, 0o777)
+
+
+def test_a_plan_has_the_notes_of_its_deployment(project: Project, tmp_path: Path) -> None:
+    project.write(app={"volumes": [f"{tmp_path}/media:/media"], "ports": ["8080:80"]})
+
+    planned, deployed = project.run("plan stack shop"), project.run("stack deploy shop")
+
+    assert "shop_app cannot start" in planned.stderr
+    assert planned.stderr == deployed.stderr
+    assert planned.stdout.splitlines()[-1] == deployed.stdout.splitlines()[-1]
