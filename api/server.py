@@ -17,15 +17,17 @@ Therefore, sockets are bound here.
 from __future__ import annotations
 
 import errno
-import resource
 import socket
 import threading
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from waitress.server import TcpWSGIServer  # type: ignore[import-untyped]
+
+from raftyard.actors.portable.sockets import allow_quick_restart, open_file_limit
 
 from .errors import Conflict, PortInUse
 from .listening.connection import Channel, with_streams
@@ -277,7 +279,7 @@ def _bound_socket(host: str, port: int) -> socket.socket:
     try:
         if sock.family == socket.AF_INET6:
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)  # `::` includes all IPv4 addresses.
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        allow_quick_restart(sock)
         _detect_lost_clients(sock)
         sock.bind((host, port))
         # Two sockets that do not listen yet can share a port. The second one fails when it starts to listen.
@@ -304,14 +306,13 @@ def _detect_lost_clients(listener: socket.socket) -> None:
     connections inherit these options."""
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in KEEPALIVE.items():
-        if hasattr(socket, name):
+        with suppress(AttributeError, OSError):  # Not all systems have all of them.
             listener.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
 def _most_connections() -> int:
     """The limit on open files, minus the other files of the process. More clients wait until a connection closes."""
-    soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return MAX_CONNECTIONS if soft == resource.RLIM_INFINITY else max(16, min(MAX_CONNECTIONS, soft - OTHER_FILES))
+    return max(16, min(MAX_CONNECTIONS, open_file_limit() - OTHER_FILES))
 
 
 def _settings() -> dict[str, Any]:

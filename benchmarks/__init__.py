@@ -1,6 +1,5 @@
 """What all benchmarks share: samples, CPU time, and messages to the terminal. Not installed."""
 
-import resource
 import statistics
 import sys
 import time
@@ -35,6 +34,8 @@ def talk(text: str) -> None:
 
 def cpu_s() -> float:
     """The CPU seconds used so far by this process, all its threads and its ended children. Calculate differences."""
+    import resource  # Imported here, because tests on Windows use this package.
+
     children = resource.getrusage(resource.RUSAGE_CHILDREN)
     return time.process_time() + children.ru_utime + children.ru_stime
 

@@ -11,6 +11,7 @@ from typing import Any
 import click
 
 from raftyard.actors import errors
+from raftyard.actors.portable.terminals import print_in_utf_8
 from raftyard.api.calling.http_client import NoServer, Rejected
 from raftyard.server.errors import CannotStart, KeyUnusable
 
@@ -55,6 +56,7 @@ class ReportingGroup(click.Group):
 
     def invoke(self, ctx: click.Context) -> Any:
         """Run the selected command."""
+        print_in_utf_8()
         try:
             return super().invoke(ctx)
         except CannotStart as error:

@@ -13,8 +13,6 @@ from pathlib import Path
 
 import msgspec
 
-_PAGE_MIB = os.sysconf("SC_PAGE_SIZE") / 1024 / 1024
-_TICK_S = 1 / os.sysconf("SC_CLK_TCK")
 _PROC = Path("/proc")
 
 
@@ -59,7 +57,7 @@ class ProcessId(msgspec.Struct, frozen=True):
     def send(self, number: int) -> None:
         """Send a signal to exactly this process, or to none."""
         try:
-            if not self.started:
+            if not self.started or not hasattr(os, "pidfd_open"):
                 os.kill(self.pid, number)
                 return
             descriptor = os.pidfd_open(self.pid)
@@ -83,13 +81,14 @@ def group_usage(groups: Collection[int]) -> dict[int, GroupUsage]:
     """By group, without its first process, the shim. The time of processes that have ended is included in that of
     their parents."""
     found: dict[int, GroupUsage] = {}
+    tick_s, page_mib = 1 / os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE") / 1024 / 1024
     for pid, fields in _everything():
         group = int(fields[2])
         if group in groups and pid != group:
             so_far = found.get(group, GroupUsage())
             ticks = sum(int(field) for field in fields[11:15])
             found[group] = GroupUsage(
-                so_far.cpu_s + ticks * _TICK_S, so_far.memory_mib + int(fields[21]) * _PAGE_MIB
+                so_far.cpu_s + ticks * tick_s, so_far.memory_mib + int(fields[21]) * page_mib
             )
     return found
 

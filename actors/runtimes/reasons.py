@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-import signal
 from collections.abc import Sequence
 
+from ..portable.signals import SIGNAL_NAMES, SIGNAL_NUMBERS
 from .interface import EngineRefused, OutputLine
 
 MOST_CHARACTERS = 1000
@@ -22,8 +22,8 @@ def why_ended(
         what = "out of memory: it used more than its limit"
     elif exit_code is None:
         what = "it ended while nothing was watching, so its exit code is unknown"
-    elif exit_code > 128 and exit_code - 128 in set(signal.Signals):
-        what = f"ended by {signal.Signals(exit_code - 128).name}"
+    elif exit_code > 128 and exit_code - 128 in SIGNAL_NAMES:
+        what = f"ended by {SIGNAL_NAMES[exit_code - 128]}"
     else:
         what = f"exit code {exit_code}"
     what = what[:MOST_CHARACTERS]
@@ -63,7 +63,7 @@ def signal_number(name: str) -> int:
     """The number of `SIGTERM`, `TERM` or `15`. Raises EngineRefused."""
     try:
         if name.isdigit():
-            return signal.Signals(int(name)).value
-        return signal.Signals["SIG" + name.upper().removeprefix("SIG")].value
+            return SIGNAL_NUMBERS[SIGNAL_NAMES[int(name)]]
+        return SIGNAL_NUMBERS["SIG" + name.upper().removeprefix("SIG")]
     except (KeyError, ValueError):
         raise EngineRefused(f"no such signal: {name}") from None

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import os
+import shutil
 from pathlib import Path
 
 import msgspec
+
+from ..portable.files import allocated_bytes
 
 MIB = 1 << 20
 FREE_SHARE = 10
@@ -30,12 +33,11 @@ class Disk(msgspec.Struct, frozen=True, kw_only=True):
 def disk_of(path: Path | str) -> Disk | None:
     """None if the directory does not exist, or is not accessible."""
     try:
-        found, device = os.statvfs(path), os.stat(path).st_dev
+        usage, device = shutil.disk_usage(path), os.stat(path).st_dev
     except OSError:
         return None
     # Blocks that are reserved for root are not free.
-    free, total = found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize
-    return Disk(path=str(path), device=device, free_mib=free // MIB, total_mib=total // MIB)
+    return Disk(path=str(path), device=device, free_mib=usage.free // MIB, total_mib=usage.total // MIB)
 
 
 def size_mib(path: Path | str) -> int:
@@ -45,7 +47,7 @@ def size_mib(path: Path | str) -> int:
         for name in names:
             files += 1
             try:
-                size += os.lstat(os.path.join(folder, name)).st_blocks * 512
+                size += allocated_bytes(os.lstat(os.path.join(folder, name)))
             except OSError:
                 continue  # It has just been removed.
         if files > _MOST_FILES:

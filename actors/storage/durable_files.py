@@ -9,7 +9,7 @@ from pathlib import Path
 from tempfile import mkstemp
 from typing import BinaryIO
 
-from .syncing import sync, sync_folder
+from ..portable.files import move_file, set_file_mode, sync_file, sync_folder
 
 PRIVATE, PUBLIC = 0o600, 0o644
 """The modes of files that only their owner can read, and that everyone can."""
@@ -34,9 +34,9 @@ def replacing(file: Path, *, mode: int = PRIVATE, owner: tuple[int, int] | None 
             if owner is not None:
                 os.fchown(descriptor, *owner)
             if mode != PRIVATE:  # Some file systems for backups, such as FAT, refuse every change.
-                os.fchmod(descriptor, mode)
-            sync(descriptor)
-        os.replace(temporary, file)
+                set_file_mode(descriptor, mode)
+            sync_file(descriptor)
+        move_file(temporary, file)
     except BaseException:
         with suppress(OSError):
             os.unlink(temporary)

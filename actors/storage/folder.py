@@ -13,8 +13,8 @@ DATA/
 
 from __future__ import annotations
 
-import fcntl
 import os
+import shutil
 from collections.abc import Callable
 from contextlib import suppress
 from hashlib import blake2s
@@ -30,13 +30,14 @@ from urllib.parse import quote
 import msgspec
 
 from ..messages import ClusterSpec, NodeSpec
+from ..portable.files import lock_file, sync_folder
+from ..portable.machine import process_exists
 from ..raft.core import Restored
 from ..system.forked import tell_if_forked
 from .base import MEND_NODE, StorageBroken, StorageDamaged
 from .checked_file import broken, read_checked, write_checked
 from .durable_files import PUBLIC, make_folder, replace_file
 from .sqlite import OLDEST_SQLITE, SqliteStorage, read_incarnation, read_key
-from .syncing import sync_folder
 
 if TYPE_CHECKING:
     from .encryption import Cipher
@@ -261,13 +262,8 @@ class FolderInUse(StorageBroken):
 
 def _holder(owner: str) -> str:
     """Who has the lock, from the process ID in its file."""
-    if owner.isdigit():
-        try:
-            os.kill(int(owner), 0)
-        except ProcessLookupError:
-            return f"started by process {owner}, which has ended"
-        except OSError:  # It runs, but belongs to another user.
-            pass
+    if owner.isdigit() and not process_exists(int(owner)):
+        return f"started by process {owner}, which has ended"
     return f"process {owner or 'unknown'}"
 
 
@@ -302,7 +298,7 @@ class DataFolder:
                 "DATA_DIR, or start with --ephemeral to store no data"
             ) from None
         try:
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock_file(handle)
         except OSError:
             owner = os.read(handle, 32).decode(errors="replace").strip()
             os.close(handle)
@@ -342,10 +338,10 @@ class DataFolder:
         be read."""
         try:
             folders = [one.path for one in os.scandir(self.path) if one.is_dir() and not one.name.startswith(".")]
-            disk = os.statvfs(self.path)
+            disk = shutil.disk_usage(self.path)
         except OSError:
             return None
-        return sum([_size(folder) for folder in folders]), disk.f_bavail * disk.f_frsize
+        return sum([_size(folder) for folder in folders]), disk.free
 
 
 def _is_note(path: Path) -> bool:

@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 
+from ..portable.files import sync_folder
 from ..raft.core import Restored
 from ..raft.events import HardState, Persist, Snapshot
 from ..raft.membership import InvalidMembership, Membership
 from .base import MEND_NODE, StorageBroken, StorageDamaged, joined, membership_before
 from .disk_space import disk_of
-from .syncing import SYNC_DRIVE, sync_folder
 from .wal import check_wal
 
 if TYPE_CHECKING:
@@ -43,6 +43,8 @@ LAST_FORMAT = 999
 APPLICATION = 0x52594152
 """Identifies the file (SQLite's application_id)."""
 
+SYNC_DRIVE = "PRAGMA fullfsync = ON"
+"""Makes SQLite empty the drive's cache on macOS. Other systems always do."""
 OLDEST_SQLITE = (3, 26, 0)
 """Older versions are rejected, because they were not tested."""
 

@@ -27,4 +27,5 @@ def _tell() -> None:
         one.forked()
 
 
-os.register_at_fork(after_in_child=_tell)
+if hasattr(os, "register_at_fork"):  # Windows cannot fork.
+    os.register_at_fork(after_in_child=_tell)

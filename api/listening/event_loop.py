@@ -10,7 +10,6 @@ Waitress asks all connections what they wait for before each wait, and is woken 
 
 from __future__ import annotations
 
-import select
 import socket
 from collections import deque
 from collections.abc import Callable
@@ -23,11 +22,6 @@ from waitress import wasyncore  # type: ignore[import-untyped]
 
 CHECK_ALL_S = 1.0
 """How often all connections are asked what they wait for, because waitress marks idle ones to be closed."""
-POLL_FLAGS = {
-    EVENT_READ: select.POLLIN,
-    EVENT_WRITE: select.POLLOUT,
-    EVENT_READ | EVENT_WRITE: select.POLLIN | select.POLLOUT,
-}
 
 
 class Loop(dict[int, Any]):
@@ -102,7 +96,7 @@ class Loop(dict[int, Any]):
     def _handle(self, fd: int, thing: Any, events: int) -> None:
         needs = _needs(thing)
         if events & needs:
-            wasyncore.readwrite(thing, POLL_FLAGS[events & needs])
+            _dispatch_events(thing, events & needs)
         else:
             self._watch(fd, thing, needs)
             if thing.accepting:
@@ -165,6 +159,20 @@ class _Wakeup:
         with self._lock:
             self._sender.close()
             self.receiver.close()
+
+
+def _dispatch_events(thing: Any, events: int) -> None:
+    """Let a port or a connection read and write. Waitress's function for this needs `poll`, which Windows lacks."""
+    try:
+        if events & EVENT_READ:
+            thing.handle_read_event()
+        if events & EVENT_WRITE:
+            thing.handle_write_event()
+    except Exception as error:
+        if isinstance(error, OSError) and error.errno in wasyncore._DISCONNECTED:
+            thing.handle_close()
+        else:
+            thing.handle_error()
 
 
 def _needs(thing: Any) -> int:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from raftyard.actors.portable.machine import user_id
 from raftyard.server.settings import Settings, load
 
 from ..installed_paths import DATA, SETTINGS
@@ -32,7 +33,7 @@ def settings_for(data: Path | None, *, must_exist: bool = True) -> Settings:
 
 def become_owner_of(folder: Path) -> None:
     """Continue as the user of the installed server if this is its data, so that it can use the files written here."""
-    if os.geteuid() == 0 and is_installed_data(folder) and folder.exists():
+    if user_id() == 0 and is_installed_data(folder) and folder.exists():
         found = folder.stat()
         os.setgroups([])
         os.setgid(found.st_gid)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import select
 import shutil
 import signal
 import sys
@@ -15,12 +14,15 @@ from types import FrameType
 import click
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.portable.signals import SIGNAL_NUMBERS, existing_signals
+from raftyard.actors.portable.terminals import single_keys, wait_for_input
 
 from ..stop_signals import Stopped
 from .channels import MOST_SENT, Channel
 
 _STDIN, _STDOUT, _STDERR = 0, 1, 2
-_FORWARDED = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
+_FORWARDED = existing_signals("SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT")
+_RESIZED = existing_signals("SIGWINCH")
 
 
 def attach(channel: Channel, *, has_input: bool, has_terminal: bool) -> int:
@@ -37,7 +39,7 @@ def attach(channel: Channel, *, has_input: bool, has_terminal: bool) -> int:
     except BrokenPipeError:
         # Whoever has read the output has ended, such as `head`.
         os.dup2(os.open(os.devnull, os.O_WRONLY), _STDOUT)
-        return 128 + signal.SIGPIPE
+        return 128 + SIGNAL_NUMBERS["SIGPIPE"]
     finally:
         channel.close()
 
@@ -81,7 +83,7 @@ def _read_input() -> bytes:
     """What is there, as far as it fits into one request. Empty at the end."""
     data = b""
     with suppress(OSError):  # A terminal that was closed.
-        while len(data) < MOST_SENT and (not data or select.select([_STDIN], [], [], 0)[0]):
+        while len(data) < MOST_SENT and (not data or wait_for_input(_STDIN, 0)):
             more = os.read(_STDIN, MOST_SENT - len(data))
             if not more:
                 break
@@ -94,26 +96,23 @@ def _follow_size(channel: Channel) -> None:
         rows, columns = size()
         Thread(target=channel.control, kwargs={"rows": rows, "columns": columns}, daemon=True).start()
 
-    signal.signal(signal.SIGWINCH, changed)
+    for number in _RESIZED:
+        signal.signal(number, changed)
 
 
 @contextmanager
 def _raw_terminal() -> Iterator[None]:
     """Every key is passed on, such as Ctrl-C. Afterwards, the terminal is as before, whatever happens."""
-    import termios
-    import tty
 
     def stop(number: int, frame: FrameType | None) -> None:
         raise Stopped(number)
 
-    before = termios.tcgetattr(_STDIN)
     handlers = {number: signal.signal(number, stop) for number in _FORWARDED}
     try:
-        tty.setraw(_STDIN, termios.TCSADRAIN)  # What was typed before is passed on, too.
-        yield
+        with single_keys(_STDIN, is_raw=True):
+            yield
     finally:
-        termios.tcsetattr(_STDIN, termios.TCSADRAIN, before)
-        for number, handler in (*handlers.items(), (signal.SIGWINCH, signal.SIG_DFL)):
+        for number, handler in (handlers | dict.fromkeys(_RESIZED, signal.SIG_DFL)).items():
             signal.signal(number, handler)
 
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from raftyard.actors.portable.machine import IS_WINDOWS
 from raftyard.actors.problems.words import counted
 from raftyard.server.user_engine import user_engine
 
@@ -32,6 +33,8 @@ def replicas() -> None:
     They keep running while the server is down. To stop them permanently, remove their services. If the server will
     not be started again, use `raftyard replicas remove`.
     """
+    if IS_WINDOWS:
+        raise Failed("real replicas need Linux, so this machine has none; run this on your server")
 
 
 @replicas.command("list")

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 import click
 
+from raftyard.actors.portable.signals import children_ignore_ctrl_c
 from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Failed, Invalid
@@ -271,13 +272,10 @@ def _processes(many: int) -> Iterator[Any]:
     pool = ProcessPoolExecutor(many, mp_context=multiprocessing.get_context("spawn"))
     try:
         # A terminal sends Ctrl-C to all processes of the command, but only this one should handle it and end the
-        # others. They are therefore started while the signal is blocked, and inherit that.
-        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
-        try:
+        # others.
+        with children_ignore_ctrl_c():
             for _ in range(many):
                 pool.submit(int)
-        finally:
-            signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
         yield pool
     finally:
         pool.shutdown(wait=False, cancel_futures=True)

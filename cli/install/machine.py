@@ -6,13 +6,12 @@ import os
 import shutil
 import time
 from contextlib import suppress
-from grp import getgrnam
 from importlib.resources import files
 from pathlib import Path
-from pwd import getpwnam
 from string import Template
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.portable.machine import IS_LINUX
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
 
 from ..client.installed_server import installed_client
@@ -38,6 +37,8 @@ ExecStartPost=/bin/chmod 0711 /run/podman
 
 def check_machine(command: str) -> None:
     """Raises Failed if this machine cannot have a service, or only another user may install it."""
+    if not IS_LINUX:
+        raise Failed(f"`raftyard {command}` needs Linux; run it on your server")
     if not SYSTEMD.is_dir():
         raise Failed(
             "this machine does not use systemd, which starts an installed server; have another program start "
@@ -49,6 +50,9 @@ def check_machine(command: str) -> None:
 
 def create_user() -> None:
     """The user of the server, who may use the container engine."""
+    from grp import getgrnam  # Imported here, because Windows also loads this module for --help.
+    from pwd import getpwnam
+
     try:
         getpwnam(USER)
     except KeyError:

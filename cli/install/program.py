@@ -13,12 +13,11 @@ from hashlib import sha256
 from importlib.metadata import version
 from importlib.resources import files
 from pathlib import Path
-from pwd import getpwnam
 from tempfile import TemporaryDirectory
 
 import click
 
-from raftyard.actors.storage.syncing import sync_folder
+from raftyard.actors.portable.files import sync_folder
 
 from ..errors import Failed
 from ..installed_paths import COMMAND, CURRENT, PROGRAMS
@@ -62,6 +61,8 @@ def make_program() -> str:
 
 def _python() -> Path:
     """A Python that all users can run."""
+    from pwd import getpwnam  # Imported here, because Windows also loads this module for --help.
+
     own = Path(sys.base_prefix, "bin", f"python{sys.version_info[0]}.{sys.version_info[1]}")
     nobody = getpwnam("nobody")
     for python in (own, Path("/usr/bin/python3")):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import select
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -13,6 +12,7 @@ from contextlib import contextmanager
 import click
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.portable.terminals import single_keys, wait_for_input
 
 from .printing import terminal_size
 
@@ -53,7 +53,7 @@ def interruptible(message: str = "") -> Iterator[None]:
 
 def _draw(render: Callable[[int], list[str]], lines: list[str], interval_s: float) -> None:
     first = 0
-    with _other_screen(), _keys() as keys_within:
+    with _keys() as keys_within, _other_screen():
         while True:
             width, height = terminal_size()
             page = max(1, height - 1)
@@ -108,19 +108,12 @@ def _other_screen() -> Iterator[None]:
 @contextmanager
 def _keys() -> Iterator[Callable[[float], list[str]]]:
     """A function that waits for keys for this many seconds, without Enter. Special keys are escape sequences."""
-    import termios
-    import tty
-
-    before = termios.tcgetattr(sys.stdin)
-    tty.setcbreak(sys.stdin)
 
     def keys_within(seconds: float) -> list[str]:
-        if not select.select([sys.stdin], [], [], seconds)[0]:
+        if not wait_for_input(sys.stdin.fileno(), seconds):
             return []
         # Not sys.stdin.read: select does not see what that has buffered.
         return _KEY.findall(os.read(sys.stdin.fileno(), 1024).decode(errors="replace"))
 
-    try:
+    with single_keys(sys.stdin.fileno(), is_raw=False):
         yield keys_within
-    finally:
-        termios.tcsetattr(sys.stdin, termios.TCSADRAIN, before)

@@ -10,6 +10,8 @@ import warnings
 from collections.abc import Callable
 from typing import Any, cast
 
+from raftyard.actors.portable.machine import IS_LINUX
+
 RELEASE_S = 10.0
 _M_ARENA_MAX = -8
 
@@ -33,4 +35,4 @@ def release() -> None:
 
 def _of_libc(name: str) -> Callable[..., object]:
     """A function of the GNU C library. With other libraries, it does nothing."""
-    return getattr(ctypes.CDLL(None), name, lambda *_: None)
+    return getattr(ctypes.CDLL(None) if IS_LINUX else None, name, lambda *_: None)

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from raftyard.actors.messages import NodeSpec
+from raftyard.actors.portable.sockets import raise_open_file_limit
 from raftyard.api.formats.addresses import canonical_host, in_url
 from raftyard.api.interface import EventLog
 from raftyard.api.security import is_loopback
@@ -27,7 +28,6 @@ from raftyard.server.settings import Settings, page_mode
 
 from ..stop_signals import StopRequest
 from . import memory
-from .open_files import raise_open_files
 from .output import WithoutFirstElection, print_line, prints_to_journal
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ def serve(settings: Settings, order: Found | Join | None = None) -> None:
     if sys.stdout.isatty() and sys.stderr.isatty():
         for handler in logging.getLogger().handlers:
             handler.addFilter(WithoutFirstElection())
-    raise_open_files()
+    raise_open_file_limit()
     if settings.clock == "virtual":
         if order is not None:
             raise CannotStart("simulated time has no other hosts; use --clock live")

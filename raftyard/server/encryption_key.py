@@ -8,10 +8,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from raftyard.actors.portable.files import sync_folder
+from raftyard.actors.portable.machine import user_id
 from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.durable_files import make_folder, replace_file
 from raftyard.actors.storage.folder import DataFolder
-from raftyard.actors.storage.syncing import sync_folder
 from raftyard.actors.storage.text_files import read_text
 
 from .errors import KeyUnusable
@@ -54,7 +55,7 @@ def add_key(key_file: Path, tell: Tell = log_notice) -> None:
             file = key_file.resolve()  # A link stays one, because the keys may be on another drive on purpose.
             before = file.stat()
             # With sudo, the file keeps its owner, because the server has to read it.
-            owner = None if before.st_uid == os.geteuid() else (before.st_uid, before.st_gid)
+            owner = None if user_id() in (None, before.st_uid) else (before.st_uid, before.st_gid)
             replace_file(file, f"{new_key()}\n{read_text(file)}".encode(), owner=owner)
         else:
             make_folder(fresh.parent, 0o700)

@@ -3,17 +3,16 @@ directory."""
 
 from __future__ import annotations
 
-import fcntl
 import ipaddress
 import socket
 import ssl
-import struct
 from collections.abc import Collection
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from raftyard.actors.portable.machine import interface_addresses
 from raftyard.actors.storage.durable_files import make_folder, replace_file
 from raftyard.actors.system.child_calls import call_without_loading
 from raftyard.api.listening.encrypted_connection import ServerCertificate
@@ -27,7 +26,6 @@ NAMES = "names: "
 certificate."""
 BEGIN, END = datetime(2020, 1, 1, tzinfo=UTC), datetime(2120, 1, 1, tzinfo=UTC)
 """Clients compare the certificate itself. A machine that was off for years, or has a wrong clock, has to work, too."""
-SIOCGIFADDR = 0x8915
 
 
 class CertificateBroken(CannotStart):
@@ -109,7 +107,7 @@ def _created(names: Collection[str], former: str) -> str:
 
 def _names(address: str) -> tuple[str, ...]:
     """Everything that clients may call this server."""
-    own = _machine_addresses() if address in ALL_ADDRESSES else [address]
+    own = interface_addresses() if address in ALL_ADDRESSES else [address]
     host = socket.gethostname().lower()
     return tuple(dict.fromkeys([*own, "localhost", "127.0.0.1", "::1", *([host] if host.isascii() else [])]))
 
@@ -119,15 +117,3 @@ def _is_address(name: str) -> bool:
         ipaddress.ip_address(name)
         return True
     return False
-
-
-def _machine_addresses() -> list[str]:
-    """The IPv4 address of each network interface, as far as the system tells. Clients at other addresses compare the
-    key."""
-    found = []
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
-        for _, name in socket.if_nameindex():
-            with suppress(OSError):
-                asked = fcntl.ioctl(any_socket.fileno(), SIOCGIFADDR, struct.pack("256s", name.encode()[:15]))
-                found.append(socket.inet_ntoa(asked[20:24]))
-    return found

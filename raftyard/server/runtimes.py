@@ -32,6 +32,7 @@ from raftyard.actors.ingress.domains.haproxy_config import WebAddresses
 from raftyard.actors.ingress.domains.issuer import LocalIssuer
 from raftyard.actors.ingress.domains.publisher import Websites
 from raftyard.actors.ingress.ports.proxy_process import OTHER_FAMILY, ProxyProcess
+from raftyard.actors.portable.machine import IS_WINDOWS
 from raftyard.actors.problems.words import counted
 from raftyard.actors.runtimes.containers.access_policy import Policy
 from raftyard.actors.runtimes.interface import EngineAway, EngineRefused, Kind, Runtime
@@ -82,6 +83,8 @@ def open_runtimes(settings: Settings, tell: Tell = log_notice) -> Iterator[Runti
     data = None if settings.data_dir is None else settings.data_dir.resolve()
     if not settings.runtime:
         yield Runtimes()
+    elif IS_WINDOWS:
+        raise EngineRefused("real replicas need Linux; run this in WSL, or use the runtime `simulated`")
     elif data is not None:
         _make_private(data)
         runtimes = _opened(settings, data / FOLDER, ProxyProcess(data, published_at(settings)))

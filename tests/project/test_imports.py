@@ -25,11 +25,11 @@ LAYERS = """
     messages  parsing
     scheduling  standbys
     raft  state  system
-    errors  units  programs
+    errors  units  programs  portable
 """
 HEIGHTS = {name: -line for line, names in enumerate(LAYERS.splitlines()) for name in names.split()}
 # What api/ may use of actors/: the requests that it sends, and what it is answered.
-INTERFACE = ("errors", "messages", "requests", "responses", "rollouts", "units")
+INTERFACE = ("errors", "messages", "portable", "requests", "responses", "rollouts", "units")
 CHANCE = tuple("time datetime random numpy.random secrets uuid threading asyncio multiprocessing".split())
 WORLD = (*CHANCE, *"os sys io socket concurrent subprocess signal pathlib shutil sqlite3 logging".split())
 HANDED = ("orchestrator", "cluster", "node", "link", "leader", "frontdoor", "member", "host", "replicated")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import json
 import os
 import re
@@ -20,6 +19,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from threading import Thread
 from typing import Any, TypeVar
+
+from raftyard.actors.portable.files import lock_file
+from raftyard.actors.portable.sockets import allow_quick_restart
 
 ROOT = Path(__file__).parents[2]
 RUN = ROOT / "run.py"
@@ -157,7 +159,7 @@ def is_ours(base: int) -> bool:
     if base not in OURS:
         file = open(Path(tempfile.gettempdir()) / f"raftyard-tests-{base}.lock", "a")  # noqa: SIM115 - open until the end
         try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock_file(file.fileno())
         except OSError:
             file.close()
             return False
@@ -168,7 +170,7 @@ def is_ours(base: int) -> bool:
 def is_free(port: int) -> bool:
     """Whether nobody listens there, by listening."""
     with socket.socket() as there:
-        there.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        allow_quick_restart(there)
         try:
             there.bind(("127.0.0.1", port))
         except OSError:

@@ -25,6 +25,7 @@ from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 
+from ...portable.machine import process_exists, user_id
 from ...storage.durable_files import replace_file
 from ..daemon import DaemonFolder, detach, spawn, wait_until_ready
 from .haproxy_config import CERTIFICATES, WebAddresses, config_of, control_of
@@ -78,7 +79,7 @@ class HAProxy:
         if not routes:
             self.end()
             return {}
-        config = config_of(self._addresses, routes, is_root=os.geteuid() == 0)
+        config = config_of(self._addresses, routes, is_root=user_id() == 0)
         self._pid = self.pid()
         if self._pid and self._read(_CONFIG) == config:
             refused = self._change_certificates(certificates)
@@ -90,7 +91,7 @@ class HAProxy:
         return self._start_with(config, certificates)
 
     def is_running(self) -> bool:
-        return os.path.exists(f"/proc/{self._pid}")
+        return process_exists(self._pid) if self._pid else False
 
     def end(self) -> bool:
         """End the process, even with open connections. Returns whether there was one."""

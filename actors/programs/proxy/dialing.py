@@ -166,7 +166,8 @@ class _Dial:
     def _connect(self, replica: Replica) -> None:
         dialer = self.dialer
         try:
-            asked = socket.socket(replica.family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+            asked = socket.socket(replica.family, socket.SOCK_STREAM)
+            asked.setblocking(False)
         except OSError as error:
             dialer.loop.say(
                 f"new connections wait connections={dialer.shared.budget.clients}: {error.strerror}"

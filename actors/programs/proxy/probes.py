@@ -72,7 +72,8 @@ class _Target:
         if len(self.open) >= _OPEN_PROBES:
             self.open[0].close()
         try:
-            asked = socket.socket(self.replica.family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+            asked = socket.socket(self.replica.family, socket.SOCK_STREAM)
+            asked.setblocking(False)
         except OSError:
             return  # Too many open files, which is not its fault.
         self._missed += 1

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import os
-import resource
 import signal
 import subprocess
 import sys
@@ -96,6 +95,8 @@ def test_p23_after_a_failed_sync_a_disk_writes_nothing_until_it_is_read_again() 
 def fill_up(path: Path, limit: int) -> None:
     """For a process of its own, whose files may not grow beyond the limit: prints what was saved, and what was said."""
     signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+    import resource
+
     resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit))
     storage = SqliteStorage(path, "0", "a", FRESH)
     storage.load()

@@ -1,0 +1,90 @@
+"""Locks, syncs and replaces files."""
+
+from __future__ import annotations
+
+import os
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+if sys.platform == "win32":
+    import _winapi
+    import msvcrt
+    import time
+
+    _LOCKED_BYTE = 1 << 30
+    """Others cannot read a locked range, so it lies beyond the content, which names the lock's owner."""
+    _FILE_SHARE_ALL, _FILE_FLAG_BACKUP_SEMANTICS = 7, 0x02000000
+    _RETRY_PAUSES_S = (0.001, 0.01, 0.05, 0.2, 0.5)
+
+    def lock_file(file: int) -> None:
+        os.lseek(file, _LOCKED_BYTE, os.SEEK_SET)
+        try:
+            msvcrt.locking(file, msvcrt.LK_NBLCK, 1)
+        finally:
+            os.lseek(file, 0, os.SEEK_SET)
+
+    def sync_file(file: int) -> None:
+        os.fsync(file)  # FlushFileBuffers, which includes the drive's cache.
+
+    def sync_folder(folder: Path) -> None:
+        # This needs the right to write, and not all file systems support it. SQLite never syncs folders on Windows.
+        with suppress(OSError):
+            access = (_winapi.GENERIC_WRITE, _FILE_SHARE_ALL, 0, _winapi.OPEN_EXISTING, _FILE_FLAG_BACKUP_SEMANTICS, 0)
+            descriptor = msvcrt.open_osfhandle(_winapi.CreateFile(str(folder), *access), os.O_WRONLY)
+            try:
+                os.fsync(descriptor)
+            finally:
+                os.close(descriptor)
+
+    def move_file(source: str, target: Path) -> None:
+        for pause_s in _RETRY_PAUSES_S:
+            with suppress(PermissionError):  # A reader or a virus scanner has one of them open.
+                return os.replace(source, target)
+            time.sleep(pause_s)
+        return os.replace(source, target)
+
+    def set_file_mode(file: int, mode: int) -> None:
+        """Do nothing: a file inherits the permissions of its folder."""
+
+    def allocated_bytes(status: os.stat_result) -> int:
+        return status.st_size
+
+else:
+
+    def lock_file(file: int) -> None:
+        """Lock a file that was just opened, until it is closed or the process ends. Raises OSError if it is locked."""
+        import fcntl
+
+        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    def sync_file(file: int) -> None:
+        """Wait until an open file is durable. Raises OSError."""
+        import fcntl
+
+        # On macOS, `fsync` leaves the data in the drive's cache, which a power failure empties.
+        if (command := getattr(fcntl, "F_FULLFSYNC", None)) is not None:
+            with suppress(OSError):  # Network file systems do not support it.
+                fcntl.fcntl(file, command)
+                return
+        os.fsync(file)
+
+    def sync_folder(folder: Path) -> None:
+        """Make the names of new files durable. Raises OSError."""
+        descriptor = os.open(folder, os.O_RDONLY)
+        try:
+            sync_file(descriptor)
+        finally:
+            os.close(descriptor)
+
+    def move_file(source: str, target: Path) -> None:
+        """Put a file in the place of another, in one step. Raises OSError."""
+        os.replace(source, target)
+
+    def set_file_mode(file: int, mode: int) -> None:
+        """Set the permissions of an open file. Raises OSError."""
+        os.fchmod(file, mode)
+
+    def allocated_bytes(status: os.stat_result) -> int:
+        """Return the space that a file uses on its disk."""
+        return status.st_blocks * 512
