@@ -212,7 +212,7 @@ class Node(Member):
     def look_again(self, *, is_news: bool = True) -> None:
         """Request a round of the control loop. Several requests result in a single round. News also ends its rest."""
         if is_news and self.loop is not None:
-            self.loop.wake()
+            self.loop.term.ticks.wake()
         if not self._reconcile_sent:
             self._reconcile_sent = True
             self.to_self(_Reconcile())
@@ -229,17 +229,17 @@ class Node(Member):
         self.look_again()
 
     def _tick(self, tick: ControlTick) -> None:
-        if self.loop is not None and self.loop.term == tick.term:
+        if self.loop is not None and self.loop.term.number == tick.term:
             self.loop.tick()
 
     def _beat(self, beat: ControlBeat) -> None:
-        if self.loop is not None and self.loop.term == beat.term:
-            self.loop.beat(beat.start)
+        if self.loop is not None and self.loop.term.number == beat.term:
+            self.loop.controllers.heartbeats.send_beats(beat.start)
 
     def on_accepted(self, accepted: tuple[Accepted, ...]) -> None:
         if self.loop is not None:
             for one in accepted:
-                self.loop.accepted(one)
+                self.loop.on_accepted(one)
 
     def on_refused(self, refusal: Refused) -> None:
         asked = self._handing_over.pop(refusal.ref, None)
@@ -247,7 +247,7 @@ class Node(Member):
             ref, reply_to = asked
             self.context.send(reply_to, NodeAnswer(ref=ref, node=self.node, error=refusal.reason))
         if self.loop is not None:
-            self.loop.refused(refusal)
+            self.loop.on_refused(refusal)
 
     # -- applying --------------------------------------------------------------------------------------------
 
@@ -257,19 +257,19 @@ class Node(Member):
         outcome, self._cluster_machine.outcome = self._cluster_machine.outcome, None
         if self.loop is None:
             return
-        if outcome is not None:
-            self.loop.applied(outcome)
+        if outcome is not None and outcome.queue and (call := outcome.call) and call.executed_index is not None:
+            self._tell_finished((call.id, *call.absorbed))
         if self._looked_index == index - 1 and (outcome is None or outcome.changed_nothing):
             self._looked_index = index
 
     def on_slice_applied(self) -> None:
         if self.loop is not None:
-            if self.applied >= self.loop.first_index:
+            if self.loop.term.is_caught_up:
                 self._events.report_new()
             if self._looked_index != self.applied or self.loop.has_proposed:
                 self.look_again()
 
-    def tell_finished(self, calls: tuple[str, ...]) -> None:
+    def _tell_finished(self, calls: tuple[str, ...]) -> None:
         """Inform the front door, for clients that wait."""
         newest = self.answer_to(CALL.about, calls[0])
         for front_door in self._front_doors():

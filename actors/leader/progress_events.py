@@ -2,25 +2,21 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ..messages import ServicesWait
 from ..units import NS_PER_S
-
-if TYPE_CHECKING:
-    from .leading_node import LeadingNode
+from .controller import Controller
+from .term import Term
 
 EVERY_NS = NS_PER_S
-REASONS_AT_ONCE = 20
+MAX_REASONS = 20
 """Determining a reason examines all nodes. Further services are reported a second later."""
 
 
-class ProgressEvents:
-    """For a leader in one term. `tick` is called more often than events are created."""
+class ProgressEvents(Controller):
+    """Reports each kind of progress at most once per second."""
 
-    def __init__(self, leader: LeadingNode, term: int) -> None:
-        self._leader = leader
-        self._term = term
+    def __init__(self, term: Term) -> None:
+        super().__init__(term)
         self._committed = 0
         self._committed_ns = self._looked_ns = -EVERY_NS
         self._waited: frozenset[str] = frozenset()
@@ -28,28 +24,27 @@ class ProgressEvents:
         self._reported: dict[str, None] = {}
         self._has_reported = False
 
-    def tick(self, now_ms: int) -> None:
-        """`now_ms` is the time on the cluster clock."""
-        now_ns, raft = self._leader.context.now_ns(), self._leader.raft
+    def tick(self) -> None:
+        now_ns, raft = self.leader.context.now_ns(), self.leader.raft
         if raft.commit_index > self._committed and now_ns - self._committed_ns >= EVERY_NS:
             self._committed, self._committed_ns = raft.commit_index, now_ns
-            self._leader.context.emit(
+            self.leader.context.emit(
                 "committed",
-                cluster=self._leader.cluster,
-                node=self._leader.node,
-                term=self._term,
+                cluster=self.leader.cluster,
+                node=self.leader.node,
+                term=self.term.number,
                 index=raft.commit_index,
             )
         if now_ns - self._looked_ns >= EVERY_NS and raft.has_committed_own_term:
             self._looked_ns = now_ns
-            self._look_who_waits(now_ms)
+            self._report_waiting_services(self.term.shown_ms())
 
-    def _look_who_waits(self, now_ms: int) -> None:
-        state = self._leader.state
+    def _report_waiting_services(self, now_ms: int) -> None:
+        state = self.leader.state
         names = state.waiting()
         waiting, waited = frozenset(names), self._waited
         self._waited = waiting
-        new = [name for name in names if name in waited and name not in self._reported][:REASONS_AT_ONCE]
+        new = [name for name in names if name in waited and name not in self._reported][:MAX_REASONS]
         began = [pending for name in new if (pending := state.pending_of(name, now_ms)) is not None]
         ended = tuple([name for name in self._reported if name not in waiting])
         if not began and not ended and self._has_reported:
@@ -59,10 +54,10 @@ class ProgressEvents:
         for name in ended:
             del self._reported[name]
         message = ServicesWait(
-            term=self._term,
+            term=self.term.number,
             began=tuple([(pending.service, pending.waiting, pending.reason) for pending in began]),
             ended=ended,
             all=None if self._has_reported else names,
         )
         self._has_reported = True
-        self._leader.tell_front_doors(message)
+        self.leader.tell_front_doors(message)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from ..messages import Message
 from ..system import Context, Timer
 from ..units import NS_PER_MS
-from .liveness import TICK_MS
 
-AT_REST = 10
+TICK_MS = 100
+TICKS_PER_S = 10
 """At rest, only every tenth tick takes place. Whatever is done once per second happens in these."""
 _CALM = 20
 """The number of ticks after the last news before any is left out."""
@@ -21,11 +21,13 @@ class ControlTick(Message, frozen=True, kw_only=True, gc=False):
 
 
 class Ticks:
-    """Those of one term."""
+    """The ticks of one term."""
 
     def __init__(self, context: Context, term: int) -> None:
         self.count = 0
         """Includes the ticks that were left out."""
+        self.passed = 0
+        """How far the last tick has advanced the count."""
         self._context = context
         self._message = ControlTick(term=term)
         self._timer: Timer | None = None
@@ -34,10 +36,15 @@ class Ticks:
         """How far the next tick advances the count."""
         self._woken = 0
 
-    def passed(self) -> int:
-        """A tick has arrived. Returns for how many it stands."""
+    def count_tick(self) -> None:
+        """Count a tick that has arrived, and the ticks that were left out before it."""
         self.count += self._step
-        return self._step
+        self.passed = self._step
+
+    @property
+    def is_full_second(self) -> bool:
+        """Whether this is the tick for work that is done once per second."""
+        return self.count % TICKS_PER_S == 0
 
     @property
     def is_calm(self) -> bool:
@@ -46,12 +53,12 @@ class Ticks:
 
     def wait(self, *, is_at_rest: bool = False) -> None:
         """Set the timer for the next tick."""
-        self._step = AT_REST - self.count % AT_REST if is_at_rest else 1
+        self._step = TICKS_PER_S - self.count % TICKS_PER_S if is_at_rest else 1
         self._set_ns = self._context.now_ns()
         self._timer = self._context.after_ns(self._step * _TICK_NS, self._message)
 
     def wake(self) -> None:
-        """There is news. The next tick arrives when it would have without a rest."""
+        """End a rest because there is news. The next tick arrives when it would have without a rest."""
         self._woken = self.count
         if self._step == 1 or self._timer is None:
             return

@@ -89,8 +89,8 @@ class AgentRelay:
             leader, term = self.assigner
             if term == message.term:
                 self._node.send_to_node(leader, msgspec.structs.replace(message, node=self._node.node))
-        elif self._node.loop is not None and message.term == self._node.loop.term:
-            self._node.loop.usage.reported(message)
+        elif self._node.loop is not None and message.term == self._node.loop.term.number:
+            self._node.loop.controllers.usage.on_usage_report(message)
 
     def _members_reported(self, message: MembersReport) -> None:
         """The same for the members of databases with standbys."""
@@ -98,8 +98,8 @@ class AgentRelay:
             leader, term = self.assigner
             if leader:
                 self._node.send_to_node(leader, msgspec.structs.replace(message, term=term))
-        elif self._node.loop is not None and message.term == self._node.loop.term:
-            self._node.loop.standbys.reported(message)
+        elif self._node.loop is not None and message.term == self._node.loop.term.number:
+            self._node.loop.controllers.standbys.on_members_report(message)
 
     def _follows(self, leader: str, term: int) -> bool:
         """Whether a leader's message is valid. A leader with an older term than the highest known one has been
@@ -129,9 +129,9 @@ class AgentRelay:
             self._node.send_to_node(leader, report)
 
     def _beat_answered(self, message: BeatReply) -> None:
-        if self._node.loop is not None and message.term == self._node.loop.term:
-            self._node.loop.answered(message)
+        if self._node.loop is not None and message.term == self._node.loop.term.number:
+            self._node.loop.controllers.heartbeats.on_beat_reply(message)
 
     def _reported(self, message: Report) -> None:
-        if self._node.loop is not None and message.term == self._node.loop.term:
-            self._node.loop.reported(message)
+        if self._node.loop is not None and message.term == self._node.loop.term.number:
+            self._node.loop.on_report(message)

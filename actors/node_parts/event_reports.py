@@ -41,7 +41,7 @@ class EventReports:
         for happening in unreported.since(after):
             shown = self._with_votes(spelled_out(happening, records))
             self._node.tell_front_doors(
-                EventReport(node=self._node.node, term=self._node.loop.term, happening=shown, is_again=is_again)
+                EventReport(node=self._node.node, term=self._node.loop.term.number, happening=shown, is_again=is_again)
             )
         self.reported_index = unreported.last
 
@@ -63,4 +63,4 @@ class EventReports:
 
     def _acknowledged(self, message: EventsAcknowledged) -> None:
         if self._node.loop is not None:
-            self._node.loop.events_logged(message.index)
+            self._node.loop.on_events_logged(message.index)

@@ -86,10 +86,10 @@ class NodeViews:
         if question.with_log:
             value["log"] = self._log(question.log, question.last)
         if question.with_services:
-            now_ms = None if node.loop is None else node.loop.shown_ms()
+            now_ms = None if node.loop is None else node.loop.term.shown_ms()
             value["services"] = self._shown_services.views(node.state, node.address_of, node.cluster, now_ms)
             if node.loop is not None:
-                node.loop.usage.show_in(value["services"])
+                node.loop.controllers.usage.show_in(value["services"])
                 show_standbys(value["services"], node.state, node.loop)
         if question.with_members:
             value |= self._members()

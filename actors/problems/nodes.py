@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from ..responses import ProblemView
 from ..state.machine import ClusterState
 from ..state.tables.nodes import NodeTable
+from ..state.tables.volumes import VolumeTable
 from .headline import Activity, what_runs
 from .kinds import problem
 from .words import some
@@ -38,12 +39,12 @@ def node_problems(
 
 def silence_problems(state: ClusterState, silent: tuple[str, ...], grace_s: int) -> Iterator[ProblemView]:
     """silent: nodes that do not answer, and count as down after `grace_s`."""
-    table = state.node_table()
+    table, volume_table = state.node_table(), state.volume_table()
     volumes = tuple(
         [
             name
-            for name in table.volumes
-            if any(_are_silent(table, engines, silent) for engines in _places(table, name))
+            for name in volume_table.places
+            if any(_are_silent(table, engines, silent) for engines in _places(volume_table, name))
         ]
     )
     yield problem(
@@ -55,10 +56,12 @@ def silence_problems(state: ClusterState, silent: tuple[str, ...], grace_s: int)
     )
 
 
-def _places(table: NodeTable, volume: str) -> list[tuple[str, ...]]:
+def _places(volumes: VolumeTable, volume: str) -> list[tuple[str, ...]]:
     """The engines to which replicas with this volume are bound. Each member of a database has its own."""
-    database = table.database_with(volume)
-    return [table.engines_with(volume)] if database is None else [(one,) for one in database.engines if one is not None]
+    database = volumes.databases.with_volume(volume)
+    if database is None:
+        return [volumes.engines_with(volume)]
+    return [(one,) for one in database.engines if one is not None]
 
 
 def _are_silent(table: NodeTable, engines: tuple[str, ...], silent: Collection[str]) -> bool:

@@ -118,7 +118,7 @@ class Inside:
     def usage(self, service: str) -> dict[str, float]:
         """The mean usage of a service's replicas by metric, as last reported to the leader."""
         node = None if self.leader is None else self.member(self.leader)
-        used = None if node is None or node.loop is None else node.loop.usage.of_service(service)
+        used = None if node is None or node.loop is None else node.loop.controllers.usage.of_service(service)
         return {} if used is None else used.means
 
     def happened(self, kind: str) -> int:

@@ -220,9 +220,9 @@ class _Preemption:
 
     def _may_go(self) -> Ints:
         """int64[nodes]: how many more replicas each node could take, regardless of room."""
-        table, spec = self.state.node_table(), self.target.spec
+        table, volume_table, spec = self.state.node_table(), self.state.volume_table(), self.target.spec
         volumes = volumes_in(spec.placement)
-        may = (table.open | table.staying(volumes)) & table.suitable(spec) & table.with_all(volumes)
+        may = (table.open | volume_table.staying(volumes)) & table.suitable(spec) & volume_table.with_all(volumes)
         most = np.where(may, MOST_AT_ONCE, 0)
         return within_limit(spec.where, most, self._held)
 

@@ -30,4 +30,4 @@ def next_to_move(state: ClusterState, database: Database) -> int | None:
     if not standbys:
         return None
     has_room = nodes.room().fits(state.service_table().known(database.service).needs) > 0
-    return standbys[0] if (free_places(nodes, database) & ~unsuitable & has_room).any() else None
+    return standbys[0] if (free_places(state.volume_table(), database) & ~unsuitable & has_room).any() else None

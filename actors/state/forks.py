@@ -13,10 +13,12 @@ from .machine import ClusterState
 from .snapshots import LARGE
 from .tables.call_queue import CallQueue
 from .tables.cluster_tables import ClusterTables
+from .tables.databases import DatabaseTable
 from .tables.nodes import NodeTable
 from .tables.services import ServiceTable
 from .tables.tasks import TaskTable
 from .tables.unreported_events import UnreportedEvents
+from .tables.volumes import VolumeTable
 from .values.slices import finished
 from .values.task_states import TaskState
 
@@ -45,12 +47,16 @@ def fork_slices(state: ClusterState) -> Generator[None, None, ClusterState]:
                 own: Any = tasks
             case NodeTable():
                 own = _nodes(value)
-                own.awaits_answers = False
+            case DatabaseTable():
+                own = DatabaseTable(value)
+            case VolumeTable():
+                continue  # It refers to the copies of other tables.
             case ServiceTable():
                 own = ServiceTable(tuple([copy.copy(one) for one in value.all.values()]), value.next_number)
             case _:
                 own = _own(value)
         setattr(made._tables, name, own)
+    made._tables.volumes = _copy_volumes(before.volumes, made._tables)
     made._queue = CallQueue(tuple([copy.copy(call) for call in state._queue.unfinished()]))
     made.unreported = UnreportedEvents()
     return made
@@ -85,6 +91,15 @@ def _nodes(before: NodeTable) -> NodeTable:
     made = copy.copy(before)
     for name, value in vars(before).items():
         setattr(made, name, dict(value) if name in _CACHES else _own(value))
+    return made
+
+
+def _copy_volumes(before: VolumeTable, tables: ClusterTables) -> VolumeTable:
+    made = VolumeTable(tables.nodes, tables.databases)
+    for name, value in vars(before).items():
+        if name not in ("nodes", "databases"):
+            setattr(made, name, _own(value))
+    made.awaits_answers = False
     return made
 
 

@@ -24,7 +24,7 @@ def keep_one_host(
     """Forget all hosts, so that they have no access, and return the nodes that remain: those on the host of the first
     one. Others begin anew with the hosts that will join. The nodes of a nested cluster are these `replicas` of its
     service, which may be new. Of further clusters, only `clusters` are kept."""
-    nodes = state._tables.nodes
+    nodes, volumes = state._tables.nodes, state._tables.volumes
     first = nodes.present()[0].host_id
     kept = [spec.name for spec in replicas] or [one.name for one in nodes.present() if one.host_id == first]
     changes: list[Command] = [spec for spec in replicas if state.node(spec.name) is None]
@@ -37,28 +37,28 @@ def keep_one_host(
         state._tables.set_node(msgspec.structs.replace(record, host_id="", incarnation=0))
     # Their data is not in the backup. As for a new service, it will be where the first replica starts, unless there are
     # backups of it, which have to be restored first.
-    backed_up = {one.volume for one in state.volumes.backed_up()} & nodes.volumes.keys()
+    backed_up = {one.volume for one in state.volumes.backed_up()} & volumes.places.keys()
     # What moves have left here may be incomplete, old, or by now the newest data. A user decides whether to continue
     # with it.
-    left = {name: None for engine, name in nodes.moving.leftovers if engine == first}
-    nodes.moving = MovingVolumes(
+    left = {name: None for engine, name in volumes.moving.leftovers if engine == first}
+    volumes.moving = MovingVolumes(
         leftovers=tuple(
             [
                 msgspec.structs.replace(one, engine="", is_kept=True)
-                for one in nodes.moving.leftovers.values()
+                for one in volumes.moving.leftovers.values()
                 if one.engine == first
             ]
         )
     )
     lost = sorted(backed_up | left.keys())
-    nodes.volumes = {name: Volume(name=name, engines=(LOST,), is_used=True) for name in lost}
+    volumes.places = {name: Volume(name=name, engines=(LOST,), is_used=True) for name in lost}
     state._tables.give_up(tasks_with(state._tables, *lost).desired())
     state._tables.backups = {
         name: _to_be_listed(record, state.rules) for name, record in state._tables.backups.items()
     }
-    nodes.found.clear()
-    nodes.directories.clear()
-    nodes.without_data = find_waiting(state._tables)
+    volumes.found.clear()
+    volumes.directories.clear()
+    volumes.without_data = find_waiting(state._tables)
     state.hosts = Hosts()
     for id, cluster in state._clusters.items():
         here = tuple([msgspec.structs.replace(node, host_id="") for node in cluster.nodes])

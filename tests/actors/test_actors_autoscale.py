@@ -101,7 +101,7 @@ def test_usage_reports_create_no_log_entries_and_are_forgotten_with_their_replic
     before = yard.node(yard.leader()).raft.last_index
     yard.run(60)
     assert yard.node(yard.leader()).raft.last_index == before
-    usage = yard.node(yard.leader()).loop.usage
+    usage = yard.node(yard.leader()).loop.controllers.usage
     assert (len(usage._by_node), len(usage._sums)) == (5, 1)
     put(yard, replicas=1)
     yard.run(60)
@@ -115,7 +115,7 @@ def test_a_cluster_where_nothing_is_measured_asks_nobody_for_it(yard: Yard):
     yard.system.observers.append(lambda name, message: isinstance(message, UsageReport) and asked.append(name))
     put(yard, replicas=5)
     yard.run(60)
-    assert not asked and yard.node(yard.leader()).loop.usage.round == 0
+    assert not asked and yard.node(yard.leader()).loop.controllers.usage.round == 0
     put(yard, replicas=5, simulate={"usage": {"cpu_milli": 10}})
     yard.run(60)
     assert asked
@@ -157,7 +157,7 @@ def test_replicas_that_begin_to_run_while_they_are_measured_are_not_taken_for_a_
         yard.settle()
         put(yard, replicas=4, autoscale=AUTO, simulate={"demand": {"requests": 200}})
         yard.run(20)
-        usage = yard.node(yard.leader()).loop.usage
+        usage = yard.node(yard.leader()).loop.controllers.usage
         yard.run((usage.began_ns / 1e9 + 15 - yard.now) - before_ms / 1_000)
         patch(yard, replicas=8, simulate={"demand": {"requests": 400}})
         yard.run(40)

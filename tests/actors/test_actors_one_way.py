@@ -51,7 +51,7 @@ def test_a_call_that_cannot_be_planned_fails_and_the_next_one_is_carried_out(mon
             raise ValueError("no plan")
         return reconcile.plan_call(state, call, *more)
 
-    monkeypatch.setattr("raftyard.actors.leader.loop.plan_call", plan_call)
+    monkeypatch.setattr("raftyard.actors.leader.services.planner.plan_call", plan_call)
     with Yard(seed=5) as yard:
         yard.leader()
         assert yard.submit(poison=3)["status"] == "failed"

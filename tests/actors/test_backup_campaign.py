@@ -67,7 +67,7 @@ class BackupStory:
                 yard.later(CancelBackupJob(volume=name))
             case 6:
                 yard.later(MoveVolume(volume=name, node=node))
-            case 7 | 8 if (state := self.state()) and name in state.node_table().without_data:
+            case 7 | 8 if (state := self.state()) and name in state.volume_table().without_data:
                 self.may_start_empty[name] = True
                 yard.later(UseVolume(volume=name, node=node))
             case 9:
@@ -107,7 +107,7 @@ class BackupStory:
     def copies_of(self, name: str) -> list[SimulatedVolume]:
         """Without what a move has left behind once a replica was running with the new copy."""
         if state := self.state():
-            self.discarded = [key for key, one in state.node_table().moving.leftovers.items() if not one.is_kept]
+            self.discarded = [key for key, one in state.volume_table().moving.leftovers.items() if not one.is_kept]
         named = [one.volumes.named for place, one in self.engines.items() if (place, name) not in self.discarded]
         backups = self.repositories.backups.get((REPOSITORY, name), {}).values()
         return [one.copy() for one in (*[volumes[name] for volumes in named if name in volumes], *backups)]

@@ -8,7 +8,7 @@ import pytest
 from convergence import node_for_one_more, why_not_converged
 from yard import Yard
 
-from raftyard.actors.leader import loop as control_loop
+from raftyard.actors.leader.services import planner
 from raftyard.actors.requests import AddNodeRequest, ChangeService, ChangeSettings
 from raftyard.actors.state.values import commands
 from raftyard.actors.state.values.number_runs import PLAN, pack
@@ -29,7 +29,7 @@ def put(yard: Yard, name: str, **spec: Any) -> None:
 def test_the_check_finds_pending_replicas_that_a_node_could_run(small: Yard, monkeypatch: pytest.MonkeyPatch):
     put(small, "web", replicas=14)
     assert why_not_converged(small.state(), small.running()) is None
-    monkeypatch.setattr(control_loop.RepairQueue, "next_plan", lambda *_: (None, False))
+    monkeypatch.setattr(planner.RepairQueue, "next_plan", lambda *_: (None, False))
     small.ask(AddNodeRequest())
     small.run(1.0)
     assert "web waits, and node_3 would take a replica" in str(why_not_converged(small.state(), small.running()))
@@ -41,7 +41,7 @@ def test_the_check_finds_pending_replicas_that_could_preempt_others(small: Yard,
     put(small, "high", replicas=2, priority=90)
     state = small.state()
     assert node_for_one_more(state, state.service("high")) is None
-    monkeypatch.setattr(control_loop, "plan_preemption", lambda *_: None)
+    monkeypatch.setattr(planner, "plan_preemption", lambda *_: None)
     small.ask(ChangeSettings(body={"preemption": True}))
     small.run(1.0)
     assert "high waits, and node_0" in str(why_not_converged(small.state(), small.running()))
@@ -70,7 +70,7 @@ def test_a_plan_that_the_state_refuses_again_and_again_is_proposed_once_a_tick(
     put(small, "web", replicas=3)
     beyond = commands.ServicePlan(service="web", starts=pack([(50, 1, 0)], PLAN))
     wrong = commands.Plan(services=(beyond,))
-    monkeypatch.setattr(control_loop.RepairQueue, "next_plan", lambda *_: (wrong, True))
+    monkeypatch.setattr(planner.RepairQueue, "next_plan", lambda *_: (wrong, True))
     before = small.node(small.leader()).raft.last_index
     small.run(1.0)
     entries = small.node(small.leader()).raft.last_index - before

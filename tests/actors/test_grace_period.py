@@ -9,7 +9,7 @@ import pytest
 from cluster_hosts import ClusterHosts, identity
 
 from raftyard.actors.frontdoor.nodes.changes import ServerRestarts
-from raftyard.actors.leader.liveness import Liveness
+from raftyard.actors.leader.nodes.liveness import Liveness
 from raftyard.actors.requests import (
     ChangeService,
     ChangeSettings,

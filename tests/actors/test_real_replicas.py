@@ -8,7 +8,7 @@ from engine_yard import EngineYard
 
 from raftyard.actors.errors import UnknownService
 from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
-from raftyard.actors.leader.liveness import DOWN_AFTER_MS
+from raftyard.actors.leader.nodes.liveness import DOWN_AFTER_MS
 from raftyard.actors.messages import AgentReport, agent_actor
 from raftyard.actors.replicas.engine import cleanup
 from raftyard.actors.replicas.engine.ports import KNOWN_S

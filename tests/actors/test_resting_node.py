@@ -28,7 +28,7 @@ class Sleeper(Actor):
 
     def on_receive(self, message: Any) -> None:
         if isinstance(message, ControlTick):
-            self._ticks.passed()
+            self._ticks.count_tick()
             self._seen.append((self.context.now_ns() // NS_PER_MS, self._ticks.count))
             self._ticks.wait(is_at_rest=self._ticks.is_calm)
         else:

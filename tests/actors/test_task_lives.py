@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 from yard import Yard
 
-from raftyard.actors.leader.liveness import DOWN_AFTER_MS, TICK_MS, Liveness
-from raftyard.actors.leader.loop import BEAT_EVERY_TICKS
+from raftyard.actors.leader.nodes.heartbeats import BEAT_EVERY_TICKS
+from raftyard.actors.leader.nodes.liveness import DOWN_AFTER_MS, TICK_MS, Liveness
 from raftyard.actors.messages import agent_actor
 from raftyard.actors.raft import RaftConfig
 from raftyard.actors.requests import ChangeService, DescribeService, DescribeTasks, UpdateNodeRequest
@@ -57,7 +57,7 @@ class Listener:
     def says(self, now_ms: int, status: str = "ready") -> str:
         """What the node is now, where its record says otherwise."""
         is_there, is_ready = np.array([True]), np.array([status == "ready"])
-        down, ready = self.liveness.changes(now_ms * MS, is_there, is_ready)
+        down, ready = self.liveness.changed_nodes(now_ms * MS, is_there, is_ready)
         return "down" if down else "ready" if ready else ""
 
 

@@ -51,11 +51,11 @@ class OneHistory:
                     self._machine.apply(index, payload)
 
     def apply(self, index: int, payload: bytes) -> dict[str, Any]:
-        table = self.state.node_table()
-        before, nodes = dict(table.volumes), len(table.present())
+        table, volumes = self.state.node_table(), self.state.volume_table()
+        before, nodes = dict(volumes.places), len(table.present())
         outcome = self.state.apply(index, self._term, commands.decode(payload))
-        for name in before.keys() | table.volumes.keys():
-            old, new = before.get(name), table.volumes.get(name)
+        for name in before.keys() | volumes.places.keys():
+            old, new = before.get(name), volumes.places.get(name)
             if new is None and name.endswith(":anonymous"):
                 self._ignore(name, *self.engines)  # The slot no longer exists.
             elif new is not None and new.is_chosen and new != old:
@@ -112,7 +112,7 @@ class OneHistory:
         table = self.state.node_table()
         left = {table.engine_of(record.number): None for record in table.present()}
         for name, copies in self._volumes():
-            if name in table.volumes:
+            if name in self.state.volume_table().places:
                 newest = [place for place, copy in copies.items() if all(map(copy.contains, copies.values()))]
                 assert any(place in left for place in newest), (
                     f"the newest data of {name} has left with {newest}"

@@ -18,7 +18,7 @@ STANDBYS: dict[str, Mutant] = {
         changes.test_a_member_that_returns_to_its_old_copy_does_not_vote_before_it_has_caught_up,
     ),
     "leaves the volume with the former primary": (
-        "decide", "_place_volume(nodes, database, engine)", "pass",
+        "decide", "_place_volume(volumes, database, engine)", "pass",
         changes.test_a_database_with_data_gets_standbys_and_loses_them_after_a_failover,
     ),
     "replaces a primary whose standbys still hear it": (
@@ -26,7 +26,7 @@ STANDBYS: dict[str, Mutant] = {
         failovers.test_restarts_of_raftyard_cause_no_failover,
     ),
     "restores a backup although a standby has newer data": (
-        "_is_lost", "has_member_with_data(table, one.volume)", "False",
+        "_is_lost", "has_member_with_data(volumes, one.volume)", "False",
         backups.test_no_backup_is_restored_automatically_while_a_member_has_newer_data,
     ),
 }  # fmt: skip

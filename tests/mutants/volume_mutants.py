@@ -66,7 +66,7 @@ def between_engines(test):
 
 VOLUMES: dict[str, Mutant] = {
     "starts replicas without their data": (
-        "claim", "all(engine in nodes.engines_with(name) for name in own if nodes.copies(name))", "True",
+        "claim", "all(engine in volumes.engines_with(name) for name in own if volumes.copies(name))", "True",
         EVENTS,
         with_database(volumes.test_an_outdated_plan_does_not_start_a_replica_without_its_data),
     ),
@@ -118,7 +118,7 @@ VOLUMES: dict[str, Mutant] = {
         volumes.test_replicas_that_share_data_on_a_draining_node_are_not_started_twice,
     ),
     "starts a replica while the last changes are copied": (
-        "claim", "not any(nodes.moving.prevents_start(name, engine) for name in own)", "True",
+        "claim", "not any(volumes.moving.prevents_start(name, engine) for name in own)", "True",
         with_database(moves.test_an_outdated_plan_starts_nothing_until_all_data_has_arrived),
     ),
     "copies the last changes while replicas write": (
@@ -135,7 +135,7 @@ VOLUMES: dict[str, Mutant] = {
         with_database(moves.test_a_service_that_gets_another_volume_meanwhile_stays),
     ),
     "replaces other data": (
-        "_check_volume", "has_other and nodes.engines_with(volume) != (target,)", "False",
+        "_check_volume", "has_other and volumes.engines_with(volume) != (target,)", "False",
         with_database(moves.test_an_unsuitable_target_is_refused),
     ),
     "deletes the old copy before a replica runs with the new one": (
@@ -183,7 +183,7 @@ VOLUMES: dict[str, Mutant] = {
         backups.test_a_restored_cluster_does_not_start_services_without_their_data,
     ),
     "starts a service empty although its volume has backups": (
-        "_waits", "(record.is_missing or not nodes.copies(name)) and record.may_have_backups", "False",
+        "_waits", "(record.is_missing or not volumes.copies(name)) and record.may_have_backups", "False",
         missing.test_a_volume_that_was_deleted_is_not_created_again_while_it_has_backups,
     ),
     "creates a volume again before the leader has heard of its loss": (

@@ -46,7 +46,7 @@ ARRAYS = """
     state/tasks/plans.py  state/tasks/plan_execution.py  state/tasks/lost_replicas.py  state/tasks/task_reports.py
     state/tables/node_filters.py  state/tables/reserved_room.py
     scheduling/reconcile.py  scheduling/preemption.py  scheduling/placement/  scheduling/rebalancing/
-    leader/liveness.py  leader/sent_assignments.py  leader/services/usage_history.py
+    leader/nodes/liveness.py  leader/sent_assignments.py  leader/services/usage_history.py
     replicas/agent.py  storage/wal.py  scenarios/checkers/
 """
 BAD = {

@@ -15,7 +15,7 @@ SILENT_S = 3.0
 """A host that has not reported for this long may have failed, or only lacks its server. It keeps its clients, because
 the proxy finds out which it is. But its services may have been removed meanwhile."""
 FORGET_S = 330.0
-"""After this time, its replicas have been replaced even if they answer, see `leader/grace_periods.py`."""
+"""After this time, its replicas have been replaced even if they answer, see `leader/nodes/status.py`."""
 
 
 def offer_of(reply_to: str, ports: tuple[PublishedPort, ...], state: ProxyState) -> OfferPorts:

@@ -42,7 +42,7 @@ def health(
         *(silence_problems(state, tuple(silent), ceil(min(silent.values()))) if silent else ()),
         *with_joint_setting(service_problems(state, now_ms)),
         *of_databases,
-        *move_problems(state.node_table().moving.moves.values()),
+        *move_problems(state.volume_table().moving.moves.values()),
         *(() if wall_ms is None else backup_problems(state, wall_ms, stuck or {})),
         *open_domain_problems(state.services()),
         *receiver_problems(state),
@@ -71,9 +71,10 @@ def _health(source: Source, _: Question) -> Value:
     loop = source.loop
     if loop is None:
         return health(source.state, source.now_ms, ())
-    silent, stuck, of_databases = loop.grace.silent, loop.backups.stuck(), database_problems(source.state, loop)
-    found = health(source.state, source.now_ms, loop.without_engine, loop.wall_ms(), silent, stuck, of_databases)
-    found["activity"]["spreading"] = loop.spreader.in_progress(source.state)
+    silent, without_engine = loop.controllers.nodes.silent, tuple(loop.controllers.nodes.without_engine)
+    stuck, of_databases = loop.controllers.backups.stuck_jobs(), database_problems(source.state, loop)
+    found = health(source.state, source.now_ms, without_engine, loop.term.wall_ms(), silent, stuck, of_databases)
+    found["activity"]["spreading"] = loop.controllers.spreader.in_progress(source.state)
     return found
 
 

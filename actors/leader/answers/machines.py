@@ -39,7 +39,7 @@ def _machines(source: Source, _: Question) -> list[KnownMachine]:
             replicas[table.engine_of(table.known(node_name).number)][name] += count
     data = _data_by_engine(state)
     databases = conditions(state, source.loop)
-    silent = {} if source.loop is None else source.loop.grace.silent
+    silent = {} if source.loop is None else source.loop.controllers.nodes.silent
     found: list[KnownMachine] = []
     for engine, nodes in groups.items():
         alone = [services[name] for name, count in replicas[engine].items() if count == services[name].placed]
@@ -68,7 +68,8 @@ def _loss(state: ClusterState, engine: str, alone: list[ServiceRecord], data: di
     loss: MachineLoss = {"stops": [], "interrupts": [], "without_backup": _without_backup(state, data)}
     for record in sorted(alone, key=lambda one: one.name):
         needs = needs_of(record.spec)
-        most = places_left(table, record.located, room.fits(needs), partial(state.held_by_node, record.name))
+        held = partial(state.held_by_node, record.name)
+        most = places_left(state.volume_table(), record.located, room.fits(needs), held)
         continues = bool(most.any()) and not record.spec.is_global
         if continues:
             room.take_first(needs, 1, most)
@@ -107,11 +108,12 @@ def _without_backup(state: ClusterState, volumes: Iterable[str]) -> list[str]:
 
 def _data_by_engine(state: ClusterState) -> dict[str, dict[str, list[str]]]:
     """The volumes that services use, each with these services. Those that standbys have copied depend on no engine."""
-    table = state.node_table()
+    volumes = state.volume_table()
     found: dict[str, dict[str, list[str]]] = {}
-    for name, users in state.volumes.users(sorted(table.volumes)).items():
-        is_copied = (database := table.database_with(name)) is not None and database.group.founder is None
-        for engine in table.engines_with(name) if users and not is_copied else ():
+    for name, users in state.volumes.users(sorted(volumes.places)).items():
+        database = state.database_table().with_volume(name)
+        is_copied = database is not None and database.group.founder is None
+        for engine in volumes.engines_with(name) if users and not is_copied else ():
             found.setdefault(engine, {})[name] = users
     return found
 

@@ -36,7 +36,7 @@ def _node(source: Source, question: Question) -> responses.NodeFacts | None:
     if "drain" in facts and (members := drained_members(source.state, source.loop, node.name)):
         facts["drain"]["databases"] = members
         facts["drain"]["replicas_left"] += sum(bool(member["waiting"]) for member in members)
-    used = {} if source.loop is None else source.loop.usage.of_node(node.name)
+    used = {} if source.loop is None else source.loop.controllers.usage.of_node(node.name)
     if used:
         facts["usage"] = used
     return facts

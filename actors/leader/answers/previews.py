@@ -133,11 +133,11 @@ class Previews:
 
     def _now_ms(self, copy: ClusterState) -> int:
         loop = self._leader.loop
-        return copy.clock_ms() if loop is None else loop.clock_ms()
+        return copy.clock_ms() if loop is None else loop.term.clock_ms()
 
     def _measured(self) -> Measured | None:
         loop = self._leader.loop
-        return None if loop is None else loop.usage.measured
+        return None if loop is None else loop.controllers.usage.measured
 
     def _voters(self, lost: int) -> Value:
         """Whether the remaining voters would be a majority."""

@@ -42,5 +42,5 @@ def answer(
     kind = KINDS.get(question.about)
     if kind is None or kind.answer is None:
         raise UnknownQuestion(question.about)
-    now_ms = state.clock_ms() if loop is None else loop.shown_ms()
+    now_ms = state.clock_ms() if loop is None else loop.term.shown_ms()
     return kind.answer(Source(state, address, loop, cluster, now_ms), question)

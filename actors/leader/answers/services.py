@@ -46,7 +46,7 @@ def _call(source: Source, question: Question) -> Value | None:
 
 
 def _usage(source: Source, question: Question) -> responses.UsageHistoryView | None:
-    return None if source.loop is None else source.loop.usage_history(question.limit)
+    return None if source.loop is None else source.loop.controllers.usage.history_view(question.limit)
 
 
 def _slots(source: Source, question: Question) -> Value | None:
@@ -103,7 +103,7 @@ def _whole_service(
             "summary": waiting.summary,
             "nodes": {address(node): why for node, why in waiting.nodes},
         }
-    compared = compare(state, record.name, measured=None if loop is None else loop.usage.measured)
+    compared = compare(state, record.name, measured=None if loop is None else loop.controllers.usage.measured)
     if compared:
         view["placement"] = {
             "profile": record.spec.placement.profile or "spread",
@@ -152,7 +152,7 @@ def add_ages(
         if view["version"] in authors:
             view["version_author"] = authors[view["version"]]
         if loop is not None and view["version"] in dates:
-            view["version_age_s"] = max(0, loop.wall_ms() - dates[view["version"]]) / 1_000
+            view["version_age_s"] = max(0, loop.term.wall_ms() - dates[view["version"]]) / 1_000
 
 
 def _past(past: Past, node: str, now_ms: int, exit: Exit | None) -> responses.PastTask:

@@ -17,15 +17,16 @@ from ..loop import ControlLoop
 
 def condition(state: ClusterState, loop: ControlLoop | None, service: str) -> Condition | None:
     """None if the service has no standbys, or the leader has yet to look at it."""
-    watch = None if loop is None else loop.standbys.watches.get(service)
-    if loop is None or watch is None or service not in state.node_table().databases:
+    watch = None if loop is None else loop.controllers.standbys.watches.get(service)
+    if loop is None or watch is None or service not in state.database_table():
         return None
-    return condition_of(state, watch, loop.standbys.now_ms(), loop.shown_ms(), loop.grace.silent)
+    now_ms = loop.controllers.standbys.now_ms()
+    return condition_of(state, watch, now_ms, loop.term.shown_ms(), loop.controllers.nodes.silent)
 
 
 def conditions(state: ClusterState, loop: ControlLoop | None) -> dict[str, Condition]:
     """Of all databases that should run, by service."""
-    found = [condition(state, loop, name) for name in state.node_table().databases]
+    found = [condition(state, loop, name) for name in state.database_table()]
     return {one.service: one for one in found if one is not None and one.members[0].activity != "stopped"}
 
 
@@ -49,7 +50,7 @@ def _view(database: Condition) -> StandbysView:
 
 def show_standbys(services: list[dict[str, Any]], state: ClusterState, loop: ControlLoop) -> None:
     """Add them to the services in the stats of a cluster."""
-    for view in services if loop.standbys.watches else ():
+    for view in services if loop.controllers.standbys.watches else ():
         if (standbys := standbys_view(state, loop, view["name"])) is not None:
             view["standbys"] = standbys
 
@@ -67,7 +68,7 @@ def _member_view(member: Member) -> MemberView:
 
 def database_problems(state: ClusterState, loop: ControlLoop | None) -> Iterator[ProblemView]:
     for name, found in conditions(state, loop).items():
-        if placed_database(state.node_table(), name) is not None:
+        if placed_database(state.volume_table(), name) is not None:
             yield from standby_problems(found, has_clients=bool(state.service_table().known(name).spec.ports))
 
 
@@ -79,7 +80,7 @@ def drained_members(state: ClusterState, loop: ControlLoop | None, node: str) ->
     for name, database in conditions(state, loop).items():
         for member in database.on([node]) if name in staying else ():
             waiting = why_drain_waits(database, node, drained)
-            if not waiting and next_to_move(state, table.databases[name]) == member.slot - 1:
+            if not waiting and next_to_move(state, state.database_table()[name]) == member.slot - 1:
                 waiting = f"the standby of {name} is moving to another host"
             found.append({"service": name, "role": _member_view(member)["role"], "waiting": waiting})
     return found

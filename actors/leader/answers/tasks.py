@@ -53,13 +53,13 @@ def _view(task: TaskRecord, source: Source) -> responses.TaskView:
         "slots": task.slots,
         "age_s": max(0, source.now_ms - task.updated_ms) / 1_000,
     }
-    database = source.state.node_table().databases.get(task.service)
+    database = source.state.database_table().get(task.service)
     if database is not None and task.desired == TaskState.RUNNING:
         view["role"] = "primary" if task.slot - 1 == database.group.primary else "standby"
     if task.devices:
         view["gpus"] = {"devices": list(task.devices), "milli": task.gpu_milli}
     node = source.state.node(task.node)
-    is_silent = source.loop is not None and task.node in source.loop.grace.silent
+    is_silent = source.loop is not None and task.node in source.loop.controllers.nodes.silent
     if is_silent or (node is not None and node.status == "down"):
         view["is_unknown"] = True
     return view

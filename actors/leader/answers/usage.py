@@ -17,7 +17,7 @@ def add_facts(
     view: ServiceDetail, state: ClusterState, record: ServiceRecord, loop: ControlLoop | None
 ) -> None:
     """Empty if nothing about the service is measured or scheduled."""
-    used = None if loop is None else loop.usage.of_service(record.name)
+    used = None if loop is None else loop.controllers.usage.of_service(record.name)
     if used is not None:
         view["usage"] = used.view()
     if record.spec.autoscale is not None:
@@ -28,10 +28,10 @@ def add_facts(
 
 def _cron(state: ClusterState, record: ServiceRecord, loop: ControlLoop | None) -> CronView:
     cron = record.cron or CronStatus()
-    value = cast(CronView, {} if loop is None else loop.cron.view(record))
+    value = cast(CronView, {} if loop is None else loop.controllers.cron.view(record))
     value |= {"last_run": None, "runs": cron.runs, "left_out": cron.left_out, "missed": cron.missed}
     if cron.run_ms is not None:
-        now_ms = state.clock_ms() if loop is None else loop.shown_ms()
+        now_ms = state.clock_ms() if loop is None else loop.term.shown_ms()
         value["last_run"] = {
             "due": _shown(cron.run_ms, record.spec.time_zone),
             "age_s": max(0, now_ms - cron.started_ms) / 1_000,
@@ -53,11 +53,11 @@ def _shown(wall_ms: int, zone: str) -> str:
 def _autoscale(state: ClusterState, record: ServiceRecord, loop: ControlLoop | None) -> AutoscaleView:
     policy, last = record.spec.autoscale, record.scaled
     assert policy is not None
-    now_ms = state.clock_ms() if loop is None else loop.shown_ms()
+    now_ms = state.clock_ms() if loop is None else loop.term.shown_ms()
     return {
         "min": policy.min,
         "max": policy.max,
-        "now": "" if loop is None else loop.autoscaler.why(record.name),
+        "now": "" if loop is None else loop.controllers.autoscaler.last_reason(record.name),
         "last": None
         if last is None
         else {

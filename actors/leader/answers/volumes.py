@@ -23,11 +23,11 @@ def _volume(source: Source, question: Question) -> responses.VolumeSummary | Non
 
 def _views(source: Source, names: list[str]) -> list[responses.VolumeSummary]:
     state, loop = source.state, source.loop
-    moves = None if loop is None else loop.volumes
+    moves = None if loop is None else loop.controllers.moves
     users = state.volumes.users(names)
     views = [volume_view(state, name, users[name], source.address, moves) for name in names]
     if loop is not None:
-        backups = backup_summaries(state, names, loop.wall_ms(), loop.backups.stuck())
+        backups = backup_summaries(state, names, loop.term.wall_ms(), loop.controllers.backups.stuck_jobs())
         for view in views:
             if view["name"] in backups:
                 view["backups"] = backups[view["name"]]
@@ -52,7 +52,7 @@ def _backups(source: Source, question: Question) -> responses.VolumeBackups | No
     loop, name = source.loop, question.name or ""
     if loop is None:
         return backups_view(source.state, name, None, {})
-    return backups_view(source.state, name, loop.wall_ms(), loop.backups.stuck())
+    return backups_view(source.state, name, loop.term.wall_ms(), loop.controllers.backups.stuck_jobs())
 
 
 VOLUMES = QuestionKind("volumes", _volumes)

@@ -6,24 +6,22 @@ late.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
 from ...responses import NextRun
 from ...state.values.commands import Command, RunDue
 from ...state.values.records import CronService, ServiceRecord
-from ...units import NS_PER_MS
+from ..controller import Controller
+from ..term import Term
 from .cron_schedules import WrongSchedule, due_after, due_before, how_often, shown
 
-if TYPE_CHECKING:
-    from ..leading_node import LeadingNode
-
-MOST_COUNTED = 100
+MAX_COUNTED = 100
 """The maximum number of missed runs that are counted. A schedule in seconds could miss millions."""
-MOST_AT_ONCE = 30
+MAX_AT_ONCE = 30
 """The maximum number of schedules evaluated per tick, so that midnight does not delay everything else."""
-MOST_AHEAD_MS = 60_000
+MAX_AHEAD_MS = 60_000
 """How far the clocks of leaders may differ. If a time was handled further ahead, that clock was wrong."""
 
 
@@ -37,73 +35,72 @@ class _Next(msgspec.Struct, frozen=True, kw_only=True):
     problem: str = ""
 
 
-class Cron:
+class Cron(Controller):
     """Evaluates schedules for a leader in one term."""
 
-    def __init__(self, leader: LeadingNode, term: int) -> None:
-        self._leader = leader
-        self._term = term
+    def __init__(self, term: Term) -> None:
+        super().__init__(term)
         self._next: dict[str, _Next] = {}
         self._has_ticked = False
         self._looks = 0
 
     def tick(self) -> None:
-        """Time has passed: read the clock again."""
-        self._has_ticked = True
+        """Have the next round read the clock again."""
+        self._has_ticked = self.term.is_caught_up and self.leader.state.is_watched()
 
-    def missing(self) -> list[Command]:
-        """The services that are due, evaluated once per tick."""
+    def due_commands(self) -> list[Command]:
+        """Start the services that are due. Schedules are evaluated once per tick."""
         if not self._has_ticked:
             return []
         self._has_ticked = False
-        crons = self._leader.state.crons()
+        crons = self.leader.state.crons()
         if len(self._next) > len(crons):
             self._next = {}
         if not crons:
             return []
-        wall_ms = self._leader.context.wall_ns() // NS_PER_MS
+        wall_ms = self.term.wall_ms()
         due: list[Command] = []
-        self._looks = MOST_AT_ONCE
+        self._looks = MAX_AT_ONCE
         for service in crons:
-            command = self._due(service, wall_ms)
+            command = self._due_run(service, wall_ms)
             if command is not None:
                 due.append(command)
             if self._looks <= 0:
                 break
         return due
 
-    def _due(self, service: CronService, wall_ms: int) -> RunDue | None:
+    def _due_run(self, service: CronService, wall_ms: int) -> RunDue | None:
         spec = service.spec
         if not spec.replicas:
             return None  # The schedule is suspended until the number of replicas is set again.
         if service.decided_ms is None:
             self._looks -= 1
             return self._command(service, up_to_ms=wall_ms)
-        if service.decided_ms > wall_ms + MOST_AHEAD_MS:
+        if service.decided_ms > wall_ms + MAX_AHEAD_MS:
             self._looks -= 1
             return self._command(service, up_to_ms=wall_ms, is_reset=True)
-        due = self._known(service)
+        due = self._next_run(service)
         if due.due_ms is None or due.due_ms > wall_ms:
             return None
         self._looks -= 1
         last_ms = due_before(spec, wall_ms)
         last_ms = due.due_ms if last_ms is None else max(last_ms, due.due_ms)
-        times = how_often(spec, service.decided_ms, last_ms, MOST_COUNTED)
+        times = how_often(spec, service.decided_ms, last_ms, MAX_COUNTED)
         if wall_ms - last_ms > spec.window_s * 1_000:
             return self._command(service, up_to_ms=last_ms, missed=times)
         return self._command(service, up_to_ms=last_ms, run_ms=last_ms, missed=times - 1)
 
     def _command(self, service: CronService, **rest: Any) -> RunDue:
-        return RunDue(name=service.name, version=service.version, term=self._term, **rest)
+        return RunDue(name=service.name, version=service.version, term=self.term.number, **rest)
 
-    def _known(self, service: CronService) -> _Next:
+    def _next_run(self, service: CronService) -> _Next:
         known = self._next.get(service.name)
         if known is None or (known.version, known.decided_ms) != (service.version, service.decided_ms):
-            known = self._find(service)
+            known = self._find_next_run(service)
             self._next[service.name] = known
         return known
 
-    def _find(self, service: CronService) -> _Next:
+    def _find_next_run(self, service: CronService) -> _Next:
         due_ms, problem, decided_ms = None, "", service.decided_ms or 0
         self._looks -= 1
         try:
@@ -112,18 +109,18 @@ class Cron:
             # The leader that accepted the service could read the schedule, but this machine has no or different time
             # zone data.
             problem = str(error)
-            self._leader.context.log.warning(
+            self.leader.context.log.warning(
                 "cannot tell when a service is due service=%s: %s", service.name, problem
             )
         return _Next(version=service.version, decided_ms=decided_ms, due_ms=due_ms, problem=problem)
 
     def view(self, record: ServiceRecord) -> NextRun:
-        """When the service is due next, or why not, ready for JSON."""
+        """Describe when the service is due next, or why not, ready for JSON."""
         decided_ms = None if record.cron is None else record.cron.decided_ms
         value: NextRun = {"next_run": None}
         if decided_ms is None or not record.spec.replicas:
             return value
-        due = self._known(CronService(record.name, record.version, record.spec, decided_ms))
+        due = self._next_run(CronService(record.name, record.version, record.spec, decided_ms))
         if due.due_ms is not None:
             value["next_run"] = shown(due.due_ms, record.spec.time_zone)
         if due.problem:

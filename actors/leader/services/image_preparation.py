@@ -37,7 +37,7 @@ class ImagePreparation:
     def is_waiting(self) -> bool:
         return bool(self._asked)
 
-    def reported(self, node: str, images: tuple[ImageStatus, ...]) -> bool:
+    def record_images(self, node: str, images: tuple[ImageStatus, ...]) -> bool:
         """Record a node's report. Returns whether plans that wait should be made again."""
         now = {(one.service, one.version): one for one in images}
         if now == self._told.get(node, {}):
@@ -47,13 +47,13 @@ class ImagePreparation:
 
     def ready_part(self, state: ClusterState, plan: Plan, now_ns: int) -> tuple[Plan, tuple[str, ...]]:
         """(the plan without services that have to wait, nodes with new images to prepare)."""
-        self._forget(now_ns)
+        self._forget_expired(now_ns)
         if state.rules < Rules.IMAGES_ARE_LOOKED_UP or not state.node_table().has_real:
             return plan, ()
         kept: list[ServicePlan] = []
         new: dict[str, None] = {}
         for part in plan.services:
-            missing = self._missing(state, part)
+            missing = self._missing_images(state, part)
             if not missing:
                 kept.append(part)
             for node, template in missing.items():
@@ -65,7 +65,7 @@ class ImagePreparation:
                 self._note_problem(state, node, template)
         return msgspec.structs.replace(plan, services=tuple(kept)), tuple(new)
 
-    def _missing(self, state: ClusterState, part: ServicePlan) -> dict[str, Template]:
+    def _missing_images(self, state: ClusterState, part: ServicePlan) -> dict[str, Template]:
         """The nodes on which new containers of this part would have to wait for their image, although they replace
         running ones."""
         if not part.retires or not part.starts or part.preempted_by:
@@ -126,7 +126,7 @@ class ImagePreparation:
     def waiting_nodes(self) -> tuple[str, ...]:
         return tuple(self._asked)
 
-    def _forget(self, now_ns: int) -> None:
+    def _forget_expired(self, now_ns: int) -> None:
         for node, asked in tuple(self._asked.items()):
             self._asked[node] = {
                 version: until_ns for version, until_ns in asked.items() if until_ns > now_ns

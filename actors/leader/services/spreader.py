@@ -6,7 +6,7 @@ on the host that has the most. A new leader knows nothing of a move, so it stops
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 import msgspec
 
@@ -16,6 +16,8 @@ from ...state.rules import Rules
 from ...state.values.commands import AddReplica
 from ...state.values.number_runs import Mask
 from ...state.values.records import ServiceRecord
+from ..controller import Controller
+from ..term import Term
 
 CALM_MS = 10_000
 """For how long a node must have been available before replicas move there, and a service must have been left alone."""
@@ -27,7 +29,7 @@ RETRY_MS = 600_000
 """The time until the next move of a service after one has failed. It doubles with each failure."""
 EVERY_MS, RARELY_MS = 2_000, 10_000
 """How often services are examined. Rarely if nothing has changed for twice CALM_MS."""
-AT_ONCE = 4
+MAX_MOVES = 4
 """The maximum number of services with a move in progress."""
 
 
@@ -39,11 +41,12 @@ class _Move(msgspec.Struct, frozen=True, kw_only=True):
     until_ms: int
 
 
-class Spreader:
+class Spreader(Controller):
     """The moves of one term. Times are those of the cluster clock."""
 
-    def __init__(self, term: int) -> None:
-        self._term = term
+    def __init__(self, term: Term, silent_nodes: Callable[[], Collection[str]]) -> None:
+        super().__init__(term)
+        self._silent_nodes = silent_nodes
         self._looked_ms = self._changed_ms = 0
         self._basis: tuple[int, list[int]] = 0, []
         """The applied index and the available nodes since the last change."""
@@ -65,11 +68,13 @@ class Spreader:
         moved = [record for name in self._evening_out if name not in self._moves and (record := state.service(name))]
         return [*self._moves, *(one.name for one in moved if len(state.tasks_of_service(one.name)) > one.replicas)]
 
-    def missing(self, state: ClusterState, now_ms: int, silent: Collection[str]) -> list[AddReplica]:
+    def due_commands(self) -> list[AddReplica]:
         """End the moves that are over, and return those to start now. Earlier ones must have been applied."""
+        state = self.leader.state
         table = state.node_table()
         if not table.has_real or state.rules < Rules.SERVICES_SPREAD_AGAIN:
             return []
+        now_ms, silent = self.term.clock_ms(), self._silent_nodes()
         self._end_moves(state, now_ms)
         available = [node.number for node in table.among(table.open) if node.name not in silent]
         self._available_ms = {node: self._available_ms.get(node, now_ms) for node in available}
@@ -89,7 +94,7 @@ class Spreader:
 
     def _begin_move(self, state: ClusterState, record: ServiceRecord, calm: Mask, now_ms: int) -> AddReplica | None:
         _, again_ms = self._failures.get(record.number, (0, 0))
-        if len(self._moves) >= AT_ONCE or now_ms < again_ms or not may_move(state, record):
+        if len(self._moves) >= MAX_MOVES or now_ms < again_ms or not may_move(state, record):
             return None
         tasks, evens_out = state.desired_tasks(record.name), record.name in self._evening_out
         if not evens_out and now_ms < tasks.last_change_ms(0) + CALM_MS:
@@ -101,7 +106,7 @@ class Spreader:
         self._moves[record.name] = _Move(
             version=record.version, replicas=record.replicas, slot=slot, node=node, until_ms=now_ms + START_MS
         )
-        return AddReplica(term=self._term, name=record.name, version=record.version, slot=slot, node=node)
+        return AddReplica(term=self.term.number, name=record.name, version=record.version, slot=slot, node=node)
 
     def _end_moves(self, state: ClusterState, now_ms: int) -> None:
         for name, move in tuple(self._moves.items()):

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...messages import MembersReport, OrderMembers
 from ...standbys.driver import MemberOrder
 from ...standbys.leaving import leaving_members, next_to_move
@@ -12,9 +10,8 @@ from ...state.tables.tasks import Task
 from ...state.values.commands import Command, DecideStandbys
 from ...state.values.standbys import MEMBERS, Decision
 from ...units import NS_PER_MS
-
-if TYPE_CHECKING:
-    from ..leading_node import LeadingNode
+from ..controller import NOW, Controller
+from ..term import Term
 
 ASK_MS = 500
 """The interval at which orders are repeated. The answers show which hosts are alive."""
@@ -22,27 +19,29 @@ ASK_MS = 500
 _Orders = tuple[tuple[int, MemberOrder | None], ...]
 
 
-class Standbys:
+class Standbys(Controller):
     """All databases with standbys, for a leader in one term."""
 
-    def __init__(self, leader: LeadingNode, term: int) -> None:
-        self._leader = leader
-        self._term = term
+    def __init__(self, term: Term) -> None:
+        super().__init__(term)
         self.watches: dict[str, Watch] = {}
         """By service."""
         self._tasks: dict[str, dict[int, Task]] = {}
-        """Those that should run, by service and member."""
+        """The tasks that should run, by service and member."""
         self._sent: dict[str, tuple[_Orders, int]] = {}
         """What each node was sent last, and when."""
         self._looked_ms = self.now_ms()
 
     def now_ms(self) -> int:
-        return self._leader.context.now_ns() // NS_PER_MS
+        return self.leader.context.now_ns() // NS_PER_MS
 
-    def look(self) -> None:
+    def next_deadline_ns(self) -> int | None:
+        return NOW if self.watches else None
+
+    def begin_round(self) -> None:
         """Follow the state, and send the orders that have changed or are due."""
-        state, before = self._leader.state, self.watches
-        databases = state.node_table().databases
+        state, before = self.leader.state, self.watches
+        databases = state.database_table()
         if not databases and not before:
             return
         now_ms = self.now_ms()
@@ -59,7 +58,7 @@ class Standbys:
         self._send_orders(now_ms)
 
     def _send_orders(self, now_ms: int) -> None:
-        table, by_node = self._leader.state.node_table(), dict[str, _Orders]()
+        table, by_node = self.leader.state.node_table(), dict[str, _Orders]()
         for name, watch in self.watches.items():
             orders = watch.orders(now_ms)
             for member, task in self._tasks[name].items():
@@ -70,29 +69,30 @@ class Standbys:
             sent = self._sent.get(node)
             if sent is None or sent[0] != given or now_ms - sent[1] >= ASK_MS:
                 self._sent[node] = given, now_ms
-                self._leader.send_to_node(node, OrderMembers(leader=self._leader.node, term=self._term, orders=given))
+                message = OrderMembers(leader=self.leader.node, term=self.term.number, orders=given)
+                self.leader.send_to_node(node, message)
 
-    def reported(self, report: MembersReport) -> None:
-        """A node can only speak for its own tasks."""
-        number = self._leader.state.node_table().number(report.node)
+    def on_members_report(self, report: MembersReport) -> None:
+        """Record how members are. A node can only speak for its own tasks."""
+        number = self.leader.state.node_table().number(report.node)
         for status in report.members:
             for member, task in self._tasks.get(status.service, {}).items():
                 if (task.id, task.node) == (status.task, number):
                     self.watches[status.service].hear(member, status, self.now_ms())
-        self._leader.look_again()
+        self.leader.look_again()
 
-    def missing(self) -> list[Command]:
-        """The next step of each database."""
-        decisions = {name: self._decision(watch) for name, watch in self.watches.items()}
-        return [
-            DecideStandbys(service=name, number=self.watches[name].database.number, term=self._term, decision=decision)
-            for name, decision in decisions.items()
-            if decision is not None
-        ]
+    def due_commands(self) -> list[Command]:
+        """Decide the next step of each database."""
+        steps: list[Command] = []
+        for name, watch in self.watches.items():
+            if decision := self._decide_step(watch):
+                number = watch.database.number
+                steps.append(DecideStandbys(service=name, number=number, term=self.term.number, decision=decision))
+        return steps
 
-    def _decision(self, watch: Watch) -> Decision | None:
-        state, database, now_ms = self._leader.state, watch.database, self.now_ms()
-        if not self._tasks[database.service] or database.volume in state.node_table().moving.restoring:
+    def _decide_step(self, watch: Watch) -> Decision | None:
+        state, database, now_ms = self.leader.state, watch.database, self.now_ms()
+        if not self._tasks[database.service] or database.volume in state.volume_table().moving.restoring:
             return None
         backups = state.volumes.backups().get(database.volume)
         is_backed_up = backups is not None and backups.job is not None and backups.job.kind == "backup"
@@ -101,9 +101,9 @@ class Standbys:
             return Decision("release", database.group.epoch, member)
         return decision
 
-    def needed(self) -> tuple[tuple[str, int], ...]:
-        """(service, slot) of the members that an update has to leave alone: the primary, and both standbys unless both
-        stream."""
+    def needed_members(self) -> tuple[tuple[str, int], ...]:
+        """List (service, slot) of the members that an update has to leave alone: the primary, and both standbys unless
+        both stream."""
         now_ms = self.now_ms()
         return tuple(
             [

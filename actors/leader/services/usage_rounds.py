@@ -9,26 +9,26 @@ Without measured services, no node is asked.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from typing import Any
 
 import msgspec
 
 from ...messages import MeasureUsage, ServiceUsage, UsageReport
-from ...responses import MetricUsage
+from ...responses import MetricUsage, UsageHistoryView
 from ...scheduling.placement.measured_usage import Measured
 from ...state.values.records import Assignments
 from ...units import NS_PER_MS
-from ..liveness import TICK_MS
+from ..controller import NOW, Controller
+from ..term import Term
+from ..ticks import TICK_MS
 from .usage_history import UsageHistory
-
-if TYPE_CHECKING:
-    from ..leading_node import LeadingNode
 
 ROUND_S = 15.0
 """The interval between rounds. Shorter if an autoscaler decides more often."""
 ANSWER_S = 1.0
-WORK_A_TICK = 100
+NEVER = -1 << 62
+MAX_WORK_PER_TICK = 100
 """The maximum number of nodes to ask, and of replicas of services to count, per tick. 5,000 nodes and 1,000 services
 take 6 s."""
 
@@ -80,13 +80,13 @@ class UsageShown:
         return total_of([used for used in self._reported if used.service in self._here])
 
 
-class UsageRounds:
-    """The measurements of a leader in one term. `clock_ms` returns the time on the cluster clock."""
+class UsageRounds(Controller):
+    """The measurements of a leader in one term."""
 
-    def __init__(self, leader: LeadingNode, term: int, clock_ms: Callable[[], int]) -> None:
-        self._leader = leader
-        self._term = term
-        self._clock_ms = clock_ms
+    def __init__(self, term: Term) -> None:
+        super().__init__(term)
+        self.is_being_evaluated = False
+        """Set by the autoscaler. Meanwhile, no round begins, because it would change the results."""
         self.measured = Measured()
         """The latest usage by node and replica, for placement."""
         self.history = UsageHistory()
@@ -96,7 +96,7 @@ class UsageRounds:
     def _forget_all(self) -> None:
         self.has_ended = True
         """Whether all nodes have answered in this round, or its time is over."""
-        self.began_ns = -1 << 62
+        self.began_ns = NEVER
         self._to_ask: deque[str] = deque()
         self._awaited: dict[str, None] = {}
         self._sharing: dict[str, int] = {}
@@ -108,41 +108,47 @@ class UsageRounds:
         self._by_node: dict[str, UsageReport] = {}
         self.measured.clear()
 
-    def tick(self, round_s: float) -> None:
-        """Time has passed: start a round if it is due, or continue with the current one."""
-        state = self._leader.state
-        if not state.has_loads():
-            self._forget_all()
+    def next_deadline_ns(self) -> int | None:
+        return None if self.has_ended else NOW
+
+    def tick(self) -> None:
+        """Start a round if it is due, or continue with the current one."""
+        state = self.leader.state
+        if self.is_being_evaluated or not self.term.is_caught_up:
             return
-        now_ns = self._leader.context.now_ns()
-        says_little = not self._sums or any(self.is_more(service) for service in self._sums)
+        if not (state.is_watched() and state.has_loads()):
+            if self.began_ns != NEVER:
+                self._forget_all()
+            return
+        round_s = min([ROUND_S, *state.autoscaled().values()])
+        now_ns = self.leader.context.now_ns()
+        says_little = not self._sums or any(self.has_new_replicas(service) for service in self._sums)
         is_extra = says_little and not self._is_extra
         wait_s = min(ANSWER_S, round_s) if is_extra else round_s
         is_due = now_ns - self.began_ns >= wait_s * 1e9 - TICK_MS * NS_PER_MS / 2
         if self.has_ended and is_due:
             self._is_extra = is_extra
-            self._begin(now_ns)
-        self._ask()
+            self._begin_measuring(now_ns)
+        self._ask_nodes()
         is_late = now_ns - self.began_ns >= ANSWER_S * 1e9
         if not self.has_ended and not self._to_ask and (not self._awaited or is_late):
             self.has_ended = True
             self.history.add(now_ns, {service: used.totals for service, used in self._sums.items()})
 
-    def _begin(self, now_ns: int) -> None:
+    def _begin_measuring(self, now_ns: int) -> None:
         self.round += 1
         self.measured.begin(self.round, self._sums)
         self.has_ended, self.began_ns = False, now_ns
         self._sums_before, self._sums = self._sums, {}
         self._sharing, self._awaited = {}, {}
-        ready = [record.name for record in self._leader.state.nodes() if record.status == "ready"]
+        ready = [record.name for record in self.leader.state.nodes() if record.status == "ready"]
         self._to_ask = deque(ready)
         for node in [node for node, report in self._by_node.items() if report.round < self.round - 1]:
-            self._forget(node)
+            self._forget_node(node)
 
-    def _ask(self) -> None:
-        """The next nodes, with their services that use resources, and the number of replicas that share the demand of
-        each."""
-        state, work, now_ms = self._leader.state, WORK_A_TICK, self._clock_ms()
+    def _ask_nodes(self) -> None:
+        """Ask the next nodes about their services, and tell them how many replicas share each demand."""
+        state, work, now_ms = self.leader.state, MAX_WORK_PER_TICK, self.term.clock_ms()
         while self._to_ask and work > 0:
             node = self._to_ask.popleft()
             work -= 1
@@ -156,18 +162,18 @@ class UsageRounds:
             if loads:
                 self._awaited[node] = None
                 message = MeasureUsage(
-                    leader=self._leader.node, term=self._term, round=self.round, loads=tuple(loads)
+                    leader=self.leader.node, term=self.term.number, round=self.round, loads=tuple(loads)
                 )
-                self._leader.send_to_node(node, message)
+                self.leader.send_to_node(node, message)
             else:
-                self._forget(node)
+                self._forget_node(node)
 
-    def _forget(self, node: str) -> None:
+    def _forget_node(self, node: str) -> None:
         self._by_node.pop(node, None)
         self.measured.forget(node)
 
-    def reported(self, report: UsageReport) -> None:
-        """The answer of a node. Answers to earlier rounds are ignored."""
+    def on_usage_report(self, report: UsageReport) -> None:
+        """Record the answer of a node. Answers to earlier rounds are ignored."""
         if report.round != self.round or report.node not in self._awaited:
             return
         del self._awaited[report.node]
@@ -179,7 +185,7 @@ class UsageRounds:
             self.measured.one_uses(used.service, self._sums[used.service].means)
         self.measured.node_uses(report.node, total_of(report.services))
 
-    def is_more(self, service: str) -> bool:
+    def has_new_replicas(self, service: str) -> bool:
         """Whether more replicas answered than were running at the start of the round. The total would be wrong."""
         measured = self._sums.get(service)
         return measured is not None and measured.replicas > self._sharing.get(service, 0)
@@ -187,6 +193,10 @@ class UsageRounds:
     def of_service(self, service: str) -> Used | None:
         """The usage of a service's replicas in the last complete round. None without any answers."""
         return (self._sums if self.has_ended else self._sums_before).get(service)
+
+    def history_view(self, last: int) -> UsageHistoryView:
+        """Describe what services have used over the last minutes, with at most this many measurements."""
+        return self.history.view(self.leader.context.now_ns(), last)
 
     def show_in(self, services: list[dict[str, Any]]) -> None:
         for view in services:
@@ -199,7 +209,7 @@ class UsageRounds:
         report = self._by_node.get(node)
         if report is None:
             return {}
-        here = {service for service, _ in self._leader.state.loaded_on(node)}
+        here = {service for service, _ in self.leader.state.loaded_on(node)}
         return total_of([used for used in report.services if used.service in here])
 
 

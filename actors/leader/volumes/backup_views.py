@@ -123,13 +123,13 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
         newest = record.newest
         last_ms = newest.time_ms if newest else record.handled_ms
         age = f"{span((wall_ms - last_ms) / 1_000)} old" if newest else "missing"
-        has_data = one.volume not in state.node_table().without_data  # Otherwise, its service has the problem.
+        has_data = one.volume not in state.volume_table().without_data  # Otherwise, its service has the problem.
         if has_data and record.problem:
             still = f" The newest one is {age}." if newest else " There is none yet."
             reason = with_login_hint(sentence(record.problem) + still, state.volumes.backup_key())
             yield problem("backup-failed", service=one.service, volume=one.volume, reason=reason)
         elif has_data and _has_missed_two(one, last_ms, wall_ms):
-            where = state.node_table().where(one.volume)
+            where = state.volume_table().where(one.volume)
             yield problem("backup-old", service=one.service, volume=one.volume, age=age, where=where)
         if record.restore_problem and wall_ms - (record.restore_failed_ms or record.ended_ms) < SHOWN_MS:
             reason = sentence(record.restore_problem)

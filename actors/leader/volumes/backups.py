@@ -10,11 +10,10 @@ deletes old backups while nobody else uses it. Lists and restores do not wait, b
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ...messages import VolumeJob, VolumeJobStatus
+from ...messages import Report, VolumeJob, VolumeJobStatus
 from ...state.machine import ClusterState
 from ...state.rules import Rules
 from ...state.services.standbys import has_member_with_data
@@ -25,12 +24,12 @@ from ...state.values.commands import NEWER, Command, EndBackupJob, RestoreVolume
 from ...state.values.volume_backups import BackupJobKind
 from ...state.volumes.backed_up import BackedUp
 from ...state.volumes.missing_data import is_news
-from ...units import NS_PER_MS, NS_PER_S
-from ..services.cron import MOST_AHEAD_MS
+from ...units import NS_PER_S
+from ..controller import Controller
+from ..leading_node import LeadingNode
+from ..services.cron import MAX_AHEAD_MS
 from ..services.cron_schedules import WrongSchedule, due_after, due_before
-
-if TYPE_CHECKING:
-    from ..leading_node import LeadingNode
+from ..term import Term
 
 LOOK_TICKS = 10
 """The interval at which schedules are evaluated."""
@@ -47,11 +46,11 @@ CHECK_MS = 7 * 24 * 3_600_000
 CHECK_AGAIN_MS = 24 * 3_600_000
 
 
-class VolumeBackups:
+class VolumeBackups(Controller):
     """The backups of all volumes, for a leader in one term."""
 
-    def __init__(self, leader: LeadingNode) -> None:
-        self._leader = leader
+    def __init__(self, term: Term) -> None:
+        super().__init__(term)
         self._ticks = 0
         self._is_due = False
         self._ended: dict[tuple[str, int], VolumeJobStatus] = {}
@@ -64,38 +63,42 @@ class VolumeBackups:
         self._next: dict[tuple[str, str, int], int | None] = {}
         """The next scheduled time, by schedule, time zone and last handled time."""
 
-    def tick(self, passed: int) -> None:
-        """This many ticks have passed."""
+    def tick(self) -> None:
+        if self.term.ticks.is_full_second:
+            self.term.assign_again(*self._working_nodes())  # Their answers may get lost.
+        if not (self.leader.state.is_watched() and self.term.is_caught_up):
+            return
+        passed = self.term.ticks.passed
         self._ticks += passed
         if self._ticks % LOOK_TICKS < passed:
             self._is_due = True
 
-    def reported(self, node: str, statuses: tuple[VolumeJobStatus, ...]) -> bool:
-        """Record what the engine of a node has done. Returns whether the log needs any of it."""
-        records, table = self._leader.state.volumes.backups(), self._leader.state.node_table()
-        for status in statuses:
+    def on_report(self, report: Report) -> None:
+        """Record what the engine of a node has done."""
+        records, volumes = self.leader.state.volumes.backups(), self.leader.state.volume_table()
+        for status in report.jobs:
             record = records.get(status.volume)
-            if record is not None and status.fingerprint is not None and status.volume in table.volumes:
-                engine = _engine_of(self._leader, node)
+            if record is not None and status.fingerprint is not None and status.volume in volumes.places:
+                engine = _engine_of(self.leader, report.node)
                 seen = SeeDirectory(path=status.volume, engine=engine, identity=status.fingerprint)
-                if is_news(table, record, seen):
+                if is_news(volumes, record, seen):
                     self._seen[status.volume] = seen
             if record is None or record.job is None or record.job.id != status.id:
                 continue
             if status.has_ended:
                 self._ended[status.volume, status.id] = status
             self._stuck[status.volume] = status
-        return bool(self._ended or self._seen)
+        if self._ended or self._seen:
+            self.leader.look_again()
 
-    def stuck(self) -> dict[str, str]:
-        """What keeps jobs from ending, by volume."""
-        jobs = {name: record.job.id for name, record in self._leader.state.volumes.backups().items() if record.job}
+    def stuck_jobs(self) -> dict[str, str]:
+        """Say what keeps jobs from ending, by volume."""
+        jobs = {name: record.job.id for name, record in self.leader.state.volumes.backups().items() if record.job}
         reported = [one for name, one in self._stuck.items() if jobs.get(name) == one.id and not one.has_ended]
         return {one.volume: one.problem for one in reported if one.problem}
 
-    def jobs(self, node: str) -> tuple[VolumeJob, ...]:
-        """What the engine of this node should do."""
-        state, engine = self._leader.state, _engine_of(self._leader, node)
+    def jobs_for(self, node: str) -> tuple[VolumeJob, ...]:
+        state, engine = self.leader.state, _engine_of(self.leader, node)
         records = state.volumes.backups()
         if not records:
             return ()
@@ -111,19 +114,21 @@ class VolumeBackups:
                 jobs.append(_job(state, record, record.job, one))
         return tuple(jobs)
 
-    def waiting_nodes(self) -> tuple[str, ...]:
-        """The nodes whose engines have something to do. They are asked again, because their answers may get lost."""
-        table = self._leader.state.node_table()
-        records = self._leader.state.volumes.backups().values()
+    def _working_nodes(self) -> tuple[str, ...]:
+        """List the nodes whose engines have something to do."""
+        table = self.leader.state.node_table()
+        records = self.leader.state.volumes.backups().values()
         engines = [record.job.engine for record in records if record.job is not None]
         unseen = [one.volume for one in records if is_directory(one.volume) and (one.is_missing or not one.identity)]
-        engines += [engine for path in unseen for engine in table.engines_with(path)]
+        engines += [engine for path in unseen for engine in self.leader.state.volume_table().engines_with(path)]
         return tuple([node.name for node in table.among(table.using(*engines) & table.ready)]) if engines else ()
 
-    def missing(self) -> list[Command]:
-        """What has ended, and what is due."""
-        state = self._leader.state
-        wall_ms = self._leader.context.wall_ns() // NS_PER_MS
+    def due_commands(self) -> list[Command]:
+        """Record the jobs that have ended, or start the jobs that are due."""
+        if not (self._is_due or self._ended or self._seen):
+            return []
+        state = self.leader.state
+        wall_ms = self.term.wall_ms()
         records, commands = state.volumes.backups(), list[Command]()
         for (volume, id), status in self._ended.items():
             record = records.get(volume)
@@ -147,7 +152,7 @@ class VolumeBackups:
                 if table.is_reachable(job.engine):
                     continue
                 # Data that is being replaced cannot be used before that is complete.
-                if job.kind != "restore" or job.engine not in table.engines_with(one.volume):
+                if job.kind != "restore" or job.engine not in state.volume_table().engines_with(one.volume):
                     why = "its host went down meanwhile"
                     commands.append(EndBackupJob(volume=one.volume, id=job.id, now_ms=wall_ms, problem=why))
                     continue
@@ -159,7 +164,7 @@ class VolumeBackups:
                 continue
             if job is not None:
                 continue
-            due = self._due(one, record, wall_ms)
+            due = self._due_job(one, record, wall_ms)
             node = due and self._node_for(due[0], one.volume)
             if due and node:
                 commands.append(StartBackupJob(volume=one.volume, kind=due[0], node=node, handled_ms=due[1]))
@@ -168,11 +173,12 @@ class VolumeBackups:
     def _is_lost(self, one: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
         """Whether the service should continue with the newest backup, because its data has been missing or out of
         reach for so long."""
-        table, now_ns = self._leader.state.node_table(), self._leader.context.now_ns()
-        after_s, engines = one.settings.restore_after_s, table.engines_with(one.volume)
+        table, volumes = self.leader.state.node_table(), self.leader.state.volume_table()
+        now_ns = self.leader.context.now_ns()
+        after_s, engines = one.settings.restore_after_s, volumes.engines_with(one.volume)
         is_away = bool(engines) and not any(map(table.is_reachable, engines))
         is_lost = is_away or (record.is_missing and record.job is None)
-        if after_s is None or not is_lost or has_member_with_data(table, one.volume):
+        if after_s is None or not is_lost or has_member_with_data(volumes, one.volume):
             self._lost_ns.pop(one.volume, None)
             return False
         has_waited = not record.restore_problem or wall_ms - record.ended_ms >= RESTORE_AGAIN_MS
@@ -180,22 +186,22 @@ class VolumeBackups:
         has_backup = record.is_listed and record.newest is not None
         return now_ns - since_ns >= after_s * NS_PER_S and has_backup and has_waited
 
-    def _due(self, one: BackedUp, record: BackupRecord | None, wall_ms: int) -> tuple[BackupJobKind, int] | None:
+    def _due_job(self, one: BackedUp, record: BackupRecord | None, wall_ms: int) -> tuple[BackupJobKind, int] | None:
         """What should be done with a volume now, and up to which time this handles its schedule."""
         if record is None:
             return "list", wall_ms
         if record.to != one.settings.to:
             return "list", 0
-        waited_ms, table = wall_ms - record.ended_ms, self._leader.state.node_table()
-        if one.volume in table.without_data or record.must_list:
+        waited_ms, volumes = wall_ms - record.ended_ms, self.leader.state.volume_table()
+        if one.volume in volumes.without_data or record.must_list:
             again_ms = LIST_AGAIN_MS if record.is_listed else WAITING_LIST_AGAIN_MS if record.problem else 0
             return ("list", 0) if not 0 <= waited_ms < again_ms else None
         if not record.is_listed and waited_ms >= LIST_AGAIN_MS:
             return "list", 0
-        if record.handled_ms > wall_ms + MOST_AHEAD_MS:
+        if record.handled_ms > wall_ms + MAX_AHEAD_MS:
             return "backup", wall_ms
         has_waited = waited_ms >= AGAIN_MS
-        scheduled_ms = self._scheduled(one, record.handled_ms)
+        scheduled_ms = self._next_scheduled_ms(one, record.handled_ms)
         if scheduled_ms is not None and scheduled_ms <= wall_ms:
             return "backup", due_before(one.settings, wall_ms) or wall_ms
         if record.problem and has_waited:
@@ -205,7 +211,7 @@ class VolumeBackups:
             return "check", 0
         return None
 
-    def _scheduled(self, one: BackedUp, after_ms: int) -> int | None:
+    def _next_scheduled_ms(self, one: BackedUp, after_ms: int) -> int | None:
         """The first scheduled time after this one."""
         settings = one.settings
         key = settings.schedule, settings.time_zone, after_ms
@@ -215,13 +221,13 @@ class VolumeBackups:
                 self._next[key] = due_after(settings, after_ms)
             except WrongSchedule as error:  # This machine does not know the time zone.
                 self._next[key] = None
-                self._leader.context.log.warning("cannot tell when %s is backed up: %s", one.volume, error)
+                self.leader.context.log.warning("cannot tell when %s is backed up: %s", one.volume, error)
         return self._next.get(key)
 
     def _node_for(self, kind: BackupJobKind, volume: str) -> str:
         """A node whose engine can do it now. Only the one with the data can back it up."""
-        table = self._leader.state.node_table()
-        with_data = table.using(*table.engines_with(volume)) & table.ready
+        table = self.leader.state.node_table()
+        with_data = table.using(*self.leader.state.volume_table().engines_with(volume)) & table.ready
         able = with_data if kind == "backup" or with_data.any() else table.ready & table.is_real
         return next((node.name for node in table.among(able)), "")
 
@@ -248,7 +254,7 @@ def waiting_for(records: Iterable[BackupRecord]) -> dict[str, str]:
 
 def _is_expected(state: ClusterState, record: BackupRecord, engine: str) -> bool:
     """Engines list volumes by themselves, but only look at a directory if they are asked to."""
-    place = state.node_table().volumes.get(record.volume)
+    place = state.volume_table().places.get(record.volume)
     is_placed = place is not None and place.engines == (engine,) and state.rules >= Rules.VOLUMES_WAIT_FOR_BACKUPS
     return record.seen_on == engine or (is_placed and is_directory(record.volume))
 

@@ -8,17 +8,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...messages import VolumeJob, VolumeJobStatus
+from ...messages import Report, VolumeJob, VolumeJobStatus
 from ...state.machine import ClusterState
 from ...state.specs.directories import is_directory
 from ...state.tables.volume_moves import VolumeMove
 from ...state.values.commands import Command, ContinueVolumeMove, EndVolumeMove, MoveVolume, VolumeRemoved
 from ...units import NS_PER_MS, NS_PER_S
+from ..controller import Controller
 from ..services.image_preparation import ImagePreparation
+from ..term import Term
 
 LITTLE_MIB = 64
 """A round that has copied no more than this is the last one before replicas are stopped."""
-MOST_ROUNDS = 4
+MAX_ROUNDS = 4
 """The number of rounds after which replicas are stopped in any case, because they write as fast as this copies."""
 DRAINED_MS = 100
 """The interval at which volumes of draining nodes are examined."""
@@ -29,10 +31,11 @@ PATIENCE_S = {"copying": 600.0, "stopping": 10.0, "finishing": 10.0}
 continue where the data is before the move goes on."""
 
 
-class VolumeMoves:
+class VolumeMoves(Controller):
     """What engines have reported about their jobs, and since when moves wait for a host."""
 
-    def __init__(self, images: ImagePreparation) -> None:
+    def __init__(self, term: Term, images: ImagePreparation) -> None:
+        super().__init__(term)
         self._images = images
         self._statuses: dict[tuple[int, str], VolumeJobStatus] = {}
         self._waiting_ns: dict[int, int] = {}
@@ -46,25 +49,23 @@ class VolumeMoves:
         """Those that remain."""
         self._drained_ns = 0
 
-    def reported(self, statuses: tuple[VolumeJobStatus, ...]) -> bool:
-        """Record the report of a node. Returns whether a job has ended."""
-        has_ended = False
-        for one in statuses:
-            before = self._statuses.get((one.id, one.volume))
-            if before is None or one.round >= before.round:
-                self._statuses[one.id, one.volume] = one
-                has_ended |= one.has_ended and one != before
-        return has_ended
+    def on_report(self, report: Report) -> None:
+        for status in report.jobs:
+            before = self._statuses.get((status.id, status.volume))
+            if before is None or status.round >= before.round:
+                self._statuses[status.id, status.volume] = status
+                if status.has_ended and status != before:
+                    self.leader.look_again()
 
     def status(self, move: VolumeMove, volume: str) -> VolumeJobStatus | None:
         """How far the current round is. None if that is not known yet."""
         status = self._statuses.get((move.id, volume))
         return status if status is not None and status.round == move.round else None
 
-    def jobs(self, state: ClusterState, node: str, founder: str = "") -> tuple[VolumeJob, ...]:
-        """What the engine of a node should do. founder: the ID of the first host."""
+    def jobs_for(self, node: str) -> tuple[VolumeJob, ...]:
+        state = self.leader.state
         table = state.node_table()
-        number, moving = table.number(node), table.moving
+        number, moving = table.number(node), state.volume_table().moving
         if number is None or not (moving.moves or moving.leftovers):
             return ()
         engine, here = table.engine_of(number), table.records[number].host_id
@@ -76,7 +77,7 @@ class VolumeMoves:
                 round=move.round,
                 first_round=move.first_round,
                 to_node=move.node,
-                to_host=_host_of(state, move.node, here, founder),
+                to_host=_host_of(state, move.node, here, self.leader.founder),
                 runtime=state.volumes.runtime_with(volume),
             )
             for move in moving.under_way()
@@ -102,9 +103,10 @@ class VolumeMoves:
         ]
         return tuple(jobs)
 
-    def missing(self, state: ClusterState, now_ns: int) -> list[Command]:
-        """What the log should say next."""
-        moving = state.node_table().moving
+    def due_commands(self) -> list[Command]:
+        """Begin the next move off a draining node, or continue the moves in progress."""
+        state, now_ns = self.leader.state, self.leader.context.now_ns()
+        moving = state.volume_table().moving
         if state.node_table().has_draining and not any(moving.under_way()):
             next_one = self._next_drained(state, now_ns)
             if next_one is not None:
@@ -113,12 +115,12 @@ class VolumeMoves:
         if not (moving.moves or moving.leftovers):
             self._statuses, self._waiting_ns, self._interrupted, self._services = {}, {}, {}, {}
             return []
-        missing = [command for move in moving.under_way() for command in self._next(state, move, now_ns)]
+        due = [command for move in moving.under_way() for command in self._next_steps(state, move, now_ns)]
         for one in moving.leftovers.values():
             status = self._statuses.get((one.id, one.volume))
             if not one.is_kept and status is not None and status.has_ended and not status.problem:
-                missing.append(VolumeRemoved(id=one.id, volume=one.volume))
-        return missing
+                due.append(VolumeRemoved(id=one.id, volume=one.volume))
+        return due
 
     def _next_drained(self, state: ClusterState, now_ns: int) -> tuple[str, str] | None:
         """Volumes leave draining nodes one after the other. As it takes time to find out whether one can, there is a
@@ -133,7 +135,7 @@ class VolumeMoves:
             self._drained = None
         return None if found is _END else found
 
-    def _next(self, state: ClusterState, move: VolumeMove, now_ns: int) -> Iterator[Command]:
+    def _next_steps(self, state: ClusterState, move: VolumeMove, now_ns: int) -> Iterator[Command]:
         again = ContinueVolumeMove(id=move.id, phase=move.phase, round=move.round, begins_again=True)
         away, silent = _unreachable(state, move), _silent_user(state, move)
         if away or silent:
@@ -141,7 +143,7 @@ class VolumeMoves:
             since_ns = self._waiting_ns.setdefault(move.id, now_ns)
             if now_ns - since_ns >= PATIENCE_S[move.phase] * NS_PER_S:
                 has_stopped = away and move.phase != "copying"
-                yield again if has_stopped else _end(move, f"{away or silent} is down")
+                yield again if has_stopped else _fail_move(move, f"{away or silent} is down")
             return
         self._waiting_ns.pop(move.id, None)
         if move.phase == "stopping":
@@ -157,14 +159,14 @@ class VolumeMoves:
         if is_interrupted or (problem and self._interrupted.get(move.id) == move.round):
             yield again
         elif problem:
-            yield _end(move, problem)
+            yield _fail_move(move, problem)
         elif len(ended) == len(move.volumes) and None not in images:
-            is_last = move.round - move.first_round + 1 >= MOST_ROUNDS
+            is_last = move.round - move.first_round + 1 >= MAX_ROUNDS
             is_enough = is_last or sum(one.done_mib for one in ended) <= LITTLE_MIB
             yield ContinueVolumeMove(id=move.id, phase=move.phase, round=move.round, is_enough=is_enough)
 
     def _services_of(self, state: ClusterState, move: VolumeMove) -> tuple[str, ...]:
-        """Those that move. Finding them takes time, so this only happens after changes."""
+        """List the services that move. Finding them takes time, so this only happens after changes."""
         index, found = self._services.get(move.id, (-1, ()))
         if index != state.applied_index:
             names = [service for volume in move.volumes for service in state.volumes.services_with(volume)]
@@ -195,5 +197,5 @@ def _silent_user(state: ClusterState, move: VolumeMove) -> str:
     return next(filter(None, map(state.volumes.silent_user, move.volumes)), "")
 
 
-def _end(move: VolumeMove, problem: str) -> EndVolumeMove:
+def _fail_move(move: VolumeMove, problem: str) -> EndVolumeMove:
     return EndVolumeMove(volume=move.volumes[0], id=move.id, problem=problem)

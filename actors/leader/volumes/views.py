@@ -7,13 +7,13 @@ from typing import Literal
 
 from ... import responses
 from ...state.machine import ClusterState
-from ...state.tables.nodes import NodeTable
+from ...state.tables.volumes import VolumeTable
 from .moves import VolumeMoves
 
 
 def volume_names(state: ClusterState) -> list[str]:
     """All volumes that replicas have used, or that exist on an engine."""
-    return sorted(state.node_table().known_volumes())
+    return sorted(state.volume_table().known_volumes())
 
 
 def lost_with(state: ClusterState, nodes: tuple[str, ...]) -> list[str] | None:
@@ -25,17 +25,18 @@ def lost_with(state: ClusterState, nodes: tuple[str, ...]) -> list[str] | None:
     there = {record.name: table.engine_of(record.number) for record in table.present()}
     left = {engine for name, engine in there.items() if name not in nodes}
     leaving = {engine for name, engine in there.items() if name in nodes} - left
-    return [name for name in volume_names(state) if _leaves_with(table, name, leaving)]
+    return [name for name in volume_names(state) if _leaves_with(state.volume_table(), name, leaving)]
 
 
-def _leaves_with(table: NodeTable, name: str, engines: Collection[str]) -> bool:
-    leaving = [engine for engine in table.copies(name) if engine in engines]
+def _leaves_with(volumes: VolumeTable, name: str, engines: Collection[str]) -> bool:
+    table = volumes.nodes
+    leaving = [engine for engine in volumes.copies(name) if engine in engines]
     # If several copies are in use or undecided, their data differs.
-    may_be_newest = table.is_undecided(name) or any(engine in table.engines_with(name) for engine in leaving)
-    database = table.database_with(name)
-    if database is not None and not any(map(table.is_reachable, table.engines_with(name))):
+    may_be_newest = volumes.is_undecided(name) or any(engine in volumes.engines_with(name) for engine in leaving)
+    database = volumes.databases.with_volume(name)
+    if database is not None and not any(map(table.is_reachable, volumes.engines_with(name))):
         may_be_newest |= any(engine in database.engines for engine in leaving)  # The next primary needs its standbys.
-    is_last = not any(table.is_reachable(engine) for engine in table.copies(name) if engine not in leaving)
+    is_last = not any(table.is_reachable(engine) for engine in volumes.copies(name) if engine not in leaving)
     return bool(leaving) and (may_be_newest or is_last)
 
 
@@ -43,20 +44,20 @@ def volume_view(
     state: ClusterState, name: str, users: list[str], address: Callable[[str], str], moves: VolumeMoves | None
 ) -> responses.VolumeSummary:
     """Where the data is, and all copies. `users` are the services that mount it."""
-    table = state.node_table()
-    used = table.engines_with(name)
+    table, volumes = state.node_table(), state.volume_table()
+    used = volumes.engines_with(name)
     copies: list[responses.VolumeCopy] = []
-    old = table.moving.old_copies(name)
-    database = table.database_with(name)
+    old = volumes.moving.old_copies(name)
+    database = state.database_table().with_volume(name)
     members = () if database is None else database.engines
-    is_missing = name in table.without_data
-    for engine in (*[one for one in table.copies(name) if not (is_missing and one in used)], *old):
+    is_missing = name in volumes.without_data
+    for engine in (*[one for one in volumes.copies(name) if not (is_missing and one in used)], *old):
         names = [node.name for node in table.with_engine(engine)]
         # Released clients fail on any further value.
         data: Literal["current", "other", "undecided", "old"] = "current" if engine in used else "other"
         if engine in old:
             data = "old"
-        elif table.is_undecided(name):
+        elif volumes.is_undecided(name):
             data = "undecided"
         copies.append({"nodes": names, "data": data, "is_reachable": table.is_reachable(engine)})
         if data == "other" and engine in members:
@@ -65,7 +66,7 @@ def volume_view(
     view: responses.VolumeSummary = {
         "name": name,
         "nodes": [address(node) for node in there],
-        "where": table.where(name),
+        "where": volumes.where(name),
         "services": users,
         "copies": copies,
         "move": _move_view(state, name, moves),
@@ -76,7 +77,7 @@ def volume_view(
 
 
 def _move_view(state: ClusterState, name: str, moves: VolumeMoves | None) -> responses.VolumeMoveView | None:
-    move = state.node_table().moving.move_of(name)
+    move = state.volume_table().moving.move_of(name)
     if move is None:
         return None
     told = [None if moves is None else moves.status(move, volume) for volume in move.volumes]

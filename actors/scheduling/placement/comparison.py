@@ -37,7 +37,7 @@ def compare(
     if record is None or record.spec.is_global or is_plain(record.spec) or len(state.nodes()) > COMPARED_AMONG:
         return ()
     room, held = state.room(), partial(state.held_by_node, service)
-    most = places_left(state.node_table(), record.located, room.fits(needs_of(record.spec)), held)
+    most = places_left(state.volume_table(), record.located, room.fits(needs_of(record.spec)), held)
     found = ServicePlacer(state, room, Scores(measured)).scores(record.spec, most)
     order = sorted(found, key=lambda node: (-found[node][1], -(found[node][0] or 0), node))
     names = state.node_table().names(order[:limit])

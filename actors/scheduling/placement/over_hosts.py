@@ -56,7 +56,7 @@ def better_node(state: ClusterState, record: ServiceRecord, among: Mask, *, even
     held = state.held_by_node(record.name)
     hosts = table.attribute(ENGINE)[0]
     on_host = np.bincount(hosts, weights=held)[hosts]
-    fits = places_left(table, spec, room.fits(needs_of(spec)), lambda: held) > 0
+    fits = places_left(state.volume_table(), spec, room.fits(needs_of(spec)), lambda: held) > 0
     most = on_host.max() - 2
     nodes = np.flatnonzero(among & fits & (on_host <= (most if evens_out else min(most, 0))))
     return int(nodes[np.lexsort((-room.slots[nodes], on_host[nodes]))[0]]) if nodes.size else None

@@ -179,7 +179,7 @@ class _Proof:
             return None
         state = self._state
         held = partial(state.held_by_node, record.name)
-        most = places_left(state.node_table(), record.spec, self._room.fits(needs), held)
+        most = places_left(state.volume_table(), record.spec, self._room.fits(needs), held)
         return _EqualServices(needs, most, int(most.sum()))
 
 

@@ -206,7 +206,8 @@ class _ClusterColumns:
     def may_go(self, service: ServiceRecord) -> Mask:
         state, held = self.state, partial(self.state.held_by_node, service.name)
         is_open = self.table.open & ~state.faulty_nodes(service.name, state.clock_ms())
-        there: Mask = places_left(self.table, service.spec, is_open.astype(np.int64), held)[self.nodes] > 0
+        volumes = self.state.volume_table()
+        there: Mask = places_left(volumes, service.spec, is_open.astype(np.int64), held)[self.nodes] > 0
         return there
 
     def levels(self, service: ServiceRecord) -> tuple[Ints, ...]:

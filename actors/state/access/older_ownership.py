@@ -43,6 +43,6 @@ def remember_stack(tables: ClusterTables, service: Service) -> None:
 
 def _with_volumes(tables: ClusterTables) -> tuple[str, ...]:
     """The stacks that have been removed while they had volumes, as long as there are any with such names."""
-    known = tables.nodes.known_volumes() if tables.former_stacks else ()
+    known = tables.volumes.known_volumes() if tables.former_stacks else ()
     begins = {name[:end] for name in known for end, letter in enumerate(name) if letter == "_"}
     return tuple([stack for stack in tables.former_stacks if stack in begins])

@@ -66,7 +66,7 @@ def adopt(tables: ClusterTables) -> None:
     _add(tables, [one for spec, stack in earlier for one in _declared(spec, stack)])
     stacks = {*tables.former_stacks, *[service.stack for service in services]}
     used = Taken([one for service in tables.services for one in names_of(service.spec, service.stack)])
-    for name in tables.nodes.known_volumes():
+    for name in tables.volumes.known_volumes():
         fitting = [name[:end] for end, letter in enumerate(name) if letter == "_" and name[:end] in stacks]
         if len(fitting) == 1 and fitting[0] in tables.former_stacks and Holding("volume", name) not in used:
             _add(tables, [OwnerRecord(kind="volume", name=name, stack=fitting[0])])
@@ -84,7 +84,7 @@ def held(tables: ClusterTables, stack: str | None = None) -> list[Holding]:
 def existing(tables: ClusterTables) -> list[Holding]:
     """The volumes and networks that services use, and the volumes that engines have, whoever has created them."""
     used = [one for service in tables.services for one in names_of(service.spec, service.stack)]
-    return used + [Holding("volume", name) for name in tables.nodes.known_volumes()]
+    return used + [Holding("volume", name) for name in tables.volumes.known_volumes()]
 
 
 def _current(tables: ClusterTables) -> dict[tuple[str, str], OwnerRecord]:

@@ -132,7 +132,7 @@ def update_node(tables: ClusterTables, change: Change, command: c.UpdateNode) ->
             drain_ms=None,
             moves_volumes=is_gentle and command.moves_volumes,
         )
-    tries_again = command.moves_volumes and tables.nodes.moving.forget_failed(tables.nodes.engine_of(record.number))
+    tries_again = command.moves_volumes and tables.volumes.moving.forget_failed(tables.nodes.engine_of(record.number))
     if new == record and not tries_again:
         return Outcome(duplicate=True)
     concerned = tables.set_node(new)

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from ..specs.service import wanted_runtime
 from ..tables import exit_history
+from ..tables.databases import DatabaseTable
 from ..tables.nodes import NodeTable, Room
 from ..tables.reserved_room import Returning
+from ..tables.volumes import VolumeTable
 from ..values.needs import needs_of
 from ..values.number_runs import Mask
 from ..values.records import (
@@ -34,6 +36,14 @@ class NodeQueries(TaskQueries):
     def node_table(self) -> NodeTable:
         """The nodes in columns. Must not be changed."""
         return self._tables.nodes
+
+    def volume_table(self) -> VolumeTable:
+        """Return where the data of volumes is. Must not be changed."""
+        return self._tables.volumes
+
+    def database_table(self) -> DatabaseTable:
+        """Return the databases with standbys. Must not be changed."""
+        return self._tables.databases
 
     def with_grace_period(self) -> Mask:
         """The nodes whose replicas are not replaced as soon as they are silent. Must not be changed."""

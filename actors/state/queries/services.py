@@ -267,7 +267,7 @@ class ServiceQueries:
 
     def member_obstacles(self, service: str) -> dict[int, str]:
         """Why no node takes these members of a database with standbys."""
-        database = placed_database(self._tables.nodes, service)
+        database = placed_database(self._tables.volumes, service)
         return {} if database is None else dict(obstacles(database, self._tables))
 
     def why_held_back(self, service: str, now_ms: int | None = None) -> str:

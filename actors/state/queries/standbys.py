@@ -8,15 +8,15 @@ from collections.abc import Iterator
 from ..services.standbys import free_places, places_of
 from ..tables.cluster_tables import ClusterTables
 from ..tables.node_filters import NodeFilters
-from ..tables.nodes import NodeTable
 from ..tables.services import Service
+from ..tables.volumes import VolumeTable
 from ..values.standbys import Database
 
 
-def placed_database(nodes: NodeTable, service: str) -> Database | None:
+def placed_database(volumes: VolumeTable, service: str) -> Database | None:
     """None until its first member has a host, and during a restore. It then waits like any service with a volume."""
-    database = nodes.databases.get(service)
-    if database is None or database.volume in nodes.moving.restoring:
+    database = volumes.databases.get(service)
+    if database is None or database.volume in volumes.moving.restoring:
         return None
     founder = database.group.founder
     return None if founder is not None and database.engines[founder] is None else database
@@ -24,12 +24,12 @@ def placed_database(nodes: NodeTable, service: str) -> Database | None:
 
 def obstacles(database: Database, tables: ClusterTables) -> Iterator[tuple[int, str]]:
     """(member, why no node takes it) of those that should run, and cannot: `node_2 is down`."""
-    nodes, service = tables.nodes, tables.services.known(database.service)
+    nodes, volumes, service = tables.nodes, tables.volumes, tables.services.known(database.service)
     if not service.pending:
         return
-    filters = NodeFilters(nodes, nodes.room(), service.located, lambda: tables.held(service))
+    filters = NodeFilters(volumes, nodes.room(), service.located, lambda: tables.held(service))
     for slot in tables.replicas_of(service).on(nodes.ready).unused_slots(service.replicas):
-        places = nodes.among(places_of(nodes, database, slot - 1) & nodes.is_present)
+        places = nodes.among(places_of(volumes, database, slot - 1) & nodes.is_present)
         if not places:
             yield slot - 1, "there is no other host"
         elif all(map(filters.first_failed, places)):
@@ -53,6 +53,6 @@ def why_members_stay(database: Database, service: Service, tables: ClusterTables
     if not staying:
         return ""
     which = f"{len(staying)} of {service.replicas} replicas"
-    if (free_places(nodes, database) & suitable & nodes.open).any():
+    if (free_places(tables.volumes, database) & suitable & nodes.open).any():
         return f"moving: {which} go to other hosts, one at a time, while both standbys stream"
     return f"no suitable node: {which} are on nodes that are no longer suitable, and stay there; add a suitable host"

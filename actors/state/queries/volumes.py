@@ -44,7 +44,7 @@ class VolumeQueries:
         for task in NO_TASKS if number is None else self._tables.tasks.of_node(number).desired():
             service = self._tables.services.all[task.service]
             volumes = of_slot(service.volumes, task.slot)
-            if volumes and self._tables.nodes.staying(volumes)[task.node]:
+            if volumes and self._tables.volumes.staying(volumes)[task.node]:
                 found[service.name] = found.get(service.name, 0) + 1
         return found
 
@@ -98,6 +98,6 @@ class VolumeQueries:
     def data_problem(self, service: str) -> DataProblem | None:
         """What is wrong with the volumes of a service. The members of a database with standbys have other problems."""
         found = self._tables.services.find(service)
-        if found is None or placed_database(self._tables.nodes, service) is not None:
+        if found is None or placed_database(self._tables.volumes, service) is not None:
             return None
         return data_problem(found, self._tables)

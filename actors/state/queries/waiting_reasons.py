@@ -83,7 +83,7 @@ def why_held_back(
     if tables.version_to_start(service) is None:
         others = unmet_for_update(service, tables) or ("its update, which changes its volumes",)
         return f"not started yet: waiting for {', and for '.join(others)}"
-    database = placed_database(tables.nodes, service.name)
+    database = placed_database(tables.volumes, service.name)
     if database is not None and (why := why_members_wait(database, tables)):
         return why
     away = cannot_start(service, tables) if service.volumes and database is None else None
@@ -107,7 +107,7 @@ def why_not_running(service: Service, tables: ClusterTables, now_ms: int | None 
         return ""
     nodes, name = tables.nodes, f"{service.misplaced} of {max(service.replicas, service.placed)} replicas"
     is_nowhere = service.spec.is_global and not service.replicas and not service.placed
-    database = placed_database(nodes, service.name)
+    database = placed_database(tables.volumes, service.name)
     if database is not None and (why := why_members_stay(database, service, tables)):
         return why
     if service.misplaced and service.volumes and database is None:
@@ -115,7 +115,7 @@ def why_not_running(service: Service, tables: ClusterTables, now_ms: int | None 
         if stays is not None:
             return f"{name} stay where they are: {stays}"
     if is_nowhere or (service.misplaced and database is None):
-        filters = NodeFilters(nodes, nodes.room(), service.located, lambda: tables.held(service))
+        filters = NodeFilters(tables.volumes, nodes.room(), service.located, lambda: tables.held(service))
         counts = _in_counts(filters.counts())
         if is_nowhere:
             return f"no suitable node: it runs on every suitable node, and there is none; {counts}"
@@ -190,7 +190,7 @@ def _why_no_node(service: Service, tables: ClusterTables, *, is_recorded: bool) 
     reserved = []
     if not is_recorded:
         reserved = tables.returning().take(room, service.name, service.spec.priority, service.needs)
-    filters = NodeFilters(nodes, room, service.located, lambda: tables.held(service))
+    filters = NodeFilters(tables.volumes, room, service.located, lambda: tables.held(service))
     if filters.passed:
         return _NEXT_PLAN
     failed = filters.counts(is_recorded=is_recorded)
@@ -311,7 +311,7 @@ def why_update_waits(state: Queries, service: str, now_ms: int | None = None) ->
 
 def _filters(state: Queries, record: ServiceRecord) -> NodeFilters:
     room = state.room_for(record)
-    return NodeFilters(state.node_table(), room, record.located, lambda: state.held_by_node(record.name))
+    return NodeFilters(state.volume_table(), room, record.located, lambda: state.held_by_node(record.name))
 
 
 def _summary(filters: NodeFilters) -> str:

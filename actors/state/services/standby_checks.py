@@ -19,12 +19,12 @@ def check_standbys(
     tables: ClusterTables, stack: str, specs: Mapping[str, ServiceSpec], leaving: Collection[str] = ()
 ) -> None:
     """Raises Refused if services of a stack cannot have these specs. `leaving` are removed in the same command."""
-    if not tables.nodes.databases and not any(spec.standbys for spec in specs.values()):
+    if not tables.databases and not any(spec.standbys for spec in specs.values()):
         return
     for name, spec in specs.items():
         if spec.standbys:
             _check_database(tables, stack, name, spec)
-        elif (before := tables.nodes.databases.get(name)) is not None and before.has_lost_place:
+        elif (before := tables.databases.get(name)) is not None and before.has_lost_place:
             why = f"the last primary of {name} has lost its data, so it would start empty without its standbys"
             other = f"continue with one copy: raftyard volume use {before.volume} NODE --accept-loss"
             raise Refused("busy", f"{why}; wait until one of them has taken over, or {other}")
@@ -55,7 +55,7 @@ def _check_database(tables: ClusterTables, stack: str, name: str, spec: ServiceS
         why = f"{name} and its standbys need {MEMBERS} hosts, but can run on {hosts}"
         raise Refused("invalid", f"{why}; add hosts, relax its constraints, or remove `standbys`")
     for volume in volumes_of(spec, Owner(name, stack)):
-        nodes.moving.check_rests(volume)
+        tables.volumes.moving.check_rests(volume)
 
 
 def _major_version(image: str) -> str:

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from ..specs.volumes import Volume
 from ..tables.cluster_tables import ClusterTables, Handlers
-from ..tables.nodes import NodeTable
 from ..tables.services import Service
 from ..tables.volume_places import places_changed
+from ..tables.volumes import VolumeTable
 from ..values.changes import Change
 from ..values.commands import DecideStandbys
 from ..values.number_runs import Mask
@@ -24,7 +24,7 @@ from ..values.standbys import ADOPTED, MEMBERS, Database, Group, apply, with_ite
 
 def review(tables: ClusterTables, change: Change) -> None:
     """Follow what a command has changed about services and nodes."""
-    databases = tables.nodes.databases
+    databases = tables.databases
     if not databases and not tables.services.is_watched:
         return
     for database in list(databases.values()):
@@ -42,18 +42,18 @@ def review(tables: ClusterTables, change: Change) -> None:
 def begin(tables: ClusterTables, change: Change, service: Service) -> None:
     """Start a new group with the data that the volume has now. Standbys stay on their hosts, and copy it."""
     nodes, [volume] = tables.nodes, service.volumes
-    before = nodes.databases.get(service.name)
+    before = tables.databases.get(service.name)
     former = [one for one in before.engines if one is not None] if before else []
-    kept = [one for one in former if one not in nodes.engines_with(volume) and nodes.with_engine(one)]
+    kept = [one for one in former if one not in tables.volumes.engines_with(volume) and nodes.with_engine(one)]
     engines = (None, *sorted(kept, key=lambda one: not nodes.is_reachable(one)), None, None)[:MEMBERS]
     database = Database(service=service.name, volume=volume, number=change.index, group=Group(), engines=engines)
-    nodes.databases[service.name] = database
+    tables.databases[service.name] = database
     _stop_replicas(tables, change, service)
 
 
 def begin_again(tables: ClusterTables, change: Change, volume: str) -> None:
     """A user has chosen other data for a volume, which may be that of a database."""
-    if (database := tables.nodes.database_with(volume)) is not None:
+    if (database := tables.databases.with_volume(volume)) is not None:
         begin(tables, change, tables.services.known(database.service))
 
 
@@ -67,60 +67,62 @@ def _stop_replicas(tables: ClusterTables, change: Change, service: Service | Non
 def _forget_removed_hosts(tables: ClusterTables, change: Change, database: Database) -> None:
     engines = tuple([one if one is not None and tables.nodes.with_engine(one) else None for one in database.engines])
     if engines != database.engines:
-        tables.nodes.databases[database.service] = replace(database, engines=engines)
+        tables.databases[database.service] = replace(database, engines=engines)
         places_changed(tables, change)
 
 
-def places_of(nodes: NodeTable, database: Database, member: int) -> Mask:
+def places_of(volumes: VolumeTable, database: Database, member: int) -> Mask:
     """The nodes on which a member can start: on its host, or else on one without a member. The founder is first."""
+    nodes = volumes.nodes
     volume, engine, founder = database.volume, database.engines[member], database.group.founder
     if member == founder:
-        return nodes.holding(volume)
-    if volume in nodes.moving.restoring or (founder is not None and database.engines[founder] is None):
+        return volumes.holding(volume)
+    if volume in volumes.moving.restoring or (founder is not None and database.engines[founder] is None):
         return nodes.only([])
     if engine is not None:
         return nodes.using(engine)
-    return free_places(nodes, database)
+    return free_places(volumes, database)
 
 
-def free_places(nodes: NodeTable, database: Database) -> Mask:
+def free_places(volumes: VolumeTable, database: Database) -> Mask:
     """The nodes of hosts that could get a member."""
     taken = [one for one in database.engines if one is not None]
-    return ~nodes.using(*taken, *nodes.moving.engines_with_leftovers(database.volume))
+    return ~volumes.nodes.using(*taken, *volumes.moving.engines_with_leftovers(database.volume))
 
 
-def has_member_with_data(nodes: NodeTable, volume: str) -> bool:
+def has_member_with_data(volumes: VolumeTable, volume: str) -> bool:
     """Whether a member of a database can be reached with its copy of this volume, which is newer than any backup."""
-    database = nodes.database_with(volume)
+    database = volumes.databases.with_volume(volume)
     engines = () if database is None or database.group.founder is not None else database.engines
-    return any(one is not None and nodes.is_reachable(one) and volume in nodes.found.get(one, ()) for one in engines)
+    reachable = [engine for engine in engines if engine is not None and volumes.nodes.is_reachable(engine)]
+    return any(volume in volumes.found.get(engine, ()) for engine in reachable)
 
 
 def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool:
     """A member is about to start in this slot on this node. Returns whether it may. If so, it stays on that engine."""
-    nodes, member = tables.nodes, slot - 1
-    database = nodes.databases.get(service.name)
-    if database is None or not 0 <= member < MEMBERS or not places_of(nodes, database, member)[node]:
+    nodes, volumes, member = tables.nodes, tables.volumes, slot - 1
+    database = tables.databases.get(service.name)
+    if database is None or not 0 <= member < MEMBERS or not places_of(volumes, database, member)[node]:
         return False
     engine = nodes.engine_of(node)
     if database.engines[member] is None and member == database.group.founder:
-        if nodes.copies(database.volume):
+        if volumes.copies(database.volume):
             database = replace(database, group=ADOPTED)
-        _place_volume(nodes, database, engine)
-    nodes.databases[service.name] = replace(database, engines=with_item(database.engines, member, engine))
+        _place_volume(volumes, database, engine)
+    tables.databases[service.name] = replace(database, engines=with_item(database.engines, member, engine))
     return True
 
 
-def _place_volume(nodes: NodeTable, database: Database, engine: str) -> None:
-    nodes.volumes[database.volume] = Volume(name=database.volume, engines=(engine,), is_used=True, is_chosen=True)
+def _place_volume(volumes: VolumeTable, database: Database, engine: str) -> None:
+    volumes.places[database.volume] = Volume(name=database.volume, engines=(engine,), is_used=True, is_chosen=True)
 
 
 def decide(tables: ClusterTables, change: Change, command: DecideStandbys) -> Outcome:
     """Apply a step of the protocol."""
-    nodes, decision = tables.nodes, command.decision
-    before = nodes.databases.get(command.service)
+    nodes, volumes, decision = tables.nodes, tables.volumes, command.decision
+    before = tables.databases.get(command.service)
     is_current = before is not None and (before.number, before.group.epoch) == (command.number, decision.epoch)
-    if before is None or not is_current or before.volume in nodes.moving.restoring:
+    if before is None or not is_current or before.volume in volumes.moving.restoring:
         return Outcome(duplicate=True)
     engine = before.engines[decision.member]
     if decision.verb == "release":
@@ -132,12 +134,12 @@ def decide(tables: ClusterTables, change: Change, command: DecideStandbys) -> Ou
         database = replace(database, address=decision.address)
     if database.group.primary is not None:
         database = replace(database, has_lost_place=False)
-    elif before.group.founder is None and engine in nodes.engines_with(before.volume):
+    elif before.group.founder is None and engine in volumes.engines_with(before.volume):
         has_other_disk = database.group.disks[decision.member] != before.group.disks[decision.member]
         database = replace(database, has_lost_place=before.has_lost_place or has_other_disk)
-    nodes.databases[command.service] = database
+    tables.databases[command.service] = database
     if before.group.primary is None and database.group.primary is not None and engine is not None:
-        _place_volume(nodes, database, engine)
+        _place_volume(volumes, database, engine)
         places_changed(tables, change)
         node = nodes.with_engine(engine)[0].name
         change.emit("primary-elected", service=command.service, slot=decision.member + 1, name=node)
@@ -148,7 +150,7 @@ def _release(tables: ClusterTables, change: Change, database: Database, member: 
     """A standby gives up its host. Its copy of the volume stays there."""
     if database.group.founder is not None or database.group.primary in (None, member):
         return Outcome(duplicate=True)
-    tables.nodes.databases[database.service] = replace(database, engines=with_item(database.engines, member, None))
+    tables.databases[database.service] = replace(database, engines=with_item(database.engines, member, None))
     replicas = tables.replicas_of(tables.services.known(database.service))
     tables.release(change, replicas.in_slots([member + 1]), "tasks-stopped")
     places_changed(tables, change)

@@ -25,6 +25,7 @@ from ..values.settings import Settings
 from ..values.task_states import TaskState
 from ..values.volume_backups import SshKey
 from . import restarted_nodes, restarts, volume_places
+from .databases import DatabaseTable
 from .nodes import NodeTable
 from .rebalance import Rebalance
 from .reserved_room import Returning
@@ -32,10 +33,11 @@ from .services import Service, ServiceTable, jobs_under_way
 from .successors import nodes_of_next
 from .tasks import Task, Tasks, TaskTable
 from .volume_backups import BackupRecord
+from .volumes import VolumeTable
 
 
 class ClusterTables:
-    """The tables of nodes, services and tasks, which are changed together to stay consistent (`invariants.py`).
+    """The tables of a cluster, which are changed together to stay consistent (`invariants.py`).
 
     A command ends with `look_over`, which counts misplaced replicas and the nodes of global services again if they
     may have changed.
@@ -50,6 +52,8 @@ class ClusterTables:
         clock_ms: int = 0,
     ) -> None:
         self.nodes = nodes
+        self.databases = DatabaseTable()
+        self.volumes = VolumeTable(nodes, self.databases)
         self.services = services
         self.tasks = tasks
         self.needs = needs or NeedsTable()
@@ -91,7 +95,7 @@ class ClusterTables:
         before, self.rules = self.rules, max(self.rules, rules)
         if before < Rules.VOLUMES_ARE_RECORDED <= self.rules:
             volume_places.adopt(self)
-        self.nodes.lists_volumes = self.rules >= Rules.VOLUMES_ARE_LISTED
+        self.volumes.lists_volumes = self.rules >= Rules.VOLUMES_ARE_LISTED
         if before < Rules.DIRECTORIES_ARE_DATA <= self.rules:
             volume_places.adopt_directories(self)
 
@@ -128,7 +132,7 @@ class ClusterTables:
         return bool(self.nodes.suitable(found.spec)[node] and self.nodes.has_model(found.needs)[node])
 
     def with_grace_period(self) -> Mask:
-        """The nodes whose replicas are not replaced as soon as they are silent (`leader/grace_periods.py`)."""
+        """The nodes whose replicas are not replaced as soon as they are silent (`leader/nodes/status.py`)."""
         nodes = self.nodes
         if self.settings.replace_after_s:
             return nodes.is_present
@@ -144,6 +148,7 @@ class ClusterTables:
         replicas = len(tasks.desired())
         self.forget_tasks(change, tasks)
         self.nodes.remove(number)
+        self.volumes.on_node_removed(number)
         self.notices.pop(number, None)
         self.suspect(self.services.everywhere())
         return replicas
@@ -296,7 +301,7 @@ class ClusterTables:
         """Add tasks that should run to the counts of nodes and services, or remove them."""
         if not replicas:
             return
-        nodes = self.nodes
+        nodes, volumes = self.nodes, self.volumes
         for kind, counts in replicas.per_needs_and_node(nodes.size):
             nodes.take(self.needs.all[kind], sign * counts)
         on_ready = replicas.on(nodes.ready)
@@ -304,7 +309,7 @@ class ClusterTables:
         placed = on_ready.per_service()
         total = placed if len(on_ready) == len(replicas) else replicas.per_service()
         # A replica may start on a draining node with its data.
-        may_stay = nodes.has_draining and bool(nodes.volumes or nodes.found or nodes.directories)
+        may_stay = nodes.has_draining and bool(volumes.places or volumes.found or volumes.directories)
         for number, many in total.items():
             service = self.services.all[number]
             service.placed += sign * placed.get(number, 0)

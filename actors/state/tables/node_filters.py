@@ -18,6 +18,7 @@ from ..values.number_runs import Ints, Mask
 from ..values.records import NodeRecord
 from . import gpus
 from .nodes import NodeTable, Room
+from .volumes import VolumeTable
 
 TOO_FEW_SLOTS = "too few free slots"
 AT_LIMIT = "maximum replicas per node reached"
@@ -28,11 +29,12 @@ NO_RUNTIME = {"container": "no container engine", "process": "no processes enabl
 """What a node lacks to run a replica, by the runtime of the replica."""
 
 
-def places_left(nodes: NodeTable, spec: ServiceSpec, fits: Ints, held: Callable[[], Ints]) -> Ints:
+def places_left(volume_table: VolumeTable, spec: ServiceSpec, fits: Ints, held: Callable[[], Ints]) -> Ints:
     """int64[nodes]: how many more replicas of a service each node may take, of as many as fit. `held` counts those that
     each has, and is only called where their number is limited."""
+    nodes = volume_table.nodes
     volumes = _held_volumes(spec)
-    may = nodes.suitable(spec) & nodes.with_all(volumes) if volumes else nodes.suitable(spec)
+    may = nodes.suitable(spec) & volume_table.with_all(volumes) if volumes else nodes.suitable(spec)
     return within_limit(spec.placement, np.where(may, fits, 0), held)
 
 
@@ -52,14 +54,15 @@ class NodeFilters:
     """The filters, applied to all nodes for another replica of a service. `held` counts the replicas that each node
     has, and is only called where their number is limited."""
 
-    def __init__(self, nodes: NodeTable, room: Room, spec: ServiceSpec, held: Callable[[], Ints]) -> None:
-        self._nodes, self._room = nodes, room
+    def __init__(self, volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Callable[[], Ints]) -> None:
+        nodes = volumes.nodes
+        self._nodes, self._volumes, self._room = nodes, volumes, room
         self._needs, self._placement = needs_of(spec), spec.where
         self._held = held() if self._placement.max_replicas_per_node else np.zeros(nodes.size, dtype=np.int64)
         self._failed: list[tuple[str, Mask]] = []
         """The kinds of filters, each with the nodes that it is the first to exclude."""
         left = nodes.is_present.copy()
-        for kind, is_met in _filters(nodes, room, spec, self._held):
+        for kind, is_met in _filters(volumes, room, spec, self._held):
             stopped = left & ~is_met
             if stopped.any():
                 self._failed.append((kind, stopped))
@@ -89,7 +92,7 @@ class NodeFilters:
             return f"{told}, {needs.slots} needed" if kind else told
         if kind.startswith(NO_VOLUME):
             volume = kind.removeprefix(f"{NO_VOLUME} ")
-            return f"its volume {volume} is {nodes.where(volume)}"
+            return f"its volume {volume} is {self._volumes.where(volume)}"
         if kind in NO_RUNTIME.values():
             return f"{kind} (it offers {' and '.join(node.runtimes) or 'simulated replicas only'})"
         if kind in ("down", "draining", "paused", "different platform"):
@@ -108,17 +111,18 @@ class NodeFilters:
         return f"{int(room.free(resource)[number])} of {has} {resource} free, {units} needed"
 
 
-def _filters(nodes: NodeTable, room: Room, spec: ServiceSpec, held: Ints) -> Iterator[tuple[str, Mask]]:
+def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) -> Iterator[tuple[str, Mask]]:
     """(kind, bool[nodes]: whether the filter accepts the node), one after the other."""
+    nodes = volumes.nodes
     needs, placement = needs_of(spec), spec.where
     yield "down", nodes.ready
-    stays = nodes.staying(volumes_in(placement))
+    stays = volumes.staying(volumes_in(placement))
     yield "draining", ~nodes.draining | stays
     yield "paused", nodes.open | stays
     if nodes.minds_runtime(spec):
         yield NO_RUNTIME[wanted_runtime(spec)], nodes.running(spec)
     for volume in _held_volumes(spec):
-        yield f"{NO_VOLUME} {volume}", nodes.holding(volume)
+        yield f"{NO_VOLUME} {volume}", volumes.holding(volume)
     yield TOO_FEW_SLOTS, room.free(SLOTS) >= needs.slots
     ports = [name for name, _ in needs.more if name.startswith(PORT)]
     for name, units in needs.more:

@@ -9,15 +9,11 @@ import numpy as np
 import numpy.typing as npt
 
 from ..specs import constraints
-from ..specs.directories import is_directory, overlap
 from ..specs.service import Placement, ServiceSpec, runtime_of
-from ..specs.volumes import LOST, Volume, is_among, is_anonymous
 from ..values.needs import SLOTS, Needs, where_unset
 from ..values.number_runs import Ints, Mask
 from ..values.records import NodeRecord, Refused
-from ..values.standbys import Database
 from . import gpus
-from .volume_moves import MovingVolumes
 
 RUNTIMES = "runtimes"
 HOST = "host"
@@ -137,23 +133,6 @@ class NodeTable:
         self._attributes: dict[str, tuple[npt.NDArray[np.int32], list[str]]] = {}
         self._allowed: dict[Placement, Mask] = {}
         self._devices: gpus.Devices | None = None
-        self.volumes: dict[str, Volume] = {}
-        """By name. Those that no replica has used yet are missing."""
-        self.found: dict[str, tuple[str, ...]] = {}
-        """The names of all volumes that exist, by engine."""
-        self.directories: dict[str, tuple[tuple[str, str], ...]] = {}
-        """For directories without a place in `volumes`, by path: (engine, fingerprint), which is empty without data."""
-        self.awaits_answers = True
-        """False in a forecast, where nobody says which directories have data, or which volumes have backups."""
-        self.lists_volumes = False
-        """Whether engines without volumes are in `found`, too, so that new volumes can wait until all are there."""
-        self._unlisted: tuple[tuple[NodeRecord, ...], int, tuple[NodeRecord, ...]] | None = None
-        """The last result of `unlisted`, and from what it followed."""
-        self.without_data: tuple[str, ...] = ()
-        """The volumes that wait for a restore (`state/volumes/missing_data.py`)."""
-        self.moving = MovingVolumes()
-        self.databases: dict[str, Database] = {}
-        """Services with standbys, by name. Their volumes are also on the engines of their standbys."""
         for name in resources:
             self._resource(name)
         for record in records:
@@ -283,10 +262,6 @@ class NodeTable:
         del self._numbers[record.name]
         self._addresses.pop((record.host, record.port), None)
         self.set(msgspec.structs.replace(record, status="removed", availability="active"))
-        engine = _attribute(ENGINE, record)
-        if not any(_attribute(ENGINE, other) == engine for other in self.present()):
-            self.found.pop(engine, None)
-            self.moving.forget_engine(engine)
         self._capacity[:, number] = self._used[:, number] = 0
         self._devices = None
 
@@ -325,8 +300,6 @@ class NodeTable:
         }
 
     def set_incarnation(self, number: int, incarnation: int) -> None:
-        if self.lists_volumes and self.has_real and not self.records[number].incarnation:
-            self.attributes += 1  # New volumes no longer wait for this node.
         self.records[number] = msgspec.structs.replace(
             self.records[number], incarnation=incarnation, is_restarting=False
         )
@@ -476,114 +449,15 @@ class NodeTable:
         ]
         return np.array(fits, dtype=bool)
 
-    # volumes
-
-    def find_volumes(self, engine: str, names: tuple[str, ...]) -> bool:
-        """An engine has these volumes. Returns whether this is new."""
-        if self.found.get(engine, None if self.lists_volumes else ()) == names:
-            return False
-        self.found[engine] = names
-        self.attributes += 1
-        for name in names:
-            if not self.moving.has_leftover(engine, name) and self.engines_with(name) == (LOST,):
-                del self.volumes[name]  # Its data is not lost.
-        return True
-
-    def known_volumes(self) -> tuple[str, ...]:
-        """The names of all volumes that replicas have used, that exist on an engine, or that wait for a restore."""
-        found = [one for names in self.found.values() for one in names]
-        found += filter(self._fingerprints, self.directories)
-        return tuple(dict.fromkeys([*self.volumes, *found, *self.without_data]))
+    # engines
 
     def engine_of(self, number: int) -> str:
         """The engine of a node, which it usually shares with all other nodes of its host."""
         return _attribute(ENGINE, self.records[number])
 
-    def engines_with(self, volume: str) -> tuple[str, ...]:
-        """The engines that have the data with which replicas continue. None if there is no data yet, or if several have
-        some and none was chosen."""
-        if volume in self.volumes:
-            return self.volumes[volume].engines
-        return () if self.is_undecided(volume) else self.copies(volume)
-
-    def copies(self, volume: str) -> tuple[str, ...]:
-        """All engines with data of a volume, whether or not it is up to date, except for leftovers of moves."""
-        known = self.volumes[volume].engines if volume in self.volumes else ()
-        found = [engine for engine, names in self.found.items() if volume in names]
-        if not known and is_directory(volume):
-            found = [*self._fingerprints(volume)] or self._engines_around(volume)
-        found = [engine for engine in found if not self.moving.has_leftover(engine, volume)]
-        return tuple(dict.fromkeys([*known, *found]))
-
-    def _fingerprints(self, path: str) -> dict[str, str]:
-        """Those of the engines that have data in a directory."""
-        return {engine: fingerprint for engine, fingerprint in self.directories.get(path, ()) if fingerprint}
-
-    def _engines_around(self, path: str) -> list[str]:
-        """Where directories are in use that contain this one, or are within it."""
-        around = [volume for volume in self.volumes.values() if overlap(path, volume.name)]
-        return sorted([engine for volume in around for engine in volume.engines if engine != LOST])
-
-    def database_with(self, volume: str) -> Database | None:
-        """The database with standbys whose data is in this volume."""
-        return next((one for one in self.databases.values() if one.volume == volume), None)
-
-    def is_undecided(self, volume: str) -> bool:
-        """Whether several engines have data of a volume, and nobody knows which one is up to date."""
-        if volume in self.volumes or len(self.copies(volume)) < 2:
-            return False
-        return len(dict.fromkeys(self._fingerprints(volume).values())) != 1  # All may see the same network drive.
-
-    def unlisted(self) -> tuple[NodeRecord, ...]:
-        """Nodes that respond, but whose volumes are not known yet, which takes a moment after a host has joined. If all
-        have the same engine, it does not matter."""
-        if not (self.lists_volumes and self.has_real):
-            return ()
-        known = self._unlisted
-        if known is None or known[0] is not self.present() or known[1] != self.attributes:
-            there = [record for record in self.present() if record.status == "ready"]
-            engines = {record.name: _attribute(ENGINE, record) for record in there if record.runtimes}
-            silent = [engine for engine in dict.fromkeys(engines.values()) if engine not in self.found]
-            if len(dict.fromkeys(engines.values())) == 1:
-                silent = []
-            # Nodes report their engine before anything else.
-            missing = [one for one in there if engines.get(one.name) in silent or not (one.runtimes or one.incarnation)]
-            known = self._unlisted = self.present(), self.attributes, tuple(missing)
-        return known[2]
-
-    def is_awaited(self, volume: str) -> bool:
-        """Whether no replica has used a volume yet, and data of it may exist that nobody knows of."""
-        return volume not in self.volumes and not is_anonymous(volume) and bool(self.silent_about(volume))
-
-    def silent_about(self, volume: str) -> tuple[NodeRecord, ...]:
-        """Nodes that respond, but have not said yet whether they have data of a volume."""
-        if self.unlisted() or not (is_directory(volume) and self.awaits_answers):
-            return self.unlisted()
-        there = self.among(self.ready & self.is_real & self.is_present)
-        if len(dict.fromkeys([_attribute(ENGINE, record) for record in there])) < 2:
-            return ()
-        answered = dict(self.directories.get(volume, ()))
-        return tuple([record for record in there if _attribute(ENGINE, record) not in answered])
-
     def is_reachable(self, engine: str) -> bool:
         """Whether a node with this engine responds."""
         return bool((self.using(engine) & self.ready).any())
-
-    def copies_besides(self, volume: str) -> str:
-        """`node_1 and node_2`: where data exists that replicas do not use."""
-        used = self.engines_with(volume)
-        others = [engine for engine in self.copies(volume) if engine not in used]
-        there = {_attribute(ENGINE, record): record for record in reversed(self.present())}
-        return _named([there[engine] for engine in others if engine in there])
-
-    def holding(self, volume: str) -> Mask:
-        """bool[nodes]: whether replicas with this volume can start there, because the data is there, or there is none
-        yet."""
-        is_unclear = self.is_undecided(volume) or self.is_awaited(volume)
-        if is_unclear or volume in self.without_data or self.moving.destination(volume):
-            return np.zeros(len(self.records), dtype=bool)
-        known = self.engines_with(volume)
-        return self.using(*known) if known else ~self.using(*self.moving.engines_with_leftovers(volume))
 
     def using(self, *engines: str) -> Mask:
         """bool[nodes]: whether a node has one of these engines."""
@@ -593,50 +467,10 @@ class NodeTable:
         """The existing nodes that have one of these engines."""
         return self.among(self.using(*engines) & self.is_present)
 
-    def with_all(self, volumes: tuple[str, ...]) -> Mask:
-        """bool[nodes]: whether replicas with these volumes can start there."""
-        there = np.ones(len(self.records), dtype=bool)
-        for name in volumes:
-            there &= self.holding(name)
-        return there
-
-    def staying(self, volumes: tuple[str, ...]) -> Mask:
-        """bool[nodes]: draining nodes that still start replicas with these volumes, because no other node has their
-        data. The volumes may be those of any slot."""
-        stays = np.zeros(len(self.records), dtype=bool)
-        if not volumes or not self.has_draining:
-            return stays
-        for name in self.known_volumes():
-            if is_among(name, volumes) and self.engines_with(name):
-                there = self.holding(name)
-                if not (there & self.open).any():
-                    stays |= there
-        for database in filter(None, map(self.database_with, volumes)):
-            stays |= self.using(*[one for one in database.engines if one is not None]) & ~self.with_open_neighbour()
-        stays &= self.ready & self.draining
-        return stays
-
     def with_open_neighbour(self) -> Mask:
         """bool[nodes]: whether a node with the same engine accepts new replicas."""
         codes, engines = self.attribute(ENGINE)
         return np.bincount(codes[self.open], minlength=len(engines))[codes] > 0
-
-    def where(self, volume: str) -> str:
-        """`on node_1, which is down`, or `being moved to node_2` while replicas wait for that."""
-        destination = self.moving.destination(volume)
-        if destination:
-            return f"being {'restored on' if volume in self.moving.restoring else 'moved to'} {destination}"
-        if volume in self.without_data:
-            return "missing"
-        engines = self.engines_with(volume) or self.copies(volume)
-        there = self.among(self.using(*engines))
-        there = [record for record in there if record.status != "removed"] or there[-1:]
-        if not there:
-            return "on a host that has left"
-        names = _named(there)
-        state = there[0].status if there[0].status != "ready" else _UNAVAILABLE.get(there[0].availability, "")
-        verb = "was" if state == "removed" else "is" if len(there) == 1 else "are"
-        return f"on {names}, which {verb} {state}" if state else f"on {names}"
 
     def _forget_attributes(self) -> None:
         self.attributes += 1
@@ -647,15 +481,6 @@ class NodeTable:
 def _attributes(record: NodeRecord) -> tuple[object, ...]:
     declared = record.labels, record.platform, record.gpu_model
     return *declared, record.runtimes, record.is_worker, record.engine, record.machine
-
-
-def _named(records: list[NodeRecord]) -> str:
-    """`node_1 and node_2`"""
-    names = [record.name for record in records]
-    return " and ".join(names) if len(names) < 3 else f"{names[0]} and others"
-
-
-_UNAVAILABLE = {"drain": "being drained", "pause": "paused"}
 
 
 def _is_open(record: NodeRecord) -> bool:

@@ -11,8 +11,8 @@ from ..specs.volumes import Volume, anonymous, is_among, of_slot, volumes_of
 from ..values.changes import Change
 from ..values.task_states import TaskState
 from . import exit_history
-from .nodes import NodeTable
 from .tasks import Task, Tasks
+from .volumes import VolumeTable
 
 if TYPE_CHECKING:
     from .cluster_tables import ClusterTables
@@ -22,35 +22,35 @@ if TYPE_CHECKING:
 def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool:
     """A replica is about to start in this slot on this node. Returns whether its data is there. Volumes that no replica
     has used before are from now on where the first one starts."""
-    nodes = tables.nodes
+    nodes, volumes = tables.nodes, tables.volumes
     engine, own = nodes.engine_of(node), of_slot(service.volumes, slot)
     is_there = (
-        all(engine in nodes.engines_with(name) for name in own if nodes.copies(name))
-        and not any(nodes.is_awaited(name) or name in nodes.without_data for name in own)
-        and not any(nodes.moving.prevents_start(name, engine) for name in own)
+        all(engine in volumes.engines_with(name) for name in own if volumes.copies(name))
+        and not any(volumes.is_awaited(name) or name in volumes.without_data for name in own)
+        and not any(volumes.moving.prevents_start(name, engine) for name in own)
         # A draining node only accepts replicas whose data it already has.
-        and bool(nodes.open[node] or nodes.staying(own)[node])
+        and bool(nodes.open[node] or volumes.staying(own)[node])
     )
     for name in own:
-        if is_there and name not in nodes.volumes:
-            nodes.volumes[name] = Volume(name=name, engines=(engine,), is_used=bool(nodes.copies(name)))
+        if is_there and name not in volumes.places:
+            volumes.places[name] = Volume(name=name, engines=(engine,), is_used=bool(volumes.copies(name)))
     return is_there
 
 
 def take_report(tables: ClusterTables, reported: Tasks) -> None:
     """Replicas have reached new states. Their volumes now have data, unless the engine has refused the first one."""
-    nodes = tables.nodes
-    if all(volume.is_used for volume in nodes.volumes.values()):
+    nodes, volumes = tables.nodes, tables.volumes
+    if all(volume.is_used for volume in volumes.places.values()):
         return
     for task in reported.of_services([service.number for service in _users(tables)]):
         for name in mounted_by(tables, task):
-            if name not in nodes.volumes or nodes.volumes[name].is_used:
+            if name not in volumes.places or volumes.places[name].is_used:
                 continue
             if task.state == TaskState.REJECTED:
                 if not tasks_with(tables, name).before(TaskState.COMPLETE):
-                    del nodes.volumes[name]
+                    del volumes.places[name]
             elif task.state >= TaskState.STARTING:
-                nodes.volumes[name] = Volume(name=name, engines=(nodes.engine_of(task.node),), is_used=True)
+                volumes.places[name] = Volume(name=name, engines=(nodes.engine_of(task.node),), is_used=True)
 
 
 def volumes_at(service: Service, version: int) -> tuple[str, ...]:
@@ -91,47 +91,50 @@ def adopt_directories(tables: ClusterTables) -> None:
         _adopt(tables, service, is_directory)
     for service in _users(tables):
         if service.spec.is_job:
-            _adopt_last_run(tables.nodes, service)
+            _adopt_last_run(tables.volumes, service)
     tables.nodes.attributes += 1
 
 
-def _adopt_last_run(nodes: NodeTable, job: Service) -> None:
+def _adopt_last_run(volumes: VolumeTable, job: Service) -> None:
+    nodes = volumes.nodes
     history = exit_history.newest(job.history, exit_history.KEPT)
     last = next((one for one in history if one.state != TaskState.REJECTED), None)
     for name in filter(is_directory, job.volumes):
-        if name not in nodes.volumes and last is not None and nodes.is_present[last.node]:
-            nodes.volumes[name] = Volume(name=name, engines=(nodes.engine_of(last.node),), is_used=True)
+        if name not in volumes.places and last is not None and nodes.is_present[last.node]:
+            volumes.places[name] = Volume(name=name, engines=(nodes.engine_of(last.node),), is_used=True)
 
 
 def _adopt(tables: ClusterTables, service: Service, concerns: Callable[[str], bool] = bool) -> None:
-    nodes, tasks = tables.nodes, tables.tasks.of_service(service.number)
+    nodes, volumes, tasks = tables.nodes, tables.volumes, tables.tasks.of_service(service.number)
     for task in tasks.desired() or tasks:
         engine = nodes.engine_of(task.node)
         for name in filter(concerns, mounted_by(tables, task)):
-            engines = tuple(dict.fromkeys([*_recorded(nodes, name), engine]))
-            nodes.volumes[name] = Volume(name=name, engines=engines, is_used=True)
+            engines = tuple(dict.fromkeys([*_recorded(volumes, name), engine]))
+            volumes.places[name] = Volume(name=name, engines=engines, is_used=True)
 
 
-def _recorded(nodes: NodeTable, name: str) -> tuple[str, ...]:
+def _recorded(volumes: VolumeTable, name: str) -> tuple[str, ...]:
     """Where a volume is known to be. For a directory, what its neighbours suggest does not count."""
-    return () if is_directory(name) and name not in nodes.volumes else nodes.engines_with(name)
+    return () if is_directory(name) and name not in volumes.places else volumes.engines_with(name)
 
 
 def engine_is_known(tables: ClusterTables, change: Change, number: int, *, was_real: bool) -> None:
     """A node has reported its engine. Replicas that were assigned before have not started there, and go where their
     data is."""
-    nodes = tables.nodes
+    nodes, volumes = tables.nodes, tables.volumes
     if tables.rules < Rules.VOLUMES_ARE_LISTED:
         return
     if nodes.has_real and not was_real:
         # Until now, no volume of any engine was known.
-        new = [volume.name for volume in nodes.volumes.values() if not volume.is_used]
+        new = [volume.name for volume in volumes.places.values() if not volume.is_used]
         gone = tasks_with(tables, *new).desired()
         for name in new:
-            del nodes.volumes[name]
+            del volumes.places[name]
     else:
         engine, there = nodes.engine_of(number), tables.tasks.of_node(number).desired()
-        gone = there.where(lambda task: any(engine not in nodes.engines_with(one) for one in mounted_by(tables, task)))
+        gone = there.where(
+            lambda task: any(engine not in volumes.engines_with(name) for name in mounted_by(tables, task))
+        )
     change.touch(gone.node_numbers())
     tables.give_up(gone)
 
@@ -150,22 +153,22 @@ def image_is_known(tables: ClusterTables, service: Service, *, has_volumes: bool
 
 def forget_slots(tables: ClusterTables, service: Service, tasks: Tasks | None = None) -> None:
     """The slots of these tasks, or all, no longer exist, and their anonymous volumes are removed with them."""
-    if not tables.nodes.volumes:
+    if not tables.volumes.places:
         return
     name = anonymous(service.name)
     if tasks is None:
-        gone = [known for known in tables.nodes.volumes if is_among(known, (name,))]
+        gone = [known for known in tables.volumes.places if is_among(known, (name,))]
     else:
         gone = [one for task in tasks for one in of_slot((name,), task.slot)]
     for one in gone:
-        tables.nodes.volumes.pop(one, None)
+        tables.volumes.places.pop(one, None)
 
 
 def forget_copy(tables: ClusterTables, engine: str, volume: str) -> None:
     """An engine has deleted its copy, or is about to."""
-    nodes = tables.nodes
+    volumes = tables.volumes
     if not is_directory(volume):
-        nodes.find_volumes(engine, tuple([one for one in nodes.found.get(engine, ()) if one != volume]))
+        volumes.find_volumes(engine, tuple([one for one in volumes.found.get(engine, ()) if one != volume]))
 
 
 def tell_engines(tables: ClusterTables, change: Change, *engines: str) -> None:

@@ -43,7 +43,7 @@ def observe(tables: ClusterTables, change: Change, command: Observe) -> Outcome:
         if (take_answer(tables, change, record.number, pin) if pin.lookup else _pin(tables, change, pin))
     ]
     ended = [exit for exit in command.ended if _take_exit(tables, change, record.number, exit)]
-    is_found = command.volumes is not None and tables.nodes.find_volumes(
+    is_found = command.volumes is not None and tables.volumes.find_volumes(
         tables.nodes.engine_of(record.number), command.volumes
     )
     is_noticed = command.notices is not None and take_notices(tables, record.number, command.notices)

@@ -141,7 +141,7 @@ def _hindrance(tables: ClusterTables, move: RebalanceMove) -> tuple[str, str]:
         return "update", f"{service.name} is being updated: {service.update.state}"
     if target.status == "removed":
         return "removed", f"{target.name} was removed"
-    filters = NodeFilters(nodes, nodes.room(), service.located, lambda: tables.held(service))
+    filters = NodeFilters(tables.volumes, nodes.room(), service.located, lambda: tables.held(service))
     kind = filters.first_failed(target)
     return (kind, f"{target.name}: {filters.reason(target)}") if kind else ("", "")
 

@@ -33,7 +33,7 @@ def take_reports(tables: ClusterTables, change: Change, reports: list[tuple[int,
     for changed, sign in (((states == RUNNING) & ~were_running, +1), (were_running, -1)):
         tables.count_running(reported[changed].desired().on(tables.nodes.ready), sign)
     tables.tasks.set_state(reported, states, tables.clock_ms)
-    if tables.nodes.volumes:
+    if tables.volumes.places:
         volume_places.take_report(tables, reported)
         volume_move_commands.take_report(tables, change, reported)
     is_failed = (states >= _ENDED) & (reported.desired_states == RUNNING)

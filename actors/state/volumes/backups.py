@@ -40,15 +40,15 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
 
 
 def _engine_with_data(tables: ClusterTables, name: str) -> str:
-    nodes = tables.nodes
-    if name in nodes.without_data:
+    nodes, volumes = tables.nodes, tables.volumes
+    if name in volumes.without_data:
         raise Refused("no-data", f"{name} has no data, and waits for `raftyard volume restore {name}`")
-    if not nodes.copies(name):
+    if not volumes.copies(name):
         raise Refused("no-data", f"{name} has no data yet")
-    engines = nodes.engines_with(name)
+    engines = volumes.engines_with(name)
     if len(engines) != 1 or not nodes.is_reachable(engines[0]):
         has = "is" if engines[:1] == engines else "has different data"
-        raise Refused("elsewhere", f"the data of {name} cannot be reached: it {has} {nodes.where(name)}")
+        raise Refused("elsewhere", f"the data of {name} cannot be reached: it {has} {volumes.where(name)}")
     return engines[0]
 
 

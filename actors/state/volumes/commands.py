@@ -17,14 +17,14 @@ from ..values.records import Outcome, Refused
 
 def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Outcome:
     """Continue with the data that an engine has. Whoever proposes this has told the user what that is."""
-    nodes, name = tables.nodes, command.name
-    engine, known = nodes.engine_of(nodes.known(command.node).number), nodes.volumes.get(name)
-    nodes.moving.check_rests(name)
-    is_missing = name in nodes.without_data
-    if not nodes.copies(name) and not is_missing:
+    nodes, volumes, name = tables.nodes, tables.volumes, command.name
+    engine, known = nodes.engine_of(nodes.known(command.node).number), volumes.places.get(name)
+    volumes.moving.check_rests(name)
+    is_missing = name in volumes.without_data
+    if not volumes.copies(name) and not is_missing:
         raise Refused("unknown-volume", f"there is no volume {name}")
-    nodes.moving.check_deleted(engine, name, command.node)
-    database = nodes.database_with(name)
+    volumes.moving.check_deleted(engine, name, command.node)
+    database = tables.databases.with_volume(name)
     if database is not None and not command.accepts_loss:
         why = f"the other hosts of {database.service} may have commits that {command.node} lacks"
         raise Refused("only-copy", f"{why}; wait until one of them is back, or add --accept-loss to do without these")
@@ -35,9 +35,9 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
         elsewhere = elsewhere.on(~nodes.ready)  # Its members serve nobody, and end with their group.
     for task in elsewhere.on(nodes.ready):
         service = tables.services.all[task.service].name
-        raise Refused("in-use", f"{service} uses {name} {nodes.where(name)}; scale it to 0 first")
-    nodes.volumes[name] = Volume(name=name, engines=(engine,), is_used=True, is_chosen=True)
-    nodes.moving.leftovers.pop((engine, name), None)
+        raise Refused("in-use", f"{service} uses {name} {volumes.where(name)}; scale it to 0 first")
+    volumes.places[name] = Volume(name=name, engines=(engine,), is_used=True, is_chosen=True)
+    volumes.moving.leftovers.pop((engine, name), None)
     if name in tables.backups:
         tables.backups[name] = tables.backups[name].with_other_data()
     tables.lose(change, elsewhere.desired())
@@ -49,19 +49,19 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
 def forget_volume(tables: ClusterTables, change: Change, command: ForgetVolume) -> Outcome:
     """An engine is about to remove its copy. Refused if a replica uses it, or if it is the data with which replicas
     would continue, unless that may be lost."""
-    nodes, name = tables.nodes, command.name
+    nodes, volumes, name = tables.nodes, tables.volumes, command.name
     engine = nodes.engine_of(nodes.known(command.node).number)
-    nodes.moving.check_rests(name)
-    leftover = nodes.moving.leftovers.get((engine, name))
-    if engine not in nodes.copies(name) and leftover is None:
+    volumes.moving.check_rests(name)
+    leftover = volumes.moving.leftovers.get((engine, name))
+    if engine not in volumes.copies(name) and leftover is None:
         raise Refused("unknown-volume", f"{command.node} has no volume {name}")
     for task in tasks_with(tables, name).on(nodes.using(engine)):
         service = tables.services.all[task.service].name
         raise Refused("in-use", f"{service} uses {name} on {command.node}; scale it to 0 first")
-    others = [other for other in nodes.copies(name) if other != engine and nodes.is_reachable(other)]
-    known = nodes.volumes.get(name)
+    others = [other for other in volumes.copies(name) if other != engine and nodes.is_reachable(other)]
+    known = volumes.places.get(name)
     is_newest = known is not None and engine in known.engines
-    if tables.rules >= Rules.VOLUMES_ARE_LISTED and nodes.is_undecided(name) and not command.accepts_loss:
+    if tables.rules >= Rules.VOLUMES_ARE_LISTED and volumes.is_undecided(name) and not command.accepts_loss:
         why = f"{command.node} may have the newest data of {name}; choose a copy with `raftyard volume use`"
         raise Refused("only-copy", f"{why}, or add --accept-loss to delete this one")
     is_discarded = leftover is not None and (not leftover.is_kept or is_directory(name))
@@ -69,14 +69,14 @@ def forget_volume(tables: ClusterTables, change: Change, command: ForgetVolume) 
         what = "the only copy" if not others else "the newest data"
         how = "forget it, which leaves its files where they are" if is_directory(name) else "delete it"
         raise Refused("only-copy", f"{command.node} has {what} of {name}; add --accept-loss to {how}")
-    nodes.moving.leftovers.pop((engine, name), None)
+    volumes.moving.leftovers.pop((engine, name), None)
     if known is not None and is_newest:
         left = tuple([other for other in known.engines if other != engine])
         if left:
-            nodes.volumes[name] = msgspec.structs.replace(known, engines=left)
+            volumes.places[name] = msgspec.structs.replace(known, engines=left)
         else:
-            del nodes.volumes[name]
-            nodes.moving.count_again(name)
+            del volumes.places[name]
+            volumes.moving.count_again(name)
     forget_copy(tables, engine, name)
     change.emit("volume-removed", volume=name, name=command.node)
     return Outcome(services=True)

@@ -17,7 +17,7 @@ from ..values.records import Outcome
 
 def unplaced_directories(tables: ClusterTables) -> tuple[str, ...]:
     """The directories that services mount, and for which the log has no place."""
-    known = tables.nodes.volumes
+    known = tables.volumes.places
     names = [name for service in tables.services if service.spec.volumes for name in service.volumes]
     unplaced = [name for name in names if name not in known or known[name].engines == (LOST,)]
     return tuple(dict.fromkeys(filter(is_directory, unplaced)))
@@ -25,16 +25,16 @@ def unplaced_directories(tables: ClusterTables) -> tuple[str, ...]:
 
 def record_directory(tables: ClusterTables, change: Change, command: RecordDirectory) -> Outcome:
     """Replicas can start where the data is."""
-    nodes, path = tables.nodes, command.path
-    if nodes.directories.get(path, ()) == command.fingerprints:
+    volumes, path = tables.volumes, command.path
+    if volumes.directories.get(path, ()) == command.fingerprints:
         return Outcome(duplicate=True)
     if command.fingerprints:
-        nodes.directories[path] = command.fingerprints
+        volumes.directories[path] = command.fingerprints
     else:
-        del nodes.directories[path]
+        del volumes.directories[path]
     with_data = [engine for engine, fingerprint in command.fingerprints if fingerprint]
-    if nodes.engines_with(path) == (LOST,) and not all(nodes.moving.has_leftover(one, path) for one in with_data):
-        del nodes.volumes[path]  # Its data is not lost.
+    if volumes.engines_with(path) == (LOST,) and not all(volumes.moving.has_leftover(one, path) for one in with_data):
+        del volumes.places[path]  # Its data is not lost.
     places_changed(tables, change)
     return Outcome(services=True)
 

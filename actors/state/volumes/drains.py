@@ -17,16 +17,17 @@ if TYPE_CHECKING:
 def drained(tables: ClusterTables) -> Iterator[tuple[str, str] | None]:
     """(volume, the node with the most free slots to which it can move), or None for one that cannot leave now. In
     between, the caller may do something else, because this takes long if there are many volumes."""
-    nodes = tables.nodes
+    nodes, volumes = tables.nodes, tables.volumes
     engines = _leaving(tables)
     if not engines:
         return
     targets = nodes.emptiest_first(nodes.open)
     mounted = {name: None for service in tables.services for name in service.volumes}
     # A directory that keeps no replica here is the user's business, and may be a network drive.
-    for volume in sorted([name for name in nodes.volumes if name in mounted or not is_directory(name)]):
+    for volume in sorted([name for name in volumes.places if name in mounted or not is_directory(name)]):
         # One that could not be moved waits for the user.
-        if volume in nodes.volumes and nodes.engines_with(volume)[0] in engines and not nodes.moving.move_of(volume):
+        is_there = volume in volumes.places and volumes.engines_with(volume)[0] in engines
+        if is_there and not volumes.moving.move_of(volume):
             yield _target(tables, volume, targets)
             engines = _leaving(tables)
 

@@ -12,10 +12,10 @@ from ..rules import Rules
 from ..specs.directories import is_directory
 from ..specs.volumes import LOST
 from ..tables.cluster_tables import ClusterTables, Handlers
-from ..tables.nodes import NodeTable
 from ..tables.volume_backups import BackupRecord
 from ..tables.volume_moves import Leftover
 from ..tables.volume_places import places_changed, tasks_with, tell_engines
+from ..tables.volumes import VolumeTable
 from ..values.changes import Change
 from ..values.commands import SeeDirectory
 from ..values.records import Outcome
@@ -25,17 +25,17 @@ from .backed_up import backed_up
 
 def review(tables: ClusterTables, change: Change) -> None:
     """Follow what a command has changed about volumes, their settings and their backups."""
-    nodes = tables.nodes
+    volumes = tables.volumes
     names = _protected(tables)
-    if not names and not nodes.without_data:
+    if not names and not volumes.without_data:
         return
     for name in names:
         if name in tables.backups:
             _follow_data(tables, change, tables.backups[name])
     waiting = find_waiting(tables)
-    if waiting != nodes.without_data:
-        new = [name for name in waiting if name not in nodes.without_data]
-        nodes.without_data = waiting
+    if waiting != volumes.without_data:
+        new = [name for name in waiting if name not in volumes.without_data]
+        volumes.without_data = waiting
         unstarted = tasks_with(tables, *new).desired().before(TaskState.STARTING)
         change.touch(unstarted.node_numbers())
         tables.give_up(unstarted)
@@ -44,7 +44,7 @@ def review(tables: ClusterTables, change: Change) -> None:
 
 def find_waiting(tables: ClusterTables) -> tuple[str, ...]:
     """The volumes whose replicas must not start."""
-    return tuple([name for name in _protected(tables) if _waits(tables.nodes, name, tables.backups.get(name))])
+    return tuple([name for name in _protected(tables) if _waits(tables.volumes, name, tables.backups.get(name))])
 
 
 def _protected(tables: ClusterTables) -> list[str]:
@@ -53,26 +53,26 @@ def _protected(tables: ClusterTables) -> list[str]:
     return [one.volume for one in backed_up(tables.services)]
 
 
-def _waits(nodes: NodeTable, name: str, record: BackupRecord | None) -> bool:
+def _waits(volumes: VolumeTable, name: str, record: BackupRecord | None) -> bool:
     if record is None:
-        return nodes.awaits_answers and not nodes.copies(name)
-    return (record.is_missing or not nodes.copies(name)) and record.may_have_backups
+        return volumes.awaits_answers and not volumes.copies(name)
+    return (record.is_missing or not volumes.copies(name)) and record.may_have_backups
 
 
 def _follow_data(tables: ClusterTables, change: Change, record: BackupRecord) -> None:
     """Data is missing once the engine that had it no longer lists it, as after the loss of its disk."""
-    nodes, name, engine, job = tables.nodes, record.volume, record.seen_on, record.job
-    place = _place_of(nodes, name)
-    if place is not None and name in nodes.found.get(place, ()) and not nodes.moving.has_leftover(place, name):
+    volumes, name, engine, job = tables.volumes, record.volume, record.seen_on, record.job
+    place = _place_of(volumes, name)
+    if place is not None and name in volumes.found.get(place, ()) and not volumes.moving.has_leftover(place, name):
         _keep(tables, change, replace(record, seen_on=place, is_missing=False, must_list=False))
         return
     if engine is None:
         return
-    is_gone = not is_directory(name) and name not in nodes.found.get(engine, (name,))
+    is_gone = not is_directory(name) and name not in volumes.found.get(engine, (name,))
     if job is not None and job.kind == "restore":
         if is_gone and job.engine == engine and not record.is_missing:
             # The restore will create the volume, which must not stay if it fails.
-            nodes.moving.leftovers[engine, name] = Leftover(id=job.id, engine=engine, volume=name, is_kept=True)
+            volumes.moving.leftovers[engine, name] = Leftover(id=job.id, engine=engine, volume=name, is_kept=True)
             _keep(tables, change, replace(record, is_missing=True))
     elif place not in (engine, None) or (record.is_missing and not record.may_have_backups):
         _keep(tables, change, record.with_other_data())  # It has moved, or there is nothing to wait for.
@@ -82,8 +82,8 @@ def _follow_data(tables: ClusterTables, change: Change, record: BackupRecord) ->
 
 def see_directory(tables: ClusterTables, change: Change, command: SeeDirectory) -> Outcome:
     """The same for a directory, which no engine lists."""
-    record, nodes = tables.backups.get(command.path), tables.nodes
-    if record is None or not is_news(nodes, record, command):
+    record, volumes = tables.backups.get(command.path), tables.volumes
+    if record is None or not is_news(volumes, record, command):
         return Outcome(duplicate=True)
     if command.identity:
         seen = replace(record, seen_on=command.engine, identity=command.identity, is_missing=False, must_list=False)
@@ -93,18 +93,18 @@ def see_directory(tables: ClusterTables, change: Change, command: SeeDirectory) 
     return Outcome(services=True)
 
 
-def is_news(nodes: NodeTable, record: BackupRecord, seen: SeeDirectory) -> bool:
+def is_news(volumes: VolumeTable, record: BackupRecord, seen: SeeDirectory) -> bool:
     """Whether this command would change anything."""
-    if seen.engine != _place_of(nodes, seen.path) or seen.path in nodes.moving.restoring:
+    if seen.engine != _place_of(volumes, seen.path) or seen.path in volumes.moving.restoring:
         return False
     if not seen.identity:
         return record.seen_on == seen.engine and not record.is_missing
     return (record.seen_on, record.identity, record.is_missing) != (seen.engine, seen.identity, False)
 
 
-def _place_of(nodes: NodeTable, name: str) -> str | None:
+def _place_of(volumes: VolumeTable, name: str) -> str | None:
     """The only engine with the data."""
-    engines = nodes.engines_with(name)
+    engines = volumes.engines_with(name)
     return engines[0] if len(engines) == 1 and engines != (LOST,) else None
 
 

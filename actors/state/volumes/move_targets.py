@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 def connected(tables: ClusterTables, volume: str) -> tuple[str, ...]:
     """This volume, and all others with data that replicas use together with it, directly or through others."""
-    known = {name: None for name in tables.nodes.known_volumes() if tables.nodes.copies(name)}
+    known = {name: None for name in tables.volumes.known_volumes() if tables.volumes.copies(name)}
     groups = [group for service in tables.services for _, group in _used_together(service, known)]
     found, before = {volume: None}, 0
     while len(found) > before:
@@ -79,15 +79,15 @@ def _replicas_with(service: Service, volumes: tuple[str, ...]) -> int:
 
 def _why_no_room(tables: ClusterTables, room: Room, service: Service, count: int, node: NodeRecord) -> str:
     """Takes the room of these replicas, or says what is missing."""
-    nodes, spec = tables.nodes, service.located
+    nodes, volumes, spec = tables.nodes, tables.volumes, service.located
     if isinstance(spec.placement, Located):
         spec = msgspec.structs.replace(spec, placement=msgspec.structs.replace(spec.placement, volumes=()))
     held = tables.replicas_of(service).per_node(nodes.size)
-    fits = places_left(nodes, spec, room.fits(service.needs), lambda: held)
+    fits = places_left(volumes, spec, room.fits(service.needs), lambda: held)
     if int(fits.sum()) >= count:
         room.take_first(service.needs, count, fits)
         return ""
-    filters = NodeFilters(nodes, room, spec, lambda: held)
+    filters = NodeFilters(volumes, room, spec, lambda: held)
     if filters.first_failed(node):
         return f"{service.name} cannot run on {node.name}: {filters.reason(node)}"
     return f"{node.name} has room for {int(fits.sum())} of {count} replicas of {service.name}"

@@ -26,15 +26,15 @@ if TYPE_CHECKING:
 
 def move_volume(tables: ClusterTables, change: Change, command: MoveVolume) -> Outcome:
     """Begin to move a volume to the engine of a node, with all others that are used together with it."""
-    nodes, name = tables.nodes, command.name
+    nodes, volumes, name = tables.nodes, tables.volumes, command.name
     node = nodes.known(command.node)
-    target, known = nodes.engine_of(node.number), nodes.moving.move_of(name)
+    target, known = nodes.engine_of(node.number), volumes.moving.move_of(name)
     is_on_its_way = known is not None and not known.problem and known.target == target
-    if is_on_its_way or nodes.engines_with(name) == (target,):
+    if is_on_its_way or volumes.engines_with(name) == (target,):
         return Outcome(duplicate=True)
     move = planned_move(tables, name, node, change.index)
     _forget_failed(tables, move.volumes)
-    nodes.moving.moves[move.id] = move
+    volumes.moving.moves[move.id] = move
     for volume in move.volumes:
         _leave(tables, change, target, volume, is_kept=True)
     places_changed(tables, change, move.source, move.target)
@@ -47,22 +47,22 @@ def planned_move(
 ) -> VolumeMove:
     """The move of this volume to the engine of this node. Raises Refused if it is impossible. `together`: the volumes
     that are connected with it, if they are known."""
-    nodes, target = tables.nodes, tables.nodes.engine_of(node.number)
-    nodes.moving.check_rests(name)
-    if not nodes.copies(name):
+    nodes, volume_table, target = tables.nodes, tables.volumes, tables.nodes.engine_of(node.number)
+    volume_table.moving.check_rests(name)
+    if not volume_table.copies(name):
         raise Refused("unknown-volume", f"there is no volume {name}")
     volumes = together or connected(tables, name)
     for volume in volumes:
         _check_volume(tables, volume, target, node.name)
-    engines = dict.fromkeys([nodes.engines_with(volume)[0] for volume in volumes])
+    engines = dict.fromkeys([volume_table.engines_with(volume)[0] for volume in volumes])
     engines.pop(target, None)
     if len(engines) != 1:
-        where = ", ".join([f"{volume} {nodes.where(volume)}" for volume in volumes])
+        where = ", ".join([f"{volume} {volume_table.where(volume)}" for volume in volumes])
         raise Refused("several-hosts", f"services use {name} together with others: {where}; move those first")
     [source] = engines
     if not nodes.is_reachable(source):
-        raise Refused("unreachable", f"the data of {name} is {nodes.where(name)}")
-    volumes = tuple([volume for volume in volumes if nodes.engines_with(volume) == (source,)])
+        raise Refused("unreachable", f"the data of {name} is {volume_table.where(name)}")
+    volumes = tuple([volume for volume in volumes if volume_table.engines_with(volume) == (source,)])
     why = why_not_there(tables, volumes, node)
     if why:
         raise Refused("unsuitable", why)
@@ -71,22 +71,22 @@ def planned_move(
 
 def _check_volume(tables: ClusterTables, volume: str, target: str, node: str) -> None:
     """Raises Refused if it is not clear which data would move, or if other data would be replaced."""
-    nodes = tables.nodes
-    if (database := nodes.database_with(volume)) is not None:
+    volumes = tables.volumes
+    if (database := tables.databases.with_volume(volume)) is not None:
         why = f"{volume} is on all three hosts of {database.service}"
         raise Refused("unsuitable", f"{why}; to leave one of them, use `raftyard node drain NODE --move-volumes`")
-    if volume in nodes.without_data:
+    if volume in volumes.without_data:
         raise Refused("no-data", f"{volume} has no data; use `raftyard volume restore {volume} --to {node}`")
-    if len(nodes.engines_with(volume)) != 1:
+    if len(volumes.engines_with(volume)) != 1:
         choose = f"choose one with `raftyard volume use {volume} NODE`"
-        raise Refused("undecided", f"{volume} has different data {nodes.where(volume)}; {choose}")
-    nodes.moving.check_rests(volume)
-    nodes.moving.check_deleted(target, volume, node)
-    has_other = nodes.moving.has_leftover(target, volume) or target in nodes.copies(volume)
-    if has_other and nodes.engines_with(volume) != (target,):
+        raise Refused("undecided", f"{volume} has different data {volumes.where(volume)}; {choose}")
+    volumes.moving.check_rests(volume)
+    volumes.moving.check_deleted(target, volume, node)
+    has_other = volumes.moving.has_leftover(target, volume) or target in volumes.copies(volume)
+    if has_other and volumes.engines_with(volume) != (target,):
         raise other_copy_refusal(volume, node)
-    for other in nodes.volumes:
-        if overlap(volume, other) and nodes.engines_with(other) == nodes.engines_with(volume) != (target,):
+    for other in volumes.places:
+        if overlap(volume, other) and volumes.engines_with(other) == volumes.engines_with(volume) != (target,):
             hint = f"mount the same one in all services, or forget it with `raftyard volume remove {other}`"
             raise Refused("overlapping", f"{volume} shares files with the directory {other}; {hint}")
 
@@ -94,7 +94,7 @@ def _check_volume(tables: ClusterTables, volume: str, target: str, node: str) ->
 def continue_move(tables: ClusterTables, change: Change, command: ContinueVolumeMove) -> Outcome:
     """A round has ended, or the replicas have. If the move is no longer possible, it fails."""
     nodes = tables.nodes
-    move = nodes.moving.moves.get(command.id)
+    move = tables.volumes.moving.moves.get(command.id)
     if move is None or move.problem or (move.phase, move.round) != (command.phase, command.round):
         return Outcome(duplicate=True)
     if command.begins_again:
@@ -130,24 +130,24 @@ def _together(tables: ClusterTables, move: VolumeMove) -> tuple[str, ...]:
     """The volumes at the source that have to move together now."""
     found = [other for volume in move.volumes for other in connected(tables, volume)]
     return tuple(
-        sorted(dict.fromkeys([one for one in found if tables.nodes.engines_with(one) != (move.target,)]))
+        sorted(dict.fromkeys([one for one in found if tables.volumes.engines_with(one) != (move.target,)]))
     )
 
 
 def _go_on(tables: ClusterTables, change: Change, move: VolumeMove) -> None:
-    tables.nodes.moving.moves[move.id] = move
+    tables.volumes.moving.moves[move.id] = move
     places_changed(tables, change, move.source, move.target)
 
 
 def _finish(tables: ClusterTables, change: Change, move: VolumeMove) -> Outcome:
     """The data is on the target now. What the source still has is deleted once a replica runs with the new copy."""
-    nodes = tables.nodes
-    del nodes.moving.moves[move.id]
+    volumes = tables.volumes
+    del volumes.moving.moves[move.id]
     for volume in move.volumes:
-        known = nodes.volumes.get(volume)
+        known = volumes.places.get(volume)
         is_chosen = known is not None and known.is_chosen
-        nodes.volumes[volume] = Volume(name=volume, engines=(move.target,), is_used=True, is_chosen=is_chosen)
-        nodes.moving.leftovers.pop((move.target, volume), None)
+        volumes.places[volume] = Volume(name=volume, engines=(move.target,), is_used=True, is_chosen=is_chosen)
+        volumes.moving.leftovers.pop((move.target, volume), None)
         _leave(tables, change, move.source, volume, is_kept=True)
     places_changed(tables, change, move.source, move.target)
     _tell_users(change, "volume-moved", move)
@@ -157,7 +157,7 @@ def _finish(tables: ClusterTables, change: Change, move: VolumeMove) -> Outcome:
 def end_move(tables: ClusterTables, change: Change, command: EndVolumeMove) -> Outcome:
     """Replicas continue where the data is. Without a problem, a user has cancelled the move, or has read why it has
     failed."""
-    move = tables.nodes.moving.move_of(command.volume)
+    move = tables.volumes.moving.move_of(command.volume)
     if move is None or (command.id and command.id != move.id) or (command.problem and move.problem):
         if command.id:
             return Outcome(duplicate=True)
@@ -169,9 +169,9 @@ def end_move(tables: ClusterTables, change: Change, command: EndVolumeMove) -> O
         _tell_users(change, "volume-move-cancelled", move)
     if not move.problem and _is_drained(tables, move.source):
         # Otherwise, it would begin again.
-        tables.nodes.moving.moves[move.id] = msgspec.structs.replace(move, problem="the move was cancelled")
+        tables.volumes.moving.moves[move.id] = msgspec.structs.replace(move, problem="the move was cancelled")
     else:
-        del tables.nodes.moving.moves[move.id]
+        del tables.volumes.moving.moves[move.id]
     places_changed(tables, change, move.source, move.target)
     return Outcome(services=True)
 
@@ -184,7 +184,7 @@ def _is_drained(tables: ClusterTables, engine: str) -> bool:
 
 def _fail(tables: ClusterTables, change: Change, move: VolumeMove, why: str) -> Outcome:
     _discard(tables, change, move)
-    tables.nodes.moving.moves[move.id] = msgspec.structs.replace(move, problem=why)
+    tables.volumes.moving.moves[move.id] = msgspec.structs.replace(move, problem=why)
     places_changed(tables, change, move.source, move.target)
     _tell_users(change, "volume-move-failed", move, reason=why)
     return Outcome(services=True)
@@ -201,15 +201,15 @@ def _leave(tables: ClusterTables, change: Change, engine: str, volume: str, *, i
     nodes = tables.nodes
     if nodes.with_engine(engine):
         leftover = Leftover(id=change.index, engine=engine, volume=volume, is_kept=is_kept, move=move)
-        nodes.moving.leftovers[engine, volume] = leftover
+        tables.volumes.moving.leftovers[engine, volume] = leftover
 
 
 def _forget_failed(tables: ClusterTables, volumes: tuple[str, ...]) -> None:
     """Earlier moves of these volumes have failed, and are tried again."""
     for volume in volumes:
-        move = tables.nodes.moving.move_of(volume)
+        move = tables.volumes.moving.move_of(volume)
         if move is not None:
-            del tables.nodes.moving.moves[move.id]
+            del tables.volumes.moving.moves[move.id]
 
 
 def _tell_users(change: Change, kind: str, move: VolumeMove, **more: str) -> None:
@@ -220,11 +220,11 @@ def _tell_users(change: Change, kind: str, move: VolumeMove, **more: str) -> Non
 
 def volume_removed(tables: ClusterTables, change: Change, command: VolumeRemoved) -> Outcome:
     """An engine has deleted a leftover."""
-    nodes = tables.nodes
-    found = [one for one in nodes.moving.leftovers.values() if (one.id, one.volume) == (command.id, command.volume)]
+    volumes = tables.volumes
+    found = [one for one in volumes.moving.leftovers.values() if (one.id, one.volume) == (command.id, command.volume)]
     gone = [one for one in found if not one.is_kept]
     for one in gone:
-        del nodes.moving.leftovers[one.engine, one.volume]
+        del volumes.moving.leftovers[one.engine, one.volume]
         forget_copy(tables, one.engine, one.volume)
         tell_engines(tables, change, one.engine)
     return Outcome(duplicate=not gone, services=bool(gone))
@@ -232,7 +232,7 @@ def volume_removed(tables: ClusterTables, change: Change, command: VolumeRemoved
 
 def take_report(tables: ClusterTables, change: Change, reported: Tasks) -> None:
     """Replicas have reached new states. Once one runs with the new copy, nobody needs the old one."""
-    leftovers = tables.nodes.moving.leftovers
+    leftovers = tables.volumes.moving.leftovers
     if not leftovers:
         return
     for task in reported.running():
@@ -244,7 +244,7 @@ def take_report(tables: ClusterTables, change: Change, reported: Tasks) -> None:
 def _replaced(tables: ClusterTables, volumes: tuple[str, ...], engine: str) -> Iterator[Leftover]:
     """The old copies of these volumes, which a replica uses on this engine. While a volume is being restored, this is
     one that has not ended yet, and the new copy is still being made. Directories belong to the user, and stay."""
-    moving = tables.nodes.moving
+    moving = tables.volumes.moving
     volumes = tuple([volume for volume in volumes if volume not in moving.restoring and not is_directory(volume)])
     for one in tuple(moving.leftovers.values()):
         if one.is_kept and one.volume in volumes and one.engine != engine and not moving.is_arriving(one):

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 import msgspec
 
 from ..specs.volumes import of_slot
-from ..tables.nodes import NodeTable
+from ..tables.volumes import VolumeTable
 from ..values.volume_backups import SshKey
 
 if TYPE_CHECKING:
@@ -35,23 +35,25 @@ class DataProblem(msgspec.Struct, frozen=True, kw_only=True):
 
 def data_problem(service: Service, tables: ClusterTables) -> DataProblem | None:
     """The worst problem with the data of a service."""
-    nodes = tables.nodes
+    nodes, volume_table = tables.nodes, tables.volumes
     if not service.volumes:
         return None
     if service.pending:
         found = cannot_start(service, tables)
-        is_explained = found is not None and (nodes.is_awaited(found.volume) or nodes.moving.destination(found.volume))
+        is_explained = found is not None and (
+            volume_table.is_awaited(found.volume) or volume_table.moving.destination(found.volume)
+        )
         if found is None or not found.volume or is_explained:
             return None
-        if found.volume in nodes.without_data:
+        if found.volume in volume_table.without_data:
             return _missing(tables, found.volume)
-        kind: Literal["away", "undecided"] = "undecided" if nodes.is_undecided(found.volume) else "away"
-        others = nodes.copies_besides(found.volume)
-        engines = nodes.engines_with(found.volume) or nodes.copies(found.volume)
+        kind: Literal["away", "undecided"] = "undecided" if volume_table.is_undecided(found.volume) else "away"
+        others = volume_table.copies_besides(found.volume)
+        engines = volume_table.engines_with(found.volume) or volume_table.copies(found.volume)
         return DataProblem(
             kind=kind,
             volume=found.volume,
-            where=nodes.where(found.volume),
+            where=volume_table.where(found.volume),
             others=others,
             has_backups=found.volume in tables.backups,
             nodes=tuple([node.name for node in nodes.among(nodes.using(*engines) & nodes.is_present)]),
@@ -59,18 +61,18 @@ def data_problem(service: Service, tables: ClusterTables) -> DataProblem | None:
     volumes = service.volumes
     names = dict.fromkeys([name for task in tables.replicas_of(service) for name in of_slot(volumes, task.slot)])
     for name in names:
-        if len(nodes.engines_with(name)) > 1:
-            return DataProblem(kind="divided", volume=name, where=nodes.where(name))
-        if nodes.is_undecided(name):  # The current version of the service is the first one that mounts it.
-            return DataProblem(kind="undecided", volume=name, where=nodes.where(name))
+        if len(volume_table.engines_with(name)) > 1:
+            return DataProblem(kind="divided", volume=name, where=volume_table.where(name))
+        if volume_table.is_undecided(name):  # The current version of the service is the first one that mounts it.
+            return DataProblem(kind="undecided", volume=name, where=volume_table.where(name))
     for name in names:
-        others = nodes.copies_besides(name)
-        if others and name in nodes.volumes and not nodes.volumes[name].is_chosen:
-            return DataProblem(kind="copies", volume=name, where=nodes.where(name), others=others)
+        others = volume_table.copies_besides(name)
+        if others and name in volume_table.places and not volume_table.places[name].is_chosen:
+            return DataProblem(kind="copies", volume=name, where=volume_table.where(name), others=others)
     if service.misplaced:
         stays = cannot_leave(service, tables)
         if stays is not None and stays.volume:
-            return DataProblem(kind="stays", volume=stays.volume, where=nodes.where(stays.volume))
+            return DataProblem(kind="stays", volume=stays.volume, where=volume_table.where(stays.volume))
     return None
 
 
@@ -106,7 +108,7 @@ def cannot_leave(service: Service, tables: ClusterTables) -> Away | None:
 
 def _away(service: Service, tables: ClusterTables, slots: list[int], *, moves: bool) -> Away | None:
     volumes = dict.fromkeys([of_slot(service.volumes, slot) for slot in slots])
-    found = [find_away(tables.nodes, names, moves=moves) for names in volumes]
+    found = [find_away(tables.volumes, names, moves=moves) for names in volumes]
     return found[0] if found and all(one is not None for one in found) else None
 
 
@@ -121,21 +123,22 @@ class Away(NamedTuple):
         return f"its volume {self.volume} {self.where}" if self.volume else f"its volumes are {self.where}"
 
 
-def find_away(nodes: NodeTable, names: tuple[str, ...], *, moves: bool = False) -> Away | None:
+def find_away(volumes: VolumeTable, names: tuple[str, ...], *, moves: bool = False) -> Away | None:
     """Why replicas with these volumes cannot start. None if they can, or if there is no data yet. With `moves`: why
     they cannot leave a draining node."""
+    nodes = volumes.nodes
     for name in names:
-        if name in nodes.without_data and not nodes.moving.destination(name):
+        if name in volumes.without_data and not volumes.moving.destination(name):
             return Away(name, "has no data yet, and may have backups")
-        if nodes.is_awaited(name):
-            return Away(name, f"may be on {nodes.silent_about(name)[0].name}, which has not reported its volumes yet")
-    names = tuple([name for name in names if nodes.copies(name) or name in nodes.without_data])
-    accepts = nodes.open if moves else nodes.open | nodes.staying(names)
+        if volumes.is_awaited(name):
+            return Away(name, f"may be on {volumes.silent_about(name)[0].name}, which has not reported its volumes yet")
+    names = tuple([name for name in names if volumes.copies(name) or name in volumes.without_data])
+    accepts = nodes.open if moves else nodes.open | volumes.staying(names)
     for name in names:
-        if nodes.is_undecided(name):
-            return Away(name, f"has different data {nodes.where(name)}")
-        if not (accepts & nodes.holding(name)).any():
-            return Away(name, f"is {nodes.where(name)}")
-    if not nodes.with_all(names).any():
-        return Away("", f"on different hosts: {', '.join([f'{name} {nodes.where(name)}' for name in names])}")
+        if volumes.is_undecided(name):
+            return Away(name, f"has different data {volumes.where(name)}")
+        if not (accepts & volumes.holding(name)).any():
+            return Away(name, f"is {volumes.where(name)}")
+    if not volumes.with_all(names).any():
+        return Away("", f"on different hosts: {', '.join([f'{name} {volumes.where(name)}' for name in names])}")
     return None

@@ -30,14 +30,14 @@ if TYPE_CHECKING:
 
 def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume) -> Outcome:
     """Begin to restore a volume. The job starts as soon as no replica uses it any more."""
-    nodes, name = tables.nodes, command.volume
+    nodes, volumes, name = tables.nodes, tables.volumes, command.volume
     record = tables.backups.get(name)
     snapshot = None if record is None else record.find(command.snapshot)
     if record is not None and not record.is_listed:
         is_read = "they are being read; try again in a moment"
         why = f"they cannot be read: {record.problem}" if record.problem else is_read
         raise Refused("unknown-backups", f"the backups of {name} are not known yet: {why}")
-    if record is None and name in nodes.without_data:
+    if record is None and name in volumes.without_data:
         raise Refused("unknown-backups", f"the backups of {name} are not known yet; try again in a moment")
     if record is None or snapshot is None:
         which = f"no backup {command.snapshot} of {name}" if command.snapshot else f"no backup of {name}"
@@ -46,23 +46,23 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
     if record.job is not None and nodes.is_reachable(record.job.engine) and not ends_backup:
         check_rests(record)
     if record.job is None or record.job.kind != "restore":
-        nodes.moving.check_rests(name)
+        volumes.moving.check_rests(name)
     node = command.node or _node_with_data(tables, name)
     engine = nodes.engine_of(nodes.known(node).number)
     if not nodes.is_reachable(engine):
         raise Refused("unreachable", f"{node} is down; choose another node")
-    database = nodes.database_with(name)
+    database = tables.databases.with_volume(name)
     is_member = database is not None and engine in database.engines
-    if engine in nodes.copies(name) and engine not in nodes.engines_with(name) and not is_member:
+    if engine in volumes.copies(name) and engine not in volumes.engines_with(name) and not is_member:
         raise other_copy_refusal(name, node)
-    nodes.moving.check_deleted(engine, name, node)
+    volumes.moving.check_deleted(engine, name, node)
     if record.job is not None:
         _discard(tables, record.job, name)
     # What a move has left there may be the newest data, and stays if this fails.
     is_gone = record.is_missing and engine == record.seen_on and not is_directory(name)
-    is_new = engine not in nodes.copies(name) or is_gone
-    if is_new and not nodes.moving.has_leftover(engine, name):
-        nodes.moving.leftovers[engine, name] = Leftover(id=change.index, engine=engine, volume=name, is_kept=True)
+    is_new = engine not in volumes.copies(name) or is_gone
+    if is_new and not volumes.moving.has_leftover(engine, name):
+        volumes.moving.leftovers[engine, name] = Leftover(id=change.index, engine=engine, volume=name, is_kept=True)
     job = BackupJob(
         id=change.index,
         kind="restore",
@@ -87,10 +87,10 @@ def check_rests(record: BackupRecord) -> None:
 def target_after_loss(tables: ClusterTables, name: str) -> str:
     """A node on which the replicas with a lost volume could continue: where their other volumes are, or the one with
     the most free slots. Empty if there is none."""
-    nodes, group = tables.nodes, connected(tables, name)
-    others = [engine for one in group for engine in nodes.engines_with(one) if nodes.is_reachable(engine)]
-    possible = nodes.open & (nodes.using(*others) if others else ~nodes.using(*nodes.copies(name)))
-    leftovers = nodes.moving.leftovers.values()
+    nodes, volumes, group = tables.nodes, tables.volumes, connected(tables, name)
+    others = [engine for one in group for engine in volumes.engines_with(one) if nodes.is_reachable(engine)]
+    possible = nodes.open & (nodes.using(*others) if others else ~nodes.using(*volumes.copies(name)))
+    leftovers = volumes.moving.leftovers.values()
     possible &= ~nodes.using(*[one.engine for one in leftovers if one.volume == name and not one.is_kept])
     for node in nodes.emptiest_first(possible):
         if not why_not_there(tables, group, node):
@@ -100,18 +100,18 @@ def target_after_loss(tables: ClusterTables, name: str) -> str:
 
 def _discard(tables: ClusterTables, job: BackupJob, name: str) -> None:
     """Have what the job has copied to a new place deleted."""
-    new = tables.nodes.moving.leftovers.get((job.engine, name))
+    new = tables.volumes.moving.leftovers.get((job.engine, name))
     if new is not None and new.id == job.id:
-        tables.nodes.moving.leftovers[job.engine, name] = msgspec.structs.replace(new, is_kept=False)
+        tables.volumes.moving.leftovers[job.engine, name] = msgspec.structs.replace(new, is_kept=False)
 
 
 def _node_with_data(tables: ClusterTables, name: str) -> str:
-    nodes = tables.nodes
-    there = nodes.among(nodes.using(*nodes.engines_with(name)) & nodes.ready)
-    if not there and name in nodes.without_data and (target := target_after_loss(tables, name)):
+    nodes, volumes = tables.nodes, tables.volumes
+    there = nodes.among(nodes.using(*volumes.engines_with(name)) & nodes.ready)
+    if not there and name in volumes.without_data and (target := target_after_loss(tables, name)):
         return target
     if not there:
-        where = f"the data of {name} is {nodes.where(name)}" if nodes.copies(name) else f"no node has {name}"
+        where = f"the data of {name} is {volumes.where(name)}" if volumes.copies(name) else f"no node has {name}"
         raise Refused("unreachable", f"{where}; choose where to restore it: --to NODE")
     return there[0].name
 
@@ -120,7 +120,7 @@ def end_restore(
     tables: ClusterTables, change: Change, record: BackupRecord, job: BackupJob, command: EndBackupJob
 ) -> Outcome:
     """Replicas continue: with the restored data, or with what they had."""
-    nodes, name, problem = tables.nodes, record.volume, command.problem
+    nodes, volumes, name, problem = tables.nodes, tables.volumes, record.volume, command.problem
     there = [one.name for one in nodes.with_engine(job.engine)]
     node = job.node if job.node in there or not there else there[0]
     problem = problem or ("" if there else f"{node} has left")
@@ -132,9 +132,9 @@ def end_restore(
     else:
         # After a loss, the user may prefer what the former host still has.
         is_chosen = not job.is_automatic
-        nodes.moving.leftovers.pop((job.engine, name), None)
-        nodes.moving.count_again(name)
-        nodes.volumes[name] = Volume(name=name, engines=(job.engine,), is_used=True, is_chosen=is_chosen)
+        volumes.moving.leftovers.pop((job.engine, name), None)
+        volumes.moving.count_again(name)
+        volumes.places[name] = Volume(name=name, engines=(job.engine,), is_used=True, is_chosen=is_chosen)
         restored = record.find(job.snapshot) or Snapshot(id=job.snapshot, time_ms=0)
         record = msgspec.structs.replace(record.with_other_data(), restored=restored, restored_ms=command.now_ms)
         standbys.begin_again(tables, change, name)
@@ -145,5 +145,5 @@ def end_restore(
 
 def _keep(tables: ClusterTables, change: Change, record: BackupRecord, engine: str) -> None:
     tables.backups[record.volume] = record
-    tables.nodes.moving.restoring = restoring(tables.backups.values())
+    tables.volumes.moving.restoring = restoring(tables.backups.values())
     places_changed(tables, change, engine)

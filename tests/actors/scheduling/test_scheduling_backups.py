@@ -76,7 +76,7 @@ def moved_to_a_lost_host():
     assert loop.do(c.MoveVolume(name="shop_data", node="n1")).ok
     for _ in range(3):
         run(loop)
-        [move] = loop.state.node_table().moving.under_way()
+        [move] = loop.state.volume_table().moving.under_way()
         done = {"id": move.id, "phase": move.phase, "round": move.round, "is_enough": True}
         assert loop.do(c.ContinueVolumeMove(**done)).ok
     loop.status("n1", "down")
@@ -103,7 +103,7 @@ def test_the_only_copy_that_can_be_reached_is_not_deleted_by_mistake():
 
 
 def leftovers(loop):
-    return [*loop.state.node_table().moving.leftovers.values()]
+    return [*loop.state.volume_table().moving.leftovers.values()]
 
 
 def test_a_late_report_does_not_delete_what_is_being_restored():
@@ -160,7 +160,7 @@ def test_a_restored_cluster_does_not_start_services_without_their_data():
 def test_data_that_a_new_host_still_has_is_not_lost():
     loop = with_backups()
     found_again(loop)
-    loop.state.node_table().find_volumes("", ("shop_data",))
+    loop.state.volume_table().find_volumes("", ("shop_data",))
     assert waits(loop) is None
 
 

@@ -44,7 +44,7 @@ def test_a_job_between_two_runs_is_adopted_where_it_has_run_last():
     assert loop.do(c.ReportTasks(node="n1", incarnation=1, updates=done)).ok
     assert not loop.tasks("shop_db")
     upgrade(loop)
-    assert loop.state.node_table().where("/srv/db") == "on n1"
+    assert loop.state.volume_table().where("/srv/db") == "on n1"
 
 
 def test_a_drain_leaves_a_directory_that_may_be_anywhere_by_now():
@@ -62,4 +62,4 @@ def test_a_snapshot_has_what_engines_have_found():
     assert loop.do(c.RecordDirectory(path="/srv/db", fingerprints=(("a", ""), ("c", "5e")))).ok
     restored = ClusterState()
     restored.restore(loop.state.snapshot())
-    assert restored.node_table().where("/srv/db") == "on n2"
+    assert restored.volume_table().where("/srv/db") == "on n2"

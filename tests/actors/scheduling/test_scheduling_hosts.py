@@ -2,6 +2,7 @@
 
 import pytest
 from control_loop import ControlLoop
+from still_leader import term_of
 
 from raftyard.actors.leader.services.spreader import Spreader
 from raftyard.actors.scheduling.placement.service_placer import Scores
@@ -10,6 +11,7 @@ from raftyard.actors.scheduling.restraint import Restraint
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.number_runs import report_updates
 from raftyard.actors.state.values.task_states import TaskState
+from raftyard.actors.units import NS_PER_MS
 
 NODES = ("n0", "n1", "n2")
 
@@ -19,20 +21,25 @@ class Hosts(ControlLoop):
 
     def __init__(self):
         super().__init__()
-        self.spreader = Spreader(self.term)
+        self.begin_term()
         for name in NODES:
             self.do(c.AddNode(name=name, host=name, port=None, capacity=100, rules=c.RULES, host_id=name))
             self.do(c.Observe(node=name, runtimes=("container",), volumes=()))
         self.put("other", replicas=21, placement={"constraints": ["node.name != n2"]})
         self.run(1)
 
+    def begin_term(self):
+        term = term_of(self.state, lambda: self.state.clock_ms() * NS_PER_MS, self.term)
+        self.spreader = Spreader(term, lambda: self.silent)
+
     def run(self, seconds, *, ready=NODES, silent=()):
         """The leader's rounds, one every two seconds. Replicas start and stop on the `ready` nodes. Returns the fewest
         replicas of `web` that were running."""
+        self.silent = silent
         fewest = self.state.running_count("web")
         for _ in range(0, seconds, 2):
             self.pass_time(2)
-            for command in self.spreader.missing(self.state, self.state.clock_ms(), silent):
+            for command in self.spreader.due_commands():
                 self.do(command)
             restraint = Restraint(silent=silent, moving=self.spreader.moving)
             plan, _ = RepairQueue().next_plan(self.state, self.state.clock_ms(), Scores(), restraint)
@@ -167,6 +174,6 @@ def test_a_move_that_is_given_up_stops_the_replica_that_is_not_ready(ending):
     if ending == "time":
         hosts.pass_time(600)
     else:
-        hosts.spreader = Spreader(hosts.term)
+        hosts.begin_term()
     hosts.run(4, ready=NODES[:2])
     assert hosts.tasks() == before

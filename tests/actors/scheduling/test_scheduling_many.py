@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 from control_loop import ControlLoop
 
-from raftyard.actors.leader.liveness import DOWN_AFTER_MS, Liveness
+from raftyard.actors.leader.nodes.liveness import DOWN_AFTER_MS, Liveness
 from raftyard.actors.leader.sent_assignments import RESEND_MS, SentAssignments
 from raftyard.actors.scheduling import repair_queue
 from raftyard.actors.scheduling.placement.free_slots import spread
@@ -216,8 +216,8 @@ def test_silent_nodes_are_reported_by_number_and_new_nodes_get_time_to_report() 
     liveness.heard(0, 500 * ms)
     liveness.know(3, 500 * ms)
     liveness.heard(7, 500 * ms)  # nobody has that number yet
-    assert liveness.changes(DOWN_AFTER_MS * ms, np.array(yes), np.array(yes)) == ([1], [])
-    assert liveness.changes(510 * ms, np.array(yes), np.array([False, False, False])) == ([], [0])
+    assert liveness.changed_nodes(DOWN_AFTER_MS * ms, np.array(yes), np.array(yes)) == ([1], [])
+    assert liveness.changed_nodes(510 * ms, np.array(yes), np.array([False, False, False])) == ([], [0])
     assert liveness.lost(40_000 * ms, [0, 1, 2, 9], 30) == [0, 1, 2]
     assert liveness.lost(30_400 * ms, [0, 1, 2], 30) == [1]
 

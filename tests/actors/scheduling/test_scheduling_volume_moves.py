@@ -1,7 +1,10 @@
 """Volumes move to another host, and their replicas continue there."""
 
+from itertools import count
+
 import numpy as np
 import pytest
+from still_leader import term_of
 from test_scheduling_volumes import DB, deploy, found, nodes, on_hosts, run, with_database
 
 from raftyard.actors.leader.services.image_preparation import ImagePreparation
@@ -24,7 +27,7 @@ def move(loop, node="n1", volume="shop_data"):
 
 
 def moving(loop):
-    return loop.state.node_table().moving
+    return loop.state.volume_table().moving
 
 
 def go_on(loop, is_enough=True):
@@ -85,7 +88,7 @@ def test_the_old_copy_of_an_unused_volume_is_kept_until_a_user_deletes_it():
     [leftover] = moving(loop).leftovers.values()
     assert leftover.is_kept
     assert loop.do(c.VolumeRemoved(id=leftover.id, volume="files")).duplicate
-    assert loop.state.node_table().copies("files") == ("b",)
+    assert loop.state.volume_table().copies("files") == ("b",)
     assert loop.do(c.ForgetVolume(name="files", node="n0")).ok
     assert moving(loop).leftovers == {}
 
@@ -96,7 +99,7 @@ def test_if_the_new_copy_is_deleted_the_old_one_counts_again():
     move(loop, volume="files")
     finish(loop)
     assert loop.do(c.ForgetVolume(name="files", node="n1", accepts_loss=True)).ok
-    assert loop.state.node_table().engines_with("files") == ("a",)
+    assert loop.state.volume_table().engines_with("files") == ("a",)
 
 
 @pytest.mark.parametrize("steps", range(3))
@@ -247,9 +250,9 @@ def test_a_move_does_not_wait_for_ever_for_a_node_that_is_down():
     assert move(loop, "n2").ok
     go_on(loop)
     run(loop)
-    moves = VolumeMoves(ImagePreparation())
-    assert moves.missing(loop.state, 0) == []
-    [end] = moves.missing(loop.state, 20 * NS_PER_S)
+    moves = VolumeMoves(term_of(loop.state, count(0, 20 * NS_PER_S).__next__), ImagePreparation())
+    assert moves.due_commands() == []
+    [end] = moves.due_commands()
     assert end.problem == f"{lost} is down"
 
 
@@ -308,8 +311,8 @@ def test_a_leader_examines_one_volume_at_a_time(loop):
     stays = {"image": "x", "volumes": ["/own"], "deploy": {"placement": {"constraints": ["node.name == n0"]}}}
     deploy(loop, db=DB, a=stays, b=stays)
     drain(loop)
-    moves = VolumeMoves(ImagePreparation())
-    proposed = [moves.missing(loop.state, second * NS_PER_S) for second in range(3)]
+    moves = VolumeMoves(term_of(loop.state, count(0, NS_PER_S).__next__), ImagePreparation())
+    proposed = [moves.due_commands() for _ in range(3)]
     assert [[one.name for one in commands] for commands in proposed] == [[], [], ["shop_data"]]
 
 

@@ -138,11 +138,11 @@ class DatabaseHosts(ClusterHosts):
         return max(nodes, key=lambda node: node.applied).state
 
     def database(self) -> Database:
-        return self.state().node_table().databases[SERVICE]
+        return self.state().database_table()[SERVICE]
 
     def place_of_volume(self) -> str:
         nodes = self.state().node_table()
-        [node] = nodes.with_engine(*nodes.engines_with(VOLUME))
+        [node] = nodes.with_engine(*self.state().volume_table().engines_with(VOLUME))
         return next(name for name in self.hosts if self.node_of(name) == node.name)
 
     def members(self) -> dict[str, SimulatedMember]:
@@ -168,7 +168,7 @@ class DatabaseHosts(ClusterHosts):
         primary = self.primary()
         if primary is None or len(self.standbys()) != 2:
             return False
-        database, data = self.state().node_table().databases.get(SERVICE), self.members()[primary].data
+        database, data = self.state().database_table().get(SERVICE), self.members()[primary].data
         is_current = database is not None and (database.id, database.group.epoch) == (data.group, data.epoch)
         return (
             is_current
@@ -184,7 +184,7 @@ class DatabaseHosts(ClusterHosts):
         while not (value := holds()):
             reports = {name: one.report() for name, one in self.members().items()}
             assert self.now_s < end, (
-                f"stuck for {within_s} s: {reports} {self.state().node_table().databases}"
+                f"stuck for {within_s} s: {reports} {self.state().database_table()}"
             )
             self.run(0.1)
         return value

@@ -125,7 +125,7 @@ class StandbyStory:
     def lose_disk(self, name: str) -> None:
         """Only if two other members have data that counts."""
         hosts = self.hosts
-        database = hosts.state().node_table().databases.get(SERVICE) if hosts.up() else None
+        database = hosts.state().database_table().get(SERVICE) if hosts.up() else None
         if database is not None and database.group.founder is None and None not in database.engines:
             others = [hosts.members()[other].data for other in hosts.members() if other != name]
             if len([one for one in others if one.line and one.disk in database.group.disks]) >= 2:

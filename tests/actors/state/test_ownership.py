@@ -39,7 +39,7 @@ class Log:
         return self.add(command, "" if as_admin else stack)
 
     def engine_has(self, *volumes: str) -> None:
-        self.state.node_table().find_volumes("engine", volumes)
+        self.state.volume_table().find_volumes("engine", volumes)
 
 
 def with_volume(name: str, definition: Any = None, **app: Any) -> dict[str, Any]:

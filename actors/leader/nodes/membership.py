@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
-from ..raft.events import AddLearner, ChangeMembership, PromoteLearner, RemoveMember
-from ..raft.membership import Membership, name_of
-from ..state.values.records import NodeRecord
+from ...raft.events import AddLearner, ChangeMembership, PromoteLearner, RemoveMember
+from ...raft.membership import Membership, name_of
+from ...state.values.records import NodeRecord
 
 VOTERS = 5
 """Up to five nodes vote. The others are workers without a log or state."""

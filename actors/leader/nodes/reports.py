@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import msgspec
 
-from ..messages import Report
-from ..state.machine import ClusterState
-from ..state.rules import Rules
-from ..state.values.commands import Observe, Pin
-from ..state.values.number_runs import REPORT, pack, unpack
-from ..state.values.task_states import TaskState
+from ...messages import Report
+from ...state.machine import ClusterState
+from ...state.rules import Rules
+from ...state.values.commands import Observe, Pin
+from ...state.values.number_runs import REPORT, pack, unpack
+from ...state.values.task_states import TaskState
 
 
 def updates_of(report: Report, state: ClusterState) -> bytes:
@@ -63,7 +63,7 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
     volumes = None
     if observed.volumes is not None and state.rules >= Rules.VOLUMES_ARE_RECORDED:
         unlisted = None if state.rules >= Rules.VOLUMES_ARE_LISTED else ()
-        known = state.node_table().found.get(observed.engine or record.host_id, unlisted)
+        known = state.volume_table().found.get(observed.engine or record.host_id, unlisted)
         volumes = None if observed.volumes == known else observed.volumes
     machine = None if observed.machine == record.machine or state.rules < Rules.SWARM_NOTATION else observed.machine
     news, pins = (runtimes, engine, notices, volumes, machine), _new_pins(observed.pins, state)

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from ..state.values.number_runs import Ints, Mask
-from ..units import NS_PER_MS
+from ...state.values.number_runs import Ints, Mask
+from ...units import NS_PER_MS
+from ..ticks import TICK_MS
 
-TICK_MS = 100
 DOWN_AFTER_MS = 600
 """A worker has missed three messages of the control loop (every 200 ms), or a voter six of Raft's heartbeats (by
 default every 100 ms). Since an election takes less than a second, lost replicas are replaced within two."""
@@ -54,18 +54,13 @@ class Liveness:
             # A grace period is only extended. If it began again, it would never end on a leader that is always busy.
             self._known = np.minimum(np.maximum(self._heard, self._known) + late_ns, now_ns)
 
-    def changes(
-        self, now_ns: int, is_present: Mask, is_ready: Mask, spared: Mask | None = None
-    ) -> tuple[list[int], list[int]]:
-        """The nodes that are down and those that are ready, if this differs from the record, in the order in which
-        they joined. spared: those whose grace period has not ended."""
+    def changed_nodes(self, now_ns: int, is_present: Mask, is_ready: Mask) -> tuple[list[int], list[int]]:
+        """Find the ready nodes that have stopped answering, and the down nodes that answer again."""
         limit_ns = self.down_after_ms * NS_PER_MS
         if self._heard.size and now_ns - int(self._heard.min()) < limit_ns and is_ready.all():
             return [], []  # The usual case: all nodes are ready and respond. Small arrays cost as much as large ones.
         since = np.maximum(np.maximum(self._heard, self._known), self._since_ns)
         is_silent = now_ns - since >= limit_ns
-        if spared is not None:
-            is_silent &= ~spared
         answers = (self._heard != NEVER) & (now_ns - self._heard < limit_ns // 2)
         down = np.flatnonzero(is_ready & is_silent)
         ready = np.flatnonzero(is_present & ~is_ready & answers)

@@ -1,0 +1,101 @@
+"""Finds out which nodes answer. Raft contacts its members by itself, and this controller contacts the workers."""
+
+from __future__ import annotations
+
+from ...messages import (
+    Beat,
+    BeatReply,
+    Message,
+    Report,
+)
+from ...raft.membership import name_of
+from ...units import NS_PER_MS
+from ..controller import NOW, Controller
+from ..term import Term
+from .liveness import Liveness
+
+MAX_BEATS = 500
+"""The maximum number of workers to contact at once."""
+BEAT_EVERY_TICKS = 2
+
+
+class ControlBeat(Message, frozen=True, kw_only=True, gc=False):
+    """To the leader itself: contact the workers starting with this position."""
+
+    term: int
+    start: int
+
+
+class Heartbeats(Controller):
+    """Keeps `liveness` up to date."""
+
+    def __init__(self, term: Term) -> None:
+        super().__init__(term)
+        self._since_ns = self.leader.context.now_ns()
+        self.liveness = Liveness(self._since_ns, self.leader.raft.config.heartbeat_ms)
+        self.member_ids: dict[str, str] = {}
+        """The IDs that nodes have reported for themselves. A node that lost its disk has a new one."""
+        self.id_changes = 0
+
+    def tick(self) -> None:
+        self.liveness.tick(self.leader.context.now_ns(), self.term.ticks.passed)
+        if self.term.ticks.count % BEAT_EVERY_TICKS == 0:
+            self.send_beats(0)
+
+    def next_deadline_ns(self) -> int | None:
+        nodes = len(self.leader.state.nodes())
+        return None if nodes == 1 + len(self.leader.raft.peers) == len(self._answering_members()) else NOW
+
+    def begin_round(self) -> None:
+        self.liveness.know(self.leader.state.node_table().size, self.leader.context.now_ns())
+
+    def on_report(self, report: Report) -> None:
+        self._record_answer(report.node, self.leader.context.now_ns())
+
+    def on_beat_reply(self, reply: BeatReply) -> None:
+        """Record the answer and the ID of a node that is not a member, or not known as one."""
+        self._record_answer(reply.node, self.leader.context.now_ns())
+        if self.member_ids.get(reply.node) != reply.member:
+            self.member_ids[reply.node] = reply.member
+            self.id_changes += 1
+
+    def record_raft_answers(self) -> None:
+        """Record when each member last answered Raft. Requests for votes do not count: their sender hears no leader,
+        so it cannot receive assignments."""
+        leader = self.leader
+        self._record_answer(leader.node, leader.context.now_ns())
+        for member in leader.raft.membership.members:
+            progress = leader.raft.progress(member)
+            if progress is not None and progress.last_heard_ns > self._since_ns:
+                self._record_answer(name_of(member), progress.last_heard_ns)
+
+    def _record_answer(self, node: str, at_ns: int) -> None:
+        number = self.leader.state.node_table().number(node)
+        if number is not None:
+            self.liveness.heard(number, at_ns)
+
+    def reaches_majority(self) -> bool:
+        raft = self.leader.raft
+        return raft.membership.is_quorum((raft.member, *self._answering_peers()))
+
+    def send_beats(self, start: int) -> None:
+        """Contact the workers starting with this position, in steps, because there may be many."""
+        leader, members = self.leader, self._answering_members()
+        end = start + MAX_BEATS
+        used = leader.state.node_table().used
+        for record in leader.state.nodes()[start:end]:
+            if record.name not in members:
+                load = int(used[record.number])
+                beat = Beat(leader=leader.node, term=self.term.number, load=load, capacity=record.capacity)
+                leader.send_to_node(record.name, beat)
+        if end < len(leader.state.nodes()):
+            leader.to_self(ControlBeat(term=self.term.number, start=end))
+
+    def _answering_members(self) -> frozenset[str]:
+        """List the nodes that take part in Raft. A member that has returned without its disk does not, although
+        its agent may report: it receives no messages for its former self."""
+        return frozenset((self.leader.node, *map(name_of, self._answering_peers())))
+
+    def _answering_peers(self) -> list[str]:
+        since_ns = self.leader.context.now_ns() - self.liveness.down_after_ms * NS_PER_MS
+        return [member for member, its in self.leader.raft.peers.items() if its.last_heard_ns > since_ns]

@@ -1,0 +1,51 @@
+"""What all controllers of a leader share: the leading node, its clocks, and the record of its decisions."""
+
+from __future__ import annotations
+
+from ..units import NS_PER_MS
+from .leading_node import LeadingNode
+from .sent_assignments import SentAssignments
+from .ticks import Ticks
+
+
+class Term:
+    """The time from a leader's election until it steps down."""
+
+    def __init__(self, leader: LeadingNode, number: int) -> None:
+        self.leader = leader
+        self.number = number
+        self.first_index = leader.raft.last_index
+        self.ticks = Ticks(leader.context, number)
+        self.sent_assignments = SentAssignments()
+        self._clock_began_ms: int | None = None
+
+    @property
+    def is_caught_up(self) -> bool:
+        """Whether the leader has applied its own first entry, and therefore everything that was committed before."""
+        return self.leader.applied >= self.first_index
+
+    def clock_ms(self) -> int:
+        """Read the cluster clock: the latest time in the log, plus the time since this leader started."""
+        now_ms = self.leader.context.now_ns() // NS_PER_MS
+        if self._clock_began_ms is None:
+            self._clock_began_ms = now_ms - self.leader.state.clock_ms()
+        return now_ms - self._clock_began_ms
+
+    def shown_ms(self) -> int:
+        """Read the cluster clock without starting it. Before the first round, this is the time in the log."""
+        return self.leader.state.clock_ms() if self._clock_began_ms is None else self.clock_ms()
+
+    def wall_ms(self) -> int:
+        """Read the time of day, in milliseconds since 1970."""
+        return self.leader.context.wall_ns() // NS_PER_MS
+
+    def assign_again(self, *nodes: str) -> None:
+        """Have the next round send these nodes their assignments and jobs. Each node answers with a report."""
+        for node in nodes:
+            number = self.leader.state.node_table().number(node)
+            if number is not None:
+                self.sent_assignments.forget(number)
+
+    def explain(self, action: str, reason: str, **subjects: str) -> None:
+        """Record a decision as "Decided to ACTION: REASON". Subjects are `service`, `volume`, and `name` for a node."""
+        self.leader.context.log.info("decided to %s: %s", action, reason)

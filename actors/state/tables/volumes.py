@@ -1,0 +1,191 @@
+"""Where the data of each volume is, and on which nodes its replicas can therefore start."""
+
+from __future__ import annotations
+
+from ..specs.directories import is_directory, overlap
+from ..specs.volumes import LOST, Volume, is_among, is_anonymous
+from ..values.number_runs import Mask
+from ..values.records import NodeRecord
+from .databases import DatabaseTable
+from .nodes import NodeTable
+from .volume_moves import MovingVolumes
+
+
+class VolumeTable:
+    """The volumes and directories on the engines of `nodes`. The standbys of `databases` hold further copies."""
+
+    def __init__(self, nodes: NodeTable, databases: DatabaseTable) -> None:
+        self.nodes = nodes
+        self.databases = databases
+        self.places: dict[str, Volume] = {}
+        """By name. Those that no replica has used yet are missing."""
+        self.found: dict[str, tuple[str, ...]] = {}
+        """The names of all volumes that exist, by engine."""
+        self.directories: dict[str, tuple[tuple[str, str], ...]] = {}
+        """For directories that are not in `places`, by path: (engine, fingerprint), which is empty without data."""
+        self.awaits_answers = True
+        """False in a forecast, where nobody says which directories have data, or which volumes have backups."""
+        self.lists_volumes = False
+        """Whether engines without volumes are in `found`, too, so that new volumes can wait until all are there."""
+        self._unlisted: tuple[tuple[NodeRecord, ...], int, tuple[NodeRecord, ...]] | None = None
+        """The last result of `unlisted`, and from what it followed."""
+        self.without_data: tuple[str, ...] = ()
+        """The volumes that wait for a restore (`state/volumes/missing_data.py`)."""
+        self.moving = MovingVolumes()
+
+    def on_node_removed(self, number: int) -> None:
+        """Forget the volumes on the node's engine, unless another node uses the engine."""
+        engine = self.nodes.engine_of(number)
+        if not any(self.nodes.engine_of(node.number) == engine for node in self.nodes.present()):
+            self.found.pop(engine, None)
+            self.moving.forget_engine(engine)
+
+    def on_first_report(self) -> None:
+        """Invalidate cached placements, because new volumes no longer wait for a node that has now reported."""
+        if self.lists_volumes and self.nodes.has_real:
+            self.nodes.attributes += 1
+
+    def find_volumes(self, engine: str, names: tuple[str, ...]) -> bool:
+        """An engine has these volumes. Returns whether this is new."""
+        if self.found.get(engine, None if self.lists_volumes else ()) == names:
+            return False
+        self.found[engine] = names
+        self.nodes.attributes += 1
+        for name in names:
+            if not self.moving.has_leftover(engine, name) and self.engines_with(name) == (LOST,):
+                del self.places[name]  # Its data is not lost.
+        return True
+
+    def known_volumes(self) -> tuple[str, ...]:
+        """The names of all volumes that replicas have used, that exist on an engine, or that wait for a restore."""
+        found = [one for names in self.found.values() for one in names]
+        found += filter(self._fingerprints, self.directories)
+        return tuple(dict.fromkeys([*self.places, *found, *self.without_data]))
+
+    def engines_with(self, volume: str) -> tuple[str, ...]:
+        """The engines that have the data with which replicas continue. None if there is no data yet, or if several have
+        some and none was chosen."""
+        if volume in self.places:
+            return self.places[volume].engines
+        return () if self.is_undecided(volume) else self.copies(volume)
+
+    def copies(self, volume: str) -> tuple[str, ...]:
+        """All engines with data of a volume, whether or not it is up to date, except for leftovers of moves."""
+        known = self.places[volume].engines if volume in self.places else ()
+        found = [engine for engine, names in self.found.items() if volume in names]
+        if not known and is_directory(volume):
+            found = [*self._fingerprints(volume)] or self._engines_around(volume)
+        found = [engine for engine in found if not self.moving.has_leftover(engine, volume)]
+        return tuple(dict.fromkeys([*known, *found]))
+
+    def _fingerprints(self, path: str) -> dict[str, str]:
+        """Those of the engines that have data in a directory."""
+        return {engine: fingerprint for engine, fingerprint in self.directories.get(path, ()) if fingerprint}
+
+    def _engines_around(self, path: str) -> list[str]:
+        """Where directories are in use that contain this one, or are within it."""
+        around = [volume for volume in self.places.values() if overlap(path, volume.name)]
+        return sorted([engine for volume in around for engine in volume.engines if engine != LOST])
+
+    def is_undecided(self, volume: str) -> bool:
+        """Whether several engines have data of a volume, and nobody knows which one is up to date."""
+        if volume in self.places or len(self.copies(volume)) < 2:
+            return False
+        return len(dict.fromkeys(self._fingerprints(volume).values())) != 1  # All may see the same network drive.
+
+    def unlisted(self) -> tuple[NodeRecord, ...]:
+        """Nodes that respond, but whose volumes are not known yet, which takes a moment after a host has joined. If all
+        have the same engine, it does not matter."""
+        if not (self.lists_volumes and self.nodes.has_real):
+            return ()
+        known = self._unlisted
+        if known is None or known[0] is not self.nodes.present() or known[1] != self.nodes.attributes:
+            there = [record for record in self.nodes.present() if record.status == "ready"]
+            engines = {record.name: self.nodes.engine_of(record.number) for record in there if record.runtimes}
+            silent = [engine for engine in dict.fromkeys(engines.values()) if engine not in self.found]
+            if len(dict.fromkeys(engines.values())) == 1:
+                silent = []
+            # Nodes report their engine before anything else.
+            missing = [one for one in there if engines.get(one.name) in silent or not (one.runtimes or one.incarnation)]
+            known = self._unlisted = self.nodes.present(), self.nodes.attributes, tuple(missing)
+        return known[2]
+
+    def is_awaited(self, volume: str) -> bool:
+        """Whether no replica has used a volume yet, and data of it may exist that nobody knows of."""
+        return volume not in self.places and not is_anonymous(volume) and bool(self.silent_about(volume))
+
+    def silent_about(self, volume: str) -> tuple[NodeRecord, ...]:
+        """Nodes that respond, but have not said yet whether they have data of a volume."""
+        if self.unlisted() or not (is_directory(volume) and self.awaits_answers):
+            return self.unlisted()
+        there = self.nodes.among(self.nodes.ready & self.nodes.is_real & self.nodes.is_present)
+        if len(dict.fromkeys([self.nodes.engine_of(record.number) for record in there])) < 2:
+            return ()
+        answered = dict(self.directories.get(volume, ()))
+        return tuple([record for record in there if self.nodes.engine_of(record.number) not in answered])
+
+    def copies_besides(self, volume: str) -> str:
+        """`node_1 and node_2`: where data exists that replicas do not use."""
+        used = self.engines_with(volume)
+        others = [engine for engine in self.copies(volume) if engine not in used]
+        there = {self.nodes.engine_of(record.number): record for record in reversed(self.nodes.present())}
+        return _named([there[engine] for engine in others if engine in there])
+
+    def holding(self, volume: str) -> Mask:
+        """bool[nodes]: whether replicas with this volume can start there, because the data is there, or there is none
+        yet."""
+        is_unclear = self.is_undecided(volume) or self.is_awaited(volume)
+        if is_unclear or volume in self.without_data or self.moving.destination(volume):
+            return self.nodes.only([])
+        known = self.engines_with(volume)
+        return self.nodes.using(*known) if known else ~self.nodes.using(*self.moving.engines_with_leftovers(volume))
+
+    def with_all(self, volumes: tuple[str, ...]) -> Mask:
+        """bool[nodes]: whether replicas with these volumes can start there."""
+        there = ~self.nodes.only([])
+        for name in volumes:
+            there &= self.holding(name)
+        return there
+
+    def staying(self, volumes: tuple[str, ...]) -> Mask:
+        """bool[nodes]: draining nodes that still start replicas with these volumes, because no other node has their
+        data. The volumes may be those of any slot."""
+        stays = self.nodes.only([])
+        if not volumes or not self.nodes.has_draining:
+            return stays
+        for name in self.known_volumes():
+            if is_among(name, volumes) and self.engines_with(name):
+                there = self.holding(name)
+                if not (there & self.nodes.open).any():
+                    stays |= there
+        for database in filter(None, map(self.databases.with_volume, volumes)):
+            engines = [engine for engine in database.engines if engine is not None]
+            stays |= self.nodes.using(*engines) & ~self.nodes.with_open_neighbour()
+        stays &= self.nodes.ready & self.nodes.draining
+        return stays
+
+    def where(self, volume: str) -> str:
+        """`on node_1, which is down`, or `being moved to node_2` while replicas wait for that."""
+        destination = self.moving.destination(volume)
+        if destination:
+            return f"being {'restored on' if volume in self.moving.restoring else 'moved to'} {destination}"
+        if volume in self.without_data:
+            return "missing"
+        engines = self.engines_with(volume) or self.copies(volume)
+        there = self.nodes.among(self.nodes.using(*engines))
+        there = [record for record in there if record.status != "removed"] or there[-1:]
+        if not there:
+            return "on a host that has left"
+        names = _named(there)
+        state = there[0].status if there[0].status != "ready" else _UNAVAILABLE.get(there[0].availability, "")
+        verb = "was" if state == "removed" else "is" if len(there) == 1 else "are"
+        return f"on {names}, which {verb} {state}" if state else f"on {names}"
+
+
+def _named(records: list[NodeRecord]) -> str:
+    """`node_1 and node_2`"""
+    names = [record.name for record in records]
+    return " and ".join(names) if len(names) < 3 else f"{names[0]} and others"
+
+
+_UNAVAILABLE = {"drain": "being drained", "pause": "paused"}

@@ -1,0 +1,47 @@
+"""A controller that the control loop knows nothing about takes part like any other."""
+
+from engine_yard import EngineYard
+
+from raftyard.actors.leader.controller import NOW, Controller
+from raftyard.actors.messages import VolumeJob
+from raftyard.actors.state.values.commands import RemoveService
+
+
+class Janitor(Controller):
+    """Removes the service `web` once an engine has examined a directory."""
+
+    has_answer = False
+    ticks = 0
+    deadline_ns = NOW
+
+    def tick(self):
+        self.ticks += 1
+        if not self.has_answer:
+            self.term.assign_again("node_0")
+
+    def next_deadline_ns(self):
+        return self.deadline_ns
+
+    def jobs_for(self, node):
+        return [VolumeJob(id=0, kind="examine", volume="/srv/web")]
+
+    def on_report(self, report):
+        self.has_answer |= any(status.volume == "/srv/web" for status in report.jobs)
+
+    def due_commands(self):
+        return [RemoveService(name="web")] if self.has_answer and self.leader.state.service("web") else []
+
+
+def test_a_new_controller_sends_a_job_proposes_a_command_and_prevents_rest():
+    with EngineYard(nodes=1) as yard:
+        yard.serve()
+        node = yard.node("node_0")
+        assert node.state.service("web") is not None
+        janitor = node.loop.controllers.add(Janitor(node.loop.term))
+        yard.run(5)
+        assert node.state.service("web") is None
+        for janitor.deadline_ns, ticks in ((NOW, 20), (None, 2)):
+            yard.run(1)
+            janitor.ticks = 0
+            yard.run(2)
+            assert janitor.ticks == ticks
