@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import time
+from pathlib import Path
 from typing import Any
 
 from raftyard.actors.errors import NotPermitted
@@ -11,8 +12,10 @@ from raftyard.api.client import Client
 from raftyard.server.user_engine import user_engine
 
 from ..errors import Invalid
-from .loader import reference_loader
-from .sources import Sources, project_name, readable
+from .docker_build import build_with_docker, needs_docker_build
+from .docker_compose import find_compose, installation_advice
+from .plain import variables_of
+from .sources import Sources, project_folder, project_name, readable
 
 _REPORTED_S, _ASK_S = 10.0, 0.1
 
@@ -40,7 +43,7 @@ def prepare_images(
     if not built or not _runs_containers(client):
         return
     if build:
-        _build(sources, stack, built)
+        _build(sources, document, stack, built)
     for name in built:
         service = document["services"][name]
         mark = _mark_of(service["image"])
@@ -48,19 +51,20 @@ def prepare_images(
             service["x-raftyard"] = {"force_update": mark} | (service.get("x-raftyard") or {})
 
 
-def _build(sources: Sources, stack: str, services: tuple[str, ...]) -> None:
-    command, names = reference_loader(), ", ".join(services)
-    if command is None:
-        hint = (
-            "install it with: pip install 'raftyard[compose]'; or build the images and name them with image"
-        )
-        raise Invalid(f"{sources.label}: Docker Compose is needed to build {names}; {hint}")
+def _build(sources: Sources, document: dict[str, Any], stack: str, services: tuple[str, ...]) -> None:
+    compose, names = find_compose(), ", ".join(services)
+    if compose is None:
+        raise Invalid(f"{sources.label}: Docker Compose is needed to build {names}; {installation_advice()}")
     environment = _environment(sources)
-    # The output is for people; standard output is reserved for the result of this command.
-    with readable(sources) as copied:
-        words = [*command, *copied.options(stack), "build", *services]
-        ran = subprocess.run(words, env=environment, stdout=2, check=False)
-    if ran.returncode:
+    if needs_docker_build(compose, environment):
+        variables = variables_of(project_folder(sources), tuple(map(Path, sources.env_files)), environment)
+        is_built = build_with_docker(document, services, environment, variables)
+    else:
+        # The output is for people; standard output is reserved for the result of this command.
+        with readable(sources) as copied:
+            words = [*compose.command, *copied.options(stack), "build", *services]
+            is_built = subprocess.run(words, env=environment, stdout=2, check=False).returncode == 0
+    if not is_built:
         raise Invalid(f"{sources.label}: {names} could not be built, so nothing was deployed")
 
 

@@ -7,10 +7,7 @@ single files without these features.
 
 from __future__ import annotations
 
-import functools
-import importlib.util
 import re
-import shutil
 import subprocess
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -19,6 +16,7 @@ from typing import Any
 import msgspec
 
 from .binds import binds_in, relative_sources
+from .docker_compose import find_compose, installation_advice
 from .file import NotYaml, WrongFile, parse_yaml, read_yaml
 from .lines import located
 from .plain import read_plain, variables_of
@@ -35,11 +33,9 @@ from .sources import (
     variable_files,
 )
 
-OLDEST = (2, 20)
-"""The first version that supports `include`."""
 TIMEOUT_S = 60.0
 NOT_ENABLED = "every service belongs to a profile, and none is enabled; enable one with --profile"
-_VAGUE = ("additional properties", "strconv", "decoding failed", "must be a mapping")
+_VAGUE = ("additional properties", "false schema", "strconv", "decoding failed", "must be a mapping")
 """Error messages that do not say what is valid."""
 _HINTS = {
     "no service selected": NOT_ENABLED,
@@ -52,7 +48,8 @@ _HINTS = {
 """What to do, by the message of Compose."""
 _LOG_LINE = re.compile(r'time="[^"]*" level=(?P<level>\w+) msg="(?P<text>(?:[^"\\]|\\.)*)"')
 _UNSET = re.compile(r'The "(\w+)" variable is not set')
-_HARMLESS = re.compile("attribute `version` is obsolete")
+_HARMLESS = re.compile(r"attribute `version` is obsolete|\bSwarm\b")
+"""Compose 5 warns that it ignores the keys for Swarm, which do apply here."""
 _CHECKED_BY_US = ("depends on undefined service", "has neither an image nor a build context")
 """Errors of Compose that may not apply here: an optional dependency that is missing, and a command without an image."""
 
@@ -86,7 +83,7 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
         ran = _config(command, sources, stack, "--no-consistency")
     warnings, errors = _messages(ran.stderr)
     if ran.returncode:
-        if "yaml: " in errors or "must be a mapping" in errors:
+        if re.search("yaml: |go-yaml|must be a mapping", errors):
             _check_yaml(sources)
         raise WrongFile(f"{sources.label}: {_explained(errors, sources, stack)}")
     # Compose doubles every dollar sign in its output, so that it can be read again.
@@ -110,38 +107,10 @@ def _with_written_paths(command: tuple[str, ...], sources: Sources, stack: str) 
     return None if ran.returncode else parse_yaml(ran.stdout.replace("$$", "$"), sources.label)
 
 
-@functools.cache
 def reference_loader() -> tuple[str, ...] | None:
-    """The command for Docker Compose 2 on this machine: the plugin, the extra `compose`, or `docker-compose`."""
-    if shutil.which("docker") and _is_recent(("docker", "compose")):
-        return ("docker", "compose")
-    extra = _from_extra()
-    if extra is not None:
-        return (str(extra),)
-    if shutil.which("docker-compose") and _is_recent(("docker-compose",)):
-        return ("docker-compose",)
-    return None
-
-
-def _from_extra() -> Path | None:
-    """The binary in the package compose-go, whose own command would hide the exit code."""
-    found = importlib.util.find_spec("compose")
-    for folder in (found and found.submodule_search_locations) or ():
-        binary = Path(folder) / "docker-compose"
-        if binary.is_file():
-            return binary
-    return None
-
-
-def _is_recent(command: tuple[str, ...]) -> bool:
-    try:
-        ran = subprocess.run(
-            [*command, "version", "--short"], capture_output=True, text=True, timeout=TIMEOUT_S, check=False
-        )
-    except (OSError, subprocess.TimeoutExpired):
-        return False
-    found = re.match(r"v?(\d+)\.(\d+)", ran.stdout.strip())
-    return ran.returncode == 0 and found is not None and (int(found[1]), int(found[2])) >= OLDEST
+    """Return the command for Docker Compose on this machine, if there is one."""
+    compose = find_compose()
+    return None if compose is None else compose.command
 
 
 def _config(
@@ -260,10 +229,7 @@ def _place_and_hint(sources: Sources, stack: str) -> str:
 def _load_plain(sources: Sources, stack: str) -> Loaded:
     file = _only_file(sources)
     if file is None:
-        raise WrongFile(
-            "only a single file can be read without Docker Compose; "
-            "install it with: pip install 'raftyard[compose]'"
-        )
+        raise WrongFile(f"only a single file can be read without Docker Compose; {installation_advice()}")
     env_files, environ = tuple(Path(file) for file in sources.env_files), sources.environment()
     folder = project_folder(sources)
     document, unset, relative = read_plain(

@@ -15,6 +15,7 @@ from typing import Any
 from raftyard.actors.storage.text_files import read_text
 
 from .binds import relative_sources
+from .docker_compose import installation_advice
 from .dotenv_file import parse_variables
 from .file import WrongFile, read_yaml, with_variables
 
@@ -136,6 +137,4 @@ def _absolute(source: str, folder: Path) -> str:
 
 
 def _beyond(path: Path, key: str) -> WrongFile:
-    return WrongFile(
-        f"{path}: {key} can only be read with Docker Compose; install it with: pip install 'raftyard[compose]'"
-    )
+    return WrongFile(f"{path}: {key} can only be read with Docker Compose; {installation_advice()}")

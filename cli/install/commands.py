@@ -71,7 +71,7 @@ def install(
     click.echo(f"its settings: {SETTINGS}; to apply changes, run: sudo raftyard install")
     if not has_engine():
         click.echo("services run as processes; for containers, install Docker or Podman, then run this command again")
-    click.echo("next: sudo raftyard stack deploy compose.yaml shop --wait")
+    click.echo("next, in the directory of your Compose file: sudo raftyard up")
 
 
 def _has_terminal() -> bool:

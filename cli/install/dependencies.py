@@ -13,6 +13,7 @@ import click
 
 from raftyard.server.settings import Settings
 
+from ..compose.docker_compose import parse_version
 from ..errors import Failed
 from .system_command import run, succeeds
 
@@ -64,21 +65,22 @@ class Found(NamedTuple):
         return bool(self.version) and _numbers(self.version or "") < _numbers(self.dependency.oldest)
 
 
-def provide_dependencies(settings: Settings, consent: Consent) -> None:
-    """Say what is there, and install what is missing if the user agrees. Raises Failed if that does not work."""
+def provide_dependencies(settings: Settings, consent: Consent) -> bool:
+    """Say what is there, and install what is missing if the user agrees. Returns whether the user has agreed to
+    install packages. Raises Failed if that does not work."""
     found = look_for_dependencies(settings)
     for line in described(found):
         click.echo(line)
     packages = missing_packages(found)
     if not packages:
-        return
+        return consent == "yes"
     if consent == "no" or (consent == "ask" and not click.confirm(f"Install {', '.join(packages)}?", default=True)):
         click.echo(f"to install {', '.join(packages)}, run this command again with --yes")
-        return
-    click.echo(f"installing {', '.join(packages)}")
-    _install(packages)
+        return False
+    install_packages(packages)
     for line in described([one for one in look_for_dependencies(settings) if one not in found]):
         click.echo(line)
+    return True
 
 
 def look_for_dependencies(settings: Settings) -> list[Found]:
@@ -137,7 +139,22 @@ def _look_for(dependency: Dependency) -> Found:
     return Found(dependency, version[0] if version else "")
 
 
-def _install(packages: Sequence[str]) -> None:
+def offered_version(package: str) -> tuple[int, ...]:
+    """Return the major and minor version of a package that apt or dnf would install. Empty if there is none."""
+    environment = {"PATH": SEARCHED, "LC_ALL": "C"}
+    try:
+        if apt := _path("apt-cache"):
+            offer = run(apt, "policy", package, env=environment).partition("Candidate:")[2].partition("\n")[0]
+        else:
+            offer = run("dnf", "repoquery", "-q", "--latest-limit=1", "--qf=%{version}", package, env=environment)
+    except Failed:
+        return ()
+    return parse_version(offer)
+
+
+def install_packages(packages: Sequence[str]) -> None:
+    """Install packages with apt or dnf. Raises Failed."""
+    click.echo(f"installing {', '.join(packages)}")
     try:
         if apt := _path("apt-get"):
             environment = os.environ | {"DEBIAN_FRONTEND": "noninteractive", "PATH": SEARCHED}

@@ -10,7 +10,8 @@ import click
 
 from raftyard.server.settings import Settings
 
-from ..installed_paths import FIRST_START, USER
+from ..installed_paths import CURRENT, FIRST_START, USER
+from .compose_program import provide_compose
 from .dependencies import Consent, provide_dependencies
 from .firewall import active_firewall, ports_to_open
 from .first_start import accept, found_cluster
@@ -30,7 +31,7 @@ class Installed(NamedTuple):
 def install_here(given: dict[str, str], invitation: Path | None = None, consent: Consent = "no") -> Installed:
     """Install this version with these settings, and wait until it answers. Raises Failed."""
     settings = write_settings(given)
-    provide_dependencies(settings, consent)
+    is_agreed = provide_dependencies(settings, consent)
     if invitation is None:
         found_cluster(settings)
     else:
@@ -43,6 +44,7 @@ def install_here(given: dict[str, str], invitation: Path | None = None, consent:
         if settings.key_file.stat().st_uid == 0:
             shutil.chown(settings.key_file, USER, USER)
     install_program()
+    provide_compose(CURRENT, may_install_packages=is_agreed)
     has_changed = start_service()
     url = wait_for_server()
     FIRST_START.unlink(missing_ok=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
+from urllib.parse import urlsplit
 
 import click
 
@@ -31,9 +32,8 @@ def upgrade_hosts(client: Client, user: str | None) -> None:
     """Raises Failed if a host is not well afterwards, and RaftyardError."""
     hosts = client.ask("GET", "hosts")["results"]
     if not hosts:
-        raise Failed(
-            "this server has no other hosts; to upgrade it, run on its machine: sudo raftyard install"
-        )
+        _upgrade_only_server(client)
+        return
     # The server that answers comes last, if it runs here.
     hosts.sort(key=lambda host: is_here(_address(host)))
     if is_here(_address(hosts[-1])):
@@ -58,6 +58,17 @@ def upgrade_hosts(client: Client, user: str | None) -> None:
             else:
                 install_there(_destination(host, user), (), "")
         _wait_until_well(client, host, before)
+
+
+def _upgrade_only_server(client: Client) -> None:
+    """Upgrade a server that other hosts cannot join, and that therefore has no address for SSH. Raises Failed."""
+    if not UNIT.exists() or not is_here(urlsplit(client.url).hostname or ""):
+        raise Failed(
+            "this server has no other hosts; to upgrade it, run the new version on its machine: "
+            "sudo .venv/bin/raftyard install"
+        )
+    check_machine("upgrade")
+    click.echo(f"the server at {install_here({}).url} is up to date")
 
 
 def _address(host: Answer) -> str:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping, Sequence
 from hashlib import sha256
+from ipaddress import IPv4Network
 from pathlib import Path
 from secrets import token_bytes
 
@@ -15,11 +17,13 @@ from raftyard.actors.runtimes.containers.networks.shared_addresses import (
     USUAL_MTU,
     NetworkPlace,
     OtherHost,
+    overlapping,
     own_address,
     path_mtu,
+    read_routes,
 )
 from raftyard.actors.runtimes.containers.networks.spanning_networks import SpanningNetworks
-from raftyard.actors.state.nodes.shared_networks import HostShare
+from raftyard.actors.state.nodes.shared_networks import HostShare, count_networks
 from raftyard.actors.state.values.commands import ClaimAddresses, ReleaseAddresses, rules_for
 from raftyard.actors.storage.base import StorageDamaged
 from raftyard.actors.storage.checked_file import broken
@@ -32,16 +36,19 @@ from .settings import Settings, peer_port
 from .wireguard_keys import key_pair
 
 _KEY_BYTES = 32
+_DEFAULT_RANGES = (Settings().stack_addresses, "10.128.0.0/10", "10.192.0.0/10", "172.24.0.0/13")
+"""Without STACK_ADDRESSES, a standalone server takes the first range that its machine has no route to."""
 
 
 def connect_engines(
     engines: Sequence[SpanningNetworks], system: Live, table: HostTable, settings: Settings, key_file: Path
 ) -> None:
-    """Let the networks of these engines span all hosts. Of several on one machine, only the first takes part."""
+    """Give services addresses, and let the networks of these engines span all hosts. Of several engines on one machine,
+    only the first takes part."""
     apis: dict[str, EngineApi] = {}
     for engine in engines:
         engine.is_second = apis.setdefault(engine.api.machine, engine.api) is not engine.api
-    if not table.me and len(apis) < 2:
+    if not table.me and len(apis) < 2 and (sys.platform != "linux" or "" not in apis):
         return
     secret = network_key(key_file)
     for engine in engines:
@@ -75,10 +82,15 @@ class HostNetworks:
         apis: Mapping[str, EngineApi],
         machine: str = "",
     ) -> None:
+        self.is_standalone = not table.me and len(apis) < 2
         self.mode = settings.stack_network
+        if self.is_standalone and self.mode == "unencrypted":
+            self.mode = "encrypted"  # Otherwise, it would open tunnels for hosts that cannot exist.
         self.port = peer_port(settings)
         seed = sha256(secret + machine.encode()).digest()
-        self.private_key, public_key = call_without_loading("cryptography", key_pair, seed)
+        self.private_key, public_key = (
+            ("", "") if self.is_standalone else call_without_loading("cryptography", key_pair, seed)
+        )
         self._public_key = public_key if self.mode == "encrypted" else ""
         self._system = system
         self._table = table
@@ -88,7 +100,10 @@ class HostNetworks:
         self._releasing: set[str] = set()
 
     def is_ready(self) -> bool:
-        """Hosts with an older version could not follow the log."""
+        """Hosts with an older version could not follow the log. Docker Desktop and rootless engines may be unable to
+        run the connector, which is not worth a warning on a laptop."""
+        if self.is_standalone:
+            return not self._apis[self._machine].publishes_at
         claim = ClaimAddresses(host="", network="", range="")
         return not self._table.me or self._table.hosts.rules >= rules_for(claim)
 
@@ -108,6 +123,16 @@ class HostNetworks:
 
     def _share(self) -> HostShare | None:
         return self._table.hosts.networks.share_of(self._table.me, self._machine)
+
+    def is_full(self) -> bool:
+        agreed = self._table.hosts.networks
+        return any(agreed.names) and sum(map(bool, agreed.names)) >= count_networks(agreed.range)
+
+    def _free_range(self) -> str:
+        if not self.is_standalone or self._range != _DEFAULT_RANGES[0]:
+            return self._range
+        routes = read_routes()
+        return next((free for free in _DEFAULT_RANGES if not overlapping(IPv4Network(free), routes)), self._range)
 
     def known(self) -> tuple[str, ...]:
         share = self._share()
@@ -132,7 +157,7 @@ class HostNetworks:
         if share is None or network not in share.networks or (share.key, share.address) != (key, at):
             self._request(
                 ClaimAddresses(
-                    host=me, network=network, range=self._range, key=key, engine=self._machine, address=at
+                    host=me, network=network, range=self._free_range(), key=key, engine=self._machine, address=at
                 )
             )
             return None

@@ -66,8 +66,8 @@ class Runtimes(msgspec.Struct, frozen=True, kw_only=True):
     websites: Websites | None = None
 
     def connect(self, system: Live, table: HostTable, settings: Settings) -> None:
-        """Networks of stacks span all hosts and engines from now on."""
-        if "container" in self.engines and (table.me or self.node_engines):
+        """Give services addresses, and let the networks of stacks span all hosts and engines."""
+        if "container" in self.engines:
             from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 
             from .host_networks import connect_engines
@@ -271,6 +271,7 @@ def _end_for_good(runtimes: Runtimes) -> None:
     def end(number: int) -> None:
         try:
             _end(everything[number])
+            _remove_networks(everything[number], runtimes)
         except (EngineAway, EngineRefused) as error:
             problems[number] = str(error)
         else:
@@ -279,6 +280,18 @@ def _end_for_good(runtimes: Runtimes) -> None:
     _run_together([partial(end, number) for number in problems], 1.05 * END_S)
     for problem in tuple(problems.values()):
         log_notice(f"replicas may be left behind: {problem}; see raftyard replicas list")
+
+
+def _remove_networks(runtime: Runtime, runtimes: Runtimes) -> None:
+    """Remove the networks and the connector, which would run forever. Raises EngineAway, EngineRefused."""
+    if runtime is not runtimes.engines.get("process"):
+        from raftyard.actors.runtimes.containers.client.api import refusing
+        from raftyard.actors.runtimes.containers.runtime import DockerRuntime
+        from raftyard.actors.runtimes.leftovers import remove_unused
+
+        if isinstance(runtime, DockerRuntime):
+            with refusing(runtime.networks.api):
+                remove_unused(runtime.networks.api, runtimes.home, keep_volumes=True)
 
 
 def _all(runtimes: Runtimes) -> list[Runtime]:

@@ -37,7 +37,7 @@ class ForDeployers(StartingServer):
 )
 def test_images_are_built_unless_the_server_turns_out_to_run_no_containers(server, built, monkeypatch):
     builds = []
-    monkeypatch.setattr(compose_build, "_build", lambda sources, stack, services: builds.append(services))
+    monkeypatch.setattr(compose_build, "_build", lambda *arguments: builds.append(arguments[-1]))
     monkeypatch.setattr(compose_build, "_mark_of", lambda image: None)
     monkeypatch.setattr(compose_build, "_ASK_S", 0)
 

@@ -33,6 +33,10 @@ class TwoHosts:
     def is_ready(self) -> bool:
         return True
 
+    @property
+    def is_standalone(self) -> bool:
+        return False
+
     def has_others(self) -> bool:
         return self.others
 

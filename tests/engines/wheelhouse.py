@@ -40,3 +40,5 @@ def pack(installed: Distribution, folder: Path) -> None:
         for file in installed.files or ():
             if ".." not in file.parts and "__pycache__" not in file.parts and file.name not in NOT_PACKED:
                 wheel.write(file.locate(), str(file))
+            elif file.parent.name == "bin" and file.name not in installed.entry_points.names:
+                wheel.write(file.locate(), f"{name}-{installed.version}.data/scripts/{file.name}")

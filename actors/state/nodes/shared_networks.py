@@ -20,6 +20,11 @@ HOST_BITS = 9
 MAX_HOSTS = 2 ** (NETWORK_BITS - HOST_BITS) - 2
 
 
+def count_networks(range: str) -> int:
+    """Return how many networks fit into a range of addresses."""
+    return IPv4Network(range).num_addresses >> NETWORK_BITS
+
+
 class HostShare(msgspec.Struct, frozen=True, kw_only=True):
     """A host that has a part of the addresses, according to its number. Each engine that it controls on another machine
     has a share of its own. `host` is empty if the cluster runs in a single process."""
@@ -48,7 +53,7 @@ class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
     def claim(self, command: c.ClaimAddresses) -> SharedNetworks:
         """Give the network and the host a number, unless they have one. Raises Refused."""
         range = self.range if any(self.names) else command.range
-        names, most = self.names, 2 ** (32 - NETWORK_BITS - IPv4Network(range).prefixlen)
+        names, most = self.names, count_networks(range)
         if command.network not in names:
             free = names.index("") if "" in names else len(names)
             if free >= most:

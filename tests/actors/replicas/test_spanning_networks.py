@@ -52,6 +52,10 @@ class ThreeHosts:
     def is_ready(self) -> bool:
         return True
 
+    @property
+    def is_standalone(self) -> bool:
+        return False
+
     def has_others(self) -> bool:
         return True
 

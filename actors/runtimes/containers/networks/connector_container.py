@@ -252,7 +252,8 @@ class ConnectorContainer:
 def _program(addresses: SharedAddresses) -> str:
     """Identifies the program, and how it is started."""
     key = sha256(addresses.private_key.encode()).hexdigest()[:8]
-    return f"{program_of(_SOURCE)} {addresses.mode} {addresses.port} {key}"
+    mode = "standalone" if addresses.is_standalone else addresses.mode
+    return f"{program_of(_SOURCE)} {mode} {addresses.port} {key}"
 
 
 def _compile(folder: Path) -> None:

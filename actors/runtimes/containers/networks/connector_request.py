@@ -63,7 +63,7 @@ def connector(home: str, folder: Path | None, addresses: SharedAddresses) -> dic
     if addresses.mode == "unencrypted" and folder is not None and _filters_each_namespace():
         # The engine's bridge has filtered the packets already. Tracking them again costs 5 % of the throughput.
         config["Sysctls"][_FILTERS] = "0"
-    if addresses.mode == "encrypted":
+    if addresses.mode == "encrypted" and not addresses.is_standalone:
         port = f"{addresses.port}/udp"
         body["ExposedPorts"] = {port: {}}
         body["Env"].append(f"{KEY_VARIABLE}={addresses.private_key}")

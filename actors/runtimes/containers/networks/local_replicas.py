@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 import msgspec
@@ -61,13 +61,16 @@ class EngineNames:
     def __init__(self) -> None:
         self._asking: dict[str, list[str]] = {}
         self._aliased: dict[str, list[str]] = {}
-        """Both have services by network."""
+        self._older: dict[str, list[str]] = {}
+        """All have services by network."""
 
-    def add(self, row: Row, told: ReplicaNames) -> None:
-        """A replica that runs."""
+    def add(self, row: Row, told: ReplicaNames, successors: Iterable[str]) -> None:
+        """Record a running replica. `successors` are the networks that it joined after its start."""
         service = row["Labels"][f"{LABEL}service"]
         for network in () if told.asks else told.networks.keys() - told.local.keys():
             self._asking.setdefault(network, []).append(service)
+        for network in successors:
+            self._older.setdefault(network, []).append(service)
         for network in told.aliased:
             self._aliased.setdefault(network, []).append(service)
 
@@ -76,4 +79,4 @@ class EngineNames:
 
     def to_restart(self, network: str) -> list[str]:
         """The services that have to be restarted next, so that the connector answers for all names in this network."""
-        return sorted(set(self._asking.get(network) or self._aliased.get(network, [])))
+        return sorted(set(self._asking.get(network) or self._older.get(network) or self._aliased.get(network, [])))

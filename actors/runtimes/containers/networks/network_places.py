@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
 from msgspec.structs import replace
@@ -12,7 +11,7 @@ from ....state.specs.containers import Network
 from ...interface import EngineConflict
 from ..network_names import original_name
 from .podman_networks import RANGE
-from .shared_addresses import NetworkPlace, SharedAddresses, overlapping
+from .shared_addresses import NetworkPlace, SharedAddresses, overlapping, read_routes
 from .successors import successor_name
 
 EngineNetwork = Mapping[str, Any]
@@ -42,7 +41,7 @@ class NetworkPlaces:
         if agreed is None or agreed.mode == "local" or not agreed.is_ready():
             return here, None
         try:
-            routes = "" if self._is_remote else Path("/proc/net/route").read_text()
+            routes = "" if self._is_remote else read_routes()
             found, place = _find(name, network, known, agreed, routes)
             if found not in known and name in known and not self.has_successors:
                 raise _Ends(OLDER)
@@ -55,6 +54,7 @@ class NetworkPlaces:
 
 OLDER = "it was created before networks could span hosts. Remove the stack and deploy it again"
 """Why a network ends at this host if it cannot be replaced."""
+OTHER_RANGE = "Set STACK_ADDRESSES to a free range, then remove all stacks and deploy them again"
 
 
 def _find(
@@ -70,6 +70,11 @@ def _find(
     subnets = [one.subnet for one in network.subnets if ":" not in one.subnet]
     if len(subnets) > 1:
         raise _Ends("it has several IPv4 subnets")
+    if subnets and agreed.is_standalone:
+        # Dividing it among hosts would take addresses that the file may assign, or that its containers need.
+        raise _Ends(OLDER)
+    if agreed.is_standalone and name not in agreed.known() and agreed.is_full():
+        raise _Ends(f"all networks are in use. {OTHER_RANGE}")
     place = agreed.place_of(name)
     if place is None:
         raise EngineConflict(f"the network {name} has no addresses yet")
@@ -84,10 +89,7 @@ def _find(
     _wanted_pool(place, network)
     taken = None if subnets else overlapping(place.subnet, routes)
     if taken is not None:
-        raise _Ends(
-            f"this machine already uses {taken}, which overlaps with {place.subnet}. "
-            "Set STACK_ADDRESSES to a free range"
-        )
+        raise _Ends(f"this machine already uses {taken}, which overlaps with {place.subnet}. {OTHER_RANGE}")
     return successor_name(name, place) if name in known else name, place
 
 

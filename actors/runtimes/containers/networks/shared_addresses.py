@@ -6,6 +6,7 @@ import socket
 from collections.abc import Iterable
 from contextlib import suppress
 from ipaddress import IPv4Network
+from pathlib import Path
 from typing import Any, Literal, Protocol
 
 import msgspec
@@ -118,6 +119,11 @@ def overlapping(subnet: IPv4Network, routes: str) -> IPv4Network | None:
     return None
 
 
+def read_routes() -> str:
+    """Return the IPv4 routes of this machine, for `overlapping`."""
+    return Path("/proc/net/route").read_text(encoding="utf-8", errors="replace")
+
+
 def path_mtu(address: str) -> int:
     """The largest packet to this address, as far as the machine knows. Sends nothing."""
     is_ipv6 = ":" in address
@@ -144,6 +150,8 @@ class SharedAddresses(Protocol):
     port: int
     """The UDP port at which this host receives encrypted packets."""
     private_key: str
+    is_standalone: bool
+    """Whether this is the only engine of a server that others cannot join. Its connector only provides addresses."""
 
     def is_ready(self) -> bool:
         """Whether all hosts know networks that span them."""
@@ -159,6 +167,10 @@ class SharedAddresses(Protocol):
 
     def place_of(self, network: str) -> NetworkPlace | None:
         """Where a network is, by its name in the engines. None: it has no addresses yet, and they were requested."""
+        ...
+
+    def is_full(self) -> bool:
+        """Whether the range has no room for another network."""
         ...
 
     def known(self) -> tuple[str, ...]:

@@ -26,7 +26,7 @@ from ..request_body import links_of, names_of, networks_of
 from .connector_container import ConnectorContainer, ConnectorReport
 from .connector_request import FIRST_ID
 from .local_replicas import NAMES, EngineNames, ReplicaNames, describe, told_by
-from .network_places import OLDER, EngineNetwork, NetworkPlaces, given_subnet
+from .network_places import OLDER, OTHER_RANGE, EngineNetwork, NetworkPlaces, given_subnet
 from .podman_networks import RANGE
 from .shared_addresses import NetworkPlace, SharedAddresses
 from .successors import OlderReplicas
@@ -87,7 +87,7 @@ class SpanningNetworks:
     ) -> tuple[str, NetworkPlace | None]:
         """See `NetworkPlaces.find`. In Podman, nobody but the connector would answer for names."""
         agreed = self.addresses
-        if self.api.is_podman and agreed is not None:
+        if self.api.is_podman and agreed is not None and agreed.is_ready():
             self._places.has_successors = False
             with self._lock:
                 self._try_to_reach()
@@ -211,7 +211,7 @@ class SpanningNetworks:
             told, older = told_by(row), self._older.names(row)
             names = told.networks | older
             self._is_asked |= told.asks
-            engine_names.add(row, told)
+            engine_names.add(row, told, older)
             for name in names:
                 if (
                     name not in self._joined
@@ -258,6 +258,10 @@ class SpanningNetworks:
     def without_addresses(self, row: Mapping[str, Any]) -> str:
         """Why the services in the networks of a container have no addresses here. Empty if they have, or if
         `problems_of` has the reason."""
+        if self.addresses is not None and not self.addresses.has_others():
+            for why in told_by(row).local.values():
+                if why.endswith(OTHER_RANGE):
+                    return why
         networks = [name for name in (row.get("NetworkSettings") or {}).get("Networks") or () if name in self._joined]
         services = ", ".join(sorted({one for name in networks for one in self._engine_names.to_restart(name)}))
         older = services and f"some replicas were started without them. Restart {services}"
