@@ -576,6 +576,16 @@ class StackDetail(StackSummary):
     log_index: NotRequired[int]
 
 
+class StackRollback(TypedDict):
+    """The services that a rollback of a stack would bring back, change and remove."""
+
+    version: int
+    """The current version of the stack, or 0 if it has been removed."""
+    restored: list[str]
+    changed: list[str]
+    removed: list[str]
+
+
 class StackMounts(TypedDict):
     """What decides whether a relative path of a Compose file is mounted."""
 
@@ -644,6 +654,8 @@ class VolumeCopy(TypedDict):
     away, and no replica has run with the new copy yet."""
     is_standby: NotRequired[bool]
     """A standby of the database keeps this other copy up to date."""
+    is_missing: NotRequired[bool]
+    """Something other than Raftyard has deleted this copy."""
     is_reachable: bool
     age_s: NotRequired[float | None]
     """Since it was created."""
@@ -702,6 +714,10 @@ class VolumeSummary(TypedDict):
     """Only if it has settings for them."""
     has_standbys: NotRequired[bool]
     """Only if it has the data of a database with standbys."""
+    removed_service: NotRequired[str]
+    """Only for the anonymous volumes of a removed replica: its service."""
+    kept_for_s: NotRequired[int]
+    """The time until these are deleted, unless the replica returns."""
 
 
 class VolumeList(TypedDict):

@@ -144,6 +144,7 @@ def _stack(asked: object) -> StackPlanRequest:
         version=_version(given, path),
         ignored=read.ignored,
         keeps_replicas=read.without_replicas,
+        keeps=read.inactive,
     )
 
 

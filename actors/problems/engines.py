@@ -37,6 +37,7 @@ class DiskHealth(TypedDict):
     free_mib: int
     total_mib: int
     uses: dict[str, int]
+    unused_volumes: NotRequired[dict[str, int]]
 
 
 class EngineHealth(TypedDict):
@@ -118,6 +119,10 @@ def problem_of_engine(engine: EngineHealth) -> ProblemView:
 def _problem_of_disk(host: str, disk: DiskHealth) -> ProblemView:
     uses = sorted(disk["uses"].items(), key=lambda use: -use[1])
     told = [f"{what} ({mebibytes(mib)})" for what, mib in uses if mib]
+    reason = f"It is used by {', '.join(told)}, and others." if told else ""
+    if unused := [f"{name} ({mebibytes(mib)})" for name, mib in disk.get("unused_volumes", {}).items()]:
+        reason += f" Removed or stopped replicas have left {', '.join(unused)}."
+        reason += " If you no longer need that data, run `raftyard volume remove VOLUME --accept-loss`."
     return problem(
         "disk-full" if disk["free_mib"] < min(FULL_MIB, max(1, disk["total_mib"] // 100)) else "disk-nearly-full",
         what=disk["path"],
@@ -125,5 +130,5 @@ def _problem_of_disk(host: str, disk: DiskHealth) -> ProblemView:
         where=f" on {host}" if host else "",
         free=mebibytes(disk["free_mib"]),
         total=mebibytes(disk["total_mib"]),
-        reason=f"It is used by {', '.join(told)}, and others." if told else "",
+        reason=reason.strip(),
     )

@@ -248,6 +248,14 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard volume backups {volume}",
         fails_after_s=0,
     ),
+    "volume-vanished": Kind(
+        severity="error",
+        sentence="{service} cannot start: the volume {volume} had data, but no longer exists on {node}.",
+        reason="It was deleted outside of Raftyard, for example by `docker volume prune`. To put its data back, scale "
+        "{service} to 0 first. To start empty, run `raftyard volume use {volume} {node} --accept-loss`.",
+        command="raftyard volume inspect {volume}",
+        fails_after_s=0,
+    ),
     "volume-in-use": Kind(
         severity="error", sentence="{service} cannot start: {problem}.", command=INSPECT, fails_after_s=10
     ),
@@ -464,7 +472,7 @@ KINDS: Mapping[str, Kind] = {
         severity="warning",
         sentence="The volume {volume} of {service} keeps its old options, although different options are configured.",
         reason="An existing volume cannot be changed. Restore the old options, or save its data, remove {service}, "
-        "delete the volume with `docker volume rm`, and deploy {service} again.",
+        "delete the volume with `raftyard volume remove`, and deploy {service} again.",
         command=INSPECT,
     ),
     "broken-check": Kind(

@@ -19,6 +19,7 @@ from ..state.tables.tasks import Tasks
 from ..state.tasks.notices import BROKEN_CHECK, OTHER_WRITER
 from ..state.values.records import ServiceRecord
 from ..state.values.task_states import TaskState
+from ..state.volumes.known_data import VANISHED
 from ..state.volumes.problems import DataProblem
 from .crashes import ENDS, Loop, worst_loop
 from .deployments import refused
@@ -75,6 +76,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """Why replicas do not run where they should, although all run."""
     data: DataProblem | None = None
     """What is wrong with its volumes."""
+    vanished: str = ""
+    """`VOLUME on NODE`, if a replica waits because that no longer exists."""
     other_writer: str = ""
     """Who writes to the data for which a replica waits, and what to do, separated by semicolons."""
     image_problem: str = ""
@@ -204,6 +207,13 @@ def _data(service: ServiceFacts) -> Found:
     )
 
 
+def _vanished(service: ServiceFacts) -> Found:
+    if not service.vanished:
+        return None
+    volume, _, node = service.vanished.partition(" on ")
+    return problem("volume-vanished", service=service.name, volume=volume, node=node)
+
+
 def _other_writer(service: ServiceFacts) -> Found:
     if not service.other_writer:
         return None
@@ -252,6 +262,7 @@ def _image(service: ServiceFacts) -> Found:
 
 
 FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
+    _vanished,
     _other_writer,
     _update,
     _start,
@@ -323,6 +334,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,
         runs_once=record.spec.restart.condition == "none" and not record.spec.is_job,
         broken_check=state.notice_about(name, BROKEN_CHECK),
+        vanished=state.notice_about(name, VANISHED),
         other_writer=state.notice_about(name, OTHER_WRITER),
     )
     facts = _with_ends(facts, state, record, now_ms)

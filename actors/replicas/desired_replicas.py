@@ -108,10 +108,11 @@ def _replicas(
             digest=made_from.hexdigest()[:16],
             devices=run.devices,
             stack=template.stack,
-            number=template.number,
+            number=template.number if template.inherited_number is None else template.inherited_number,
             siblings=template.siblings,
             domain_ports=template.domain_ports,
             is_job=template.is_job,
+            expected_volumes=template.expected_volumes,
             allowed_writers=template.allowed_writers,
         )
         for offset in range(run.count)

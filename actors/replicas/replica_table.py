@@ -25,8 +25,8 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     """According to the log. After a restart of this program, it keeps serving until a check says otherwise."""
     refusal: str | None = None
     """Why it cannot be created or started."""
-    other_writer: str = ""
-    """Why it waits for somebody who writes to its data."""
+    data_obstacle: str = ""
+    """Why it must not start: a volume has vanished, or somebody else writes to it."""
     has_ended: bool = False
     end: Ended | None = None
     """Why it has ended. None while the engine is being asked."""

@@ -58,7 +58,7 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     devices: tuple[int, ...] = ()
     stack: str = ""
     number: int = 0
-    """Distinguishes the service from earlier ones with the same name."""
+    """Distinguishes its anonymous volumes from those of earlier services with the same name."""
     siblings: tuple[str, ...] = ()
     """The services of its stack, if it is a process, or has to find them before those of other stacks in the same
     network."""
@@ -66,7 +66,8 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     """See `Template`."""
     is_job: bool = False
     allowed_writers: tuple[AllowedWriters, ...] = ()
-    """See `Template`."""
+    expected_volumes: tuple[str, ...] = ()
+    """For both, see `Template`."""
 
     @property
     def service_version(self) -> tuple[str, str, int]:
@@ -204,6 +205,8 @@ class FullDisk(msgspec.Struct, frozen=True, kw_only=True):
     free_mib: int
     total_mib: int
     uses: tuple[tuple[str, int], ...] = ()
+    unused_volumes: tuple[tuple[str, int], ...] = ()
+    """The largest anonymous volumes that no replica has, such as those of removed services."""
 
 
 class MachineUsage(msgspec.Struct, frozen=True, kw_only=True):
@@ -494,7 +497,8 @@ class RuntimeVolumes(Protocol):
         ...
 
     def measured(self) -> tuple[NamedVolume, ...]:
-        """All named volumes with everything that is known of them. Measuring their sizes can take seconds."""
+        """All named volumes with everything that is known of them, followed by the anonymous ones (`sum_by_slot`).
+        Measuring their sizes can take seconds."""
         ...
 
     def writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:

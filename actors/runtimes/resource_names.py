@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from hashlib import sha256
 
 from ..state.specs.containers import Mount, MountedFile, Network, is_exact, name_in_stack
-from ..state.specs.volumes import of_slot
-from .interface import DesiredReplica, EngineRefused
+from ..state.specs.volumes import anonymous_in_slot, of_slot
+from .interface import DesiredReplica, EngineRefused, NamedVolume, SlotData
 
 _NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]*")
 
@@ -40,6 +40,24 @@ def name_of_slot_volume(owner: tuple[str, str, str, str, str, str]) -> str:
 def slot_prefix(service: str, slot: str) -> str:
     """What the names of all anonymous volumes of a slot begin with."""
     return re.sub(r"[^a-zA-Z0-9_.-]", "-", f"{service}.{slot}.")
+
+
+def sum_by_slot(volumes: Iterable[tuple[SlotData, NamedVolume]]) -> tuple[NamedVolume, ...]:
+    """Combine the anonymous volumes of each slot, under a name that `names_in_cluster` understands."""
+    by_name: dict[str, list[NamedVolume]] = {}
+    for slot, volume in volumes:
+        by_name.setdefault(name_on_engine(anonymous_in_slot(slot.service, slot.slot), slot.cluster), []).append(volume)
+    return tuple(
+        [
+            NamedVolume(
+                name=name,
+                created_s=parts[0].created_s,
+                size_mib=None if parts[0].size_mib is None else sum(part.size_mib or 0 for part in parts),
+                users=tuple(dict.fromkeys([user for part in parts for user in part.users])),
+            )
+            for name, parts in sorted(by_name.items())
+        ]
+    )
 
 
 def names_in_cluster(names: Iterable[str], cluster: str) -> tuple[str, ...]:

@@ -110,8 +110,10 @@ class Rules(IntEnum):
     """A token for single stacks cannot change a service that could replace the source of a mount by a link."""
     REMOVALS_CAN_BE_UNDONE = 11
     """The definition and the anonymous volumes of a removed service are kept for seven days."""
+    VANISHED_VOLUMES_WAIT = 11
+    """Volumes record that a replica has run with them (`volumes/known_data.py`)."""
     WRITERS_ARE_CHECKED = 11
-    """Services record when the user has given them their volumes (`volumes/sharing.py`)."""
+    """Services record when the user has given them their volumes (`services/volume_sharing.py`)."""
     ROLLBACKS_KEEP_GUARDS = 11
     """A rollback keeps the current passwords and address lists of domains (`domains/kept_guards.py`)."""
     WEBHOOKS_ARE_HIDDEN = 11

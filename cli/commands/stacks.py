@@ -16,6 +16,7 @@ from ..output.rollout import with_wait
 from ..output.tables import SERVICES, STACKS, TASKS
 from ..stacks.deployment import Deployment, deploy_stack
 from ..stacks.options import with_deployment_options, with_sources
+from ..stacks.rollback import roll_back_stack
 
 
 @click.group("stack", cls=Commands)
@@ -38,6 +39,9 @@ def _deploy(client: Client, **options: Any) -> None:
     may not mount become configs or volumes.
     """
     deploy_stack(client, Deployment(**options))
+
+
+stack.add_command(roll_back_stack)
 
 
 @stack.command("list")
@@ -82,6 +86,9 @@ def _ps(client: Client, name: str) -> Answer:
 @click.option("--version", type=click.IntRange(min=0), help="Fail unless the stack has this version.")
 @with_client
 def _remove(client: Client, name: str, version: int | None) -> None:
-    """Remove a stack with all its services."""
+    """Remove a stack with all its services.
+
+    Its named volumes stay. For seven days, `stack rollback` brings it back, including its anonymous volumes.
+    """
     client.ask("DELETE", f"stacks/{name}", version=version)
     click.echo(f"stack {name} removed")

@@ -27,7 +27,7 @@ def volume() -> None:
 @volume.command("list")
 @shown_as(lambda shown: [Rows(VOLUMES, copies_of(shown["results"]))], has_addresses=True)
 def _list(client: Client) -> Answer:
-    """List all named volumes and data directories, with a line for each copy."""
+    """List all volumes and data directories, with a line for each copy."""
     return client.all("volumes")
 
 
@@ -98,7 +98,7 @@ def _use(client: Client, name: str, node: str, accept_loss: bool) -> None:
     known = client.ask("GET", _path(name))
     if all(node != one["id"] for one in client.nodes()):
         node = client.node(node)["id"]  # It is another name of its machine.
-    chosen = next((copy for copy in known["copies"] if node in copy["nodes"]), None)
+    chosen = next((copy for copy in known["copies"] if node in copy["nodes"] and not copy.get("is_missing")), None)
     loses = chosen is None or (chosen["data"] in ("other", "old") and not chosen.get("is_standby"))
     if loses and not accept_loss:
         has = "another copy, which may be older" if chosen else "no copy of it"

@@ -15,6 +15,8 @@ from typing import Any
 
 import msgspec
 
+from raftyard.actors.parsing.compose.text import note_inactive
+
 from .binds import binds_in, relative_sources
 from .docker_compose import find_compose, installation_advice
 from .file import NotYaml, WrongFile, parse_yaml, read_yaml
@@ -92,11 +94,25 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
         raise WrongFile(f"{sources.label}: it contains no services")
     if not document["services"]:
         raise WrongFile(f"{sources.label}: {NOT_ENABLED}")
+    note_inactive(document, _services_of_all_profiles(command, sources, stack))
     add_contents(document, _values(command, sources, stack, variables_in(document)))
     add_profiles(document, project_folder(sources))
     written = _with_written_paths(command, sources, stack) if binds_in(document) else None
     relative = relative_sources(document, written, project_folder(sources))
     return Loaded(document=document, warnings=warnings, relative=relative)
+
+
+def _services_of_all_profiles(command: tuple[str, ...], sources: Sources, stack: str) -> list[str]:
+    """List the services in the files, whether or not they are enabled. Empty if the files cannot have profiles."""
+    files = [file for file in compose_files(sources) if file.is_file()]
+    if not any(re.search(rb"profiles|include|extends", file.read_bytes()) for file in files):
+        return []
+    everything = msgspec.structs.replace(sources, profiles=("*",))
+    ran = _config(command, everything, stack, "--services", "--no-consistency")
+    if not ran.returncode:
+        return ran.stdout.split()
+    # A service that is not enabled may lack its env_file.
+    return [name for file in files for name in (read_yaml(file) or {}).get("services") or ()]
 
 
 def _with_written_paths(command: tuple[str, ...], sources: Sources, stack: str) -> dict[str, Any] | None:

@@ -12,6 +12,7 @@ from copy import deepcopy
 from pathlib import Path
 from typing import Any
 
+from raftyard.actors.parsing.compose.text import note_inactive
 from raftyard.actors.storage.text_files import read_text
 
 from .binds import relative_sources
@@ -49,6 +50,7 @@ def read_plain(
         for name, service in (document.get("services") or {}).items()
         if _is_enabled(service, enabled)
     }
+    note_inactive(document, given.get("services") or ())
     written = deepcopy(document)
     for service in document["services"].values():
         if isinstance(service, dict):

@@ -99,6 +99,10 @@ _DATA = {"other": "other copy", "undecided": "not chosen yet", "old": "old copy"
 
 def _data(copy: Answer) -> str:
     data = "standby" if copy.get("is_standby") else _DATA.get(copy["data"], copy["data"])
+    if copy.get("kept_for_s") is not None:
+        data = f"removed, kept for {span(copy['kept_for_s'])}"
+    if copy.get("is_missing"):
+        data = "missing"
     return f"{data}{'' if copy['is_reachable'] else ', unreachable'}"
 
 
@@ -135,7 +139,8 @@ def copies_of(volumes: list[Answer]) -> list[Answer]:
     for volume in volumes:
         for copy in volume["copies"]:
             services = volume["services"] if copy["data"] == "current" or copy.get("is_standby") else []
-            rows.append(copy | {"name": volume["name"], "users": copy.get("users") or services})
+            users = copy.get("users") or ([] if "kept_for_s" in volume else services)
+            rows.append(copy | {"name": volume["name"], "users": users, "kept_for_s": volume.get("kept_for_s")})
     return rows
 
 STACKS = Table(

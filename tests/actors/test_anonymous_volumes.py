@@ -6,7 +6,7 @@ from engine_yard import EngineYard
 from raftyard.actors.messages import NodeAnswer
 from raftyard.actors.replicas.engine import cleanup
 from raftyard.actors.replicas.volumes.unused import UnusedVolumes
-from raftyard.actors.requests import ChangeService, RemoveService
+from raftyard.actors.requests import ChangeService
 from raftyard.actors.runtimes.interface import SlotData
 
 pytestmark = pytest.mark.slow
@@ -42,20 +42,6 @@ def test_the_next_replica_has_the_volume_of_the_previous_one() -> None:
         yard.system.run(for_s=70.0)
         yard.until_running(2)
         assert names(yard) == before
-
-
-def test_the_volumes_of_a_removed_service_are_removed_and_a_new_one_starts_empty() -> None:
-    with EngineYard() as yard:
-        yard.serve(volumes=DATA)
-        yard.until_running(1)
-        before = names(yard)
-        yard.ask(RemoveService(service="web"))
-        yard.serve(volumes=DATA)
-        yard.until(lambda: len(names(yard)) == 2)
-        yard.until(lambda: len(names(yard)) == 1)
-        assert names(yard) != before
-        yard.ask(RemoveService(service="web"))
-        yard.until(lambda: not names(yard))
 
 
 @pytest.mark.usefixtures("_often")

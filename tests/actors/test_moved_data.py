@@ -46,6 +46,14 @@ def test_anonymous_volumes_move_along(yard: Machines) -> None:
     yard.until(lambda: not yard.engines["node_1"].volumes.anonymous, 30)
 
 
+def test_a_volume_does_not_move_away_from_another_writer(yard: Machines) -> None:
+    yard.engines["node_1"].volumes.outsiders["by-hand"] = ("shop_data",)
+    yard.ask(MoveVolume(volume="shop_data", node="node_2"))
+    yard.until(lambda: volume(yard)["move"]["state"] == "failed")
+    assert "by-hand still writes to shop_data" in volume(yard)["move"]["problem"]
+    assert yard.where() == ["node_1"]
+
+
 def volume(yard: Machines) -> Any:
     return yard.ask(DescribeVolume(volume="shop_data"))
 

@@ -544,6 +544,11 @@ def test_named_profiles_replace_those_of_the_environment(tmp_path, monkeypatch, 
     assert set(load(Sources(files=(file,), profiles=("test",)), "shop").document["services"]) == {"test"}
 
 
+def test_the_document_names_the_services_of_other_profiles(tmp_path, either):
+    file = write(tmp_path, "services: {web: {image: a}, debug: {image: b, profiles: [debug], env_file: missing.env}}")
+    assert load(Sources(files=(file,)), "shop").document["x-raftyard-inactive"] == ["debug"]
+
+
 def test_paths_may_end_with_a_slash(tmp_path, either):
     file = write(
         tmp_path,

@@ -146,6 +146,9 @@ EXAMPLES = {
     "1 replica of shop_db cannot start: the volume shop_data has no data, and its backups cannot be read.": problem(
         "volume-unread", **BACKUP, replicas="1 replica of shop_db", reason="Wrong password."
     ),
+    "shop_db cannot start: the volume shop_data had data, but no longer exists on node_1.": service(
+        "shop_db", 1, vanished="shop_data on node_1"
+    ),
     "shop_db cannot start: the container shop-db-1 writes to shop_data.": service(
         "shop_db", 1, other_writer="the container shop-db-1 writes to shop_data; stop it with `docker stop shop-db-1`"
     ),

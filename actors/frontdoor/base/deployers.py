@@ -19,7 +19,7 @@ def check_change(command: commands.Command, by: Author, rules: int) -> None:
     if by.stacks is None or isinstance(command, commands.OF_SERVICES):
         return
     match command:
-        case commands.RemoveStack(name=name) if name in by.stacks:
+        case commands.RemoveStack(name=name) | commands.RollBackStack(name=name) if name in by.stacks:
             return
         case commands.PutStack(name=name, services=services) if name in by.stacks:
             if rules < Rules.RIGHTS_JUDGE_CHANGES:

@@ -8,18 +8,25 @@ from typing import Any
 import msgspec
 
 from ...leader import check_schedules
-from ...leader.answers.stacks import STACK, STACK_DOCUMENT, STACKS
+from ...leader.answers.stacks import STACK, STACK_DOCUMENT, STACK_ROLLBACK, STACKS
 from ...parsing.compose.document import StackSpec, read_stack
 from ...parsing.compose.text import text_and_variables
-from ...requests import ChangeStack, DescribeStack, DescribeStackDocument, DescribeStacks
+from ...requests import (
+    ChangeStack,
+    DescribeStack,
+    DescribeStackDocument,
+    DescribeStackRollback,
+    DescribeStacks,
+    RollBackStack,
+)
 from ...state.rules import Rules
 from ...state.specs.credentials import hidden_values
 from ...state.specs.service import ServiceSpec
 from ...state.values import commands
 from ...system import Promise
 from ..access.other_clusters import OtherClusters
-from ..base.part import Part, PartContext, handles
-from ..base.refusals import unknown_stack
+from ..base.part import Part, PartContext, handles, kept
+from ..base.refusals import refusal, unknown_stack
 from .deployment_notes import DeploymentNotes
 
 
@@ -66,6 +73,7 @@ class Stacks(Part):
         shown = hidden_values(variables)
         text = self._kept(request.stack, document, read, shown)
         check_schedules(request.stack, read.services)
+        can_keep = self._door.view is None or self._sender.has_rules(commands.NEWER["PutStack.keeps"])
         command = commands.PutStack(
             name=request.stack,
             services=read.services,
@@ -73,6 +81,7 @@ class Stacks(Part):
             keeps_replicas=read.without_replicas,
             looks_up=self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP),
             pulls=tuple([name for name, _ in read.services if request.pull and name not in read.built]),
+            keeps=read.inactive if can_keep else (),
             document=text,
             variables={name: value for name, value in shown.items() if name in text},
         )
@@ -81,6 +90,32 @@ class Stacks(Part):
         return changed.then(
             lambda shown: self._notes.add_to(shown | {"warnings": warnings(read.ignored)}, read.services)
         )
+
+    @handles(DescribeStackRollback)
+    def describe_rollback(self, question: DescribeStackRollback) -> Promise:
+        previewed = self._preview_rollback(question.stack)
+        return previewed.then(lambda preview: {key: value for key, value in preview.items() if key != "specs"})
+
+    @handles(RollBackStack)
+    def roll_back(self, request: RollBackStack) -> Promise:
+        """Return to the previous deployment. A token for the stack may do so if it could deploy that."""
+        stack, command = request.stack, commands.RollBackStack(name=request.stack, version=request.version)
+
+        def check_others(preview: dict[str, Any]) -> Promise:
+            specs = msgspec.convert(preview["specs"], dict[str, ServiceSpec])
+            return self._others.check(stack, specs.items(), request.by)
+
+        is_limited = stack in (request.by.stacks or ())
+        checked = self._preview_rollback(stack).then(check_others) if is_limited else kept(None)
+        return checked.then(lambda _: self._sender.change(command, request.by, about=STACK(stack)))
+
+    def _preview_rollback(self, stack: str) -> Promise:
+        def raise_refusal(preview: dict[str, Any]) -> dict[str, Any]:
+            if "code" in preview:
+                raise refusal(preview, self._door.id, stack)
+            return preview
+
+        return self._questions.ask_leader(STACK_ROLLBACK(stack)).then(raise_refusal)
 
     def _kept(self, stack: str, body: object, read: StackSpec, variables: Mapping[str, str]) -> str:
         """The text of a Compose file without its credentials, because everybody may read it later. Empty if it contains

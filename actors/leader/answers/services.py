@@ -53,15 +53,16 @@ def _slots(source: Source, question: Question) -> Value | None:
     """The slots that the next replicas of a service can have, or None for all. `number` distinguishes it from earlier
     services with the same name."""
     state = source.state
-    record = state.service(question.name or "")
-    if record is None:
+    record, number = state.service(question.name or ""), state.volumes.data_number(question.name or "")
+    if number is None:
         return None
-    if record.spec.is_global or not record.replicas:
-        return {"number": record.number, "slots": None}  # With 0 replicas, it is only stopped.
+    if record is None or record.spec.is_global or not record.replicas:
+        return {"number": number, "slots": None}  # It may return, and with 0 replicas, it is only stopped.
     taken = dict.fromkeys([*state.desired_tasks(record.name).slots.tolist(), *state.exits(record.name)])
     if len(taken) < record.replicas:
         taken |= dict.fromkeys(range(1, record.replicas + 1))
-    return {"number": record.number, "slots": sorted(taken)}
+    taken |= dict.fromkeys(state.volumes.slots_with_data(record.name))
+    return {"number": number, "slots": sorted(taken)}
 
 
 def summary(

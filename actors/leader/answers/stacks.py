@@ -8,7 +8,7 @@ from ... import responses
 from ...messages import Question
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
-from ...state.values.records import StackRecord
+from ...state.values.records import Refused, StackRecord
 from .kinds import QuestionKind, Source, Value, page
 from .services import summary
 
@@ -36,6 +36,15 @@ def _document(source: Source, question: Question) -> Value | None:
     return {"document": document, "variables": variables, "specs": specs}
 
 
+def _rollback(source: Source, question: Question) -> Value:
+    try:
+        preview = source.state.preview_rollback(question.name or "")
+    except Refused as refusal:
+        return {"code": refusal.outcome.code, "reason": refusal.outcome.reason}
+    specs = {name: spec_view(spec, rules=source.state.rules) for name, spec in preview.specs.items()}
+    return preview._asdict() | {"specs": specs}
+
+
 def _summary(state: ClusterState, stack: StackRecord) -> responses.StackSummary:
     return {
         "name": stack.name,
@@ -51,3 +60,4 @@ def _summary(state: ClusterState, stack: StackRecord) -> responses.StackSummary:
 STACKS = QuestionKind("stacks", _stacks)
 STACK = QuestionKind("stack", _stack)
 STACK_DOCUMENT = QuestionKind("stack-document", _document)
+STACK_ROLLBACK = QuestionKind("stack-rollback", _rollback)

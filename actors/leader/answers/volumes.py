@@ -5,6 +5,7 @@ from __future__ import annotations
 from ... import responses
 from ...messages import Question
 from ...standbys.view import Condition
+from ...state.specs.volumes import slot_with
 from ..volumes.backup_views import backup_summaries, backups_view
 from ..volumes.views import lost_with, volume_names, volume_view
 from .kinds import QuestionKind, Source, page
@@ -26,6 +27,11 @@ def _views(source: Source, names: list[str]) -> list[responses.VolumeSummary]:
     moves = None if loop is None else loop.controllers.moves
     users = state.volumes.users(names)
     views = [volume_view(state, name, users[name], source.address, moves) for name in names]
+    for view in views:
+        if state.volumes.has_vanished(view["name"], source.cluster):
+            _mark_missing(view)
+        if (kept_ms := state.volumes.kept_for_ms(view["name"], source.now_ms)) is not None:
+            view["kept_for_s"], view["removed_service"] = kept_ms // 1_000, slot_with(view["name"])[0]
     if loop is not None:
         backups = backup_summaries(state, names, loop.term.wall_ms(), loop.controllers.backups.stuck_jobs())
         for view in views:
@@ -34,6 +40,13 @@ def _views(source: Source, names: list[str]) -> list[responses.VolumeSummary]:
     for database in conditions(state, loop).values():
         _mark_foreign([view for view in views if view["name"] == database.volume], database)
     return views
+
+
+def _mark_missing(view: responses.VolumeSummary) -> None:
+    view["where"] = "missing"
+    for copy in view["copies"]:
+        if copy["data"] == "current":
+            copy["is_missing"] = True
 
 
 def _mark_foreign(views: list[responses.VolumeSummary], database: Condition) -> None:

@@ -36,7 +36,7 @@ from .mounts import Shared
 from .notes import Draft, Notes
 from .places import check_places
 from .relations import Relations, replace_container_names
-from .text import ComposeText
+from .text import INACTIVE, ComposeText
 from .values import (
     boolean,
     command,
@@ -72,6 +72,8 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The services for which the document does not specify the number of replicas."""
     built: tuple[str, ...] = ()
     """Those whose image is built, so that no registry has it."""
+    inactive: tuple[str, ...] = ()
+    """Services that are left out because their profile is not enabled."""
 
 
 def read_stack(stack: str, document: object, variables: Mapping[str, str] | None = None) -> StackSpec:
@@ -100,7 +102,13 @@ def _read(stack: str, document: object) -> StackSpec:
         ignored=tuple(dict.fromkeys(reader.notes.ignored)),
         without_replicas=tuple([name for name, draft in drafts.items() if draft.get("replicas") is None]),
         built=reader.built(),
+        inactive=_inactive_services(stack, document),
     )
+
+
+def _inactive_services(stack: str, document: object) -> tuple[str, ...]:
+    names = document.get(INACTIVE) if isinstance(document, Mapping) else None
+    return tuple([f"{stack}_{name}" for name in texts(names or [], f"$.{INACTIVE}")])
 
 
 class _Reader:

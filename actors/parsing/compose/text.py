@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 from ..errors import InvalidCall, within
 from .values import kind_of, pairs
@@ -11,6 +12,8 @@ from .variables import WrongVariable, with_variables
 
 _ELSEWHERE = ("extends", "env_file", "label_file")
 """Keys of services that name other files."""
+INACTIVE = "x-raftyard-inactive"
+"""The top-level key that lists services whose profile is not enabled. A deployment leaves them as they are."""
 LOCAL = "deploy the file with: raftyard stack deploy"
 LONGEST = 1 << 16
 """Reading that many characters takes a tenth of a second, during which the cluster does nothing else."""
@@ -75,6 +78,7 @@ class ComposeText:
         services = self.document.get("services") if isinstance(self.document, dict) else None
         if not isinstance(services, dict):
             return
+        names = list(services)
         for name, service in list(services.items()):
             if not isinstance(service, dict):
                 continue
@@ -84,3 +88,11 @@ class ComposeText:
                 if key in service:
                     wrong = InvalidCall(f"$.services.{name}.{key}", f"{key} names a file that is not here", LOCAL)
                     raise self.located(wrong)
+        note_inactive(self.document, names)
+
+
+def note_inactive(document: dict[str, Any], all_services: Iterable[object]) -> None:
+    """Record in a document which services of its files it leaves out."""
+    inactive = [str(name) for name in all_services if name not in document["services"]]
+    if inactive:
+        document[INACTIVE] = sorted(inactive)

@@ -22,6 +22,8 @@ from ...runtimes.interface import (
     ReplicaKey,
     ReplicaUsage,
 )
+from ...runtimes.resource_names import names_in_cluster
+from ...state.specs.volumes import is_anonymous
 from .health import HealthChecks
 from .output_secrets import without_own_secrets
 
@@ -154,13 +156,20 @@ def engine_health(
         "failed_commands": failed,
         "networks": networks,
         "no_addresses": no_addresses,
-        "disks": [_disk_view(disk) for disk in disks],
+        "disks": [_disk_view(disk, cluster) for disk in disks],
     }
 
 
-def _disk_view(disk: FullDisk) -> DiskHealth:
+def _disk_view(disk: FullDisk, cluster: str) -> DiskHealth:
     """A disk that is nearly full, ready for JSON."""
-    return {"path": disk.path, "free_mib": disk.free_mib, "total_mib": disk.total_mib, "uses": dict(disk.uses)}
+    unused = {name: mib for volume, mib in disk.unused_volumes for name in names_in_cluster((volume,), cluster)}
+    return {
+        "path": disk.path,
+        "free_mib": disk.free_mib,
+        "total_mib": disk.total_mib,
+        "uses": dict(disk.uses),
+        "unused_volumes": {name: mib for name, mib in unused.items() if is_anonymous(name)},
+    }
 
 
 def replica_view(

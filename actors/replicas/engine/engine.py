@@ -41,6 +41,7 @@ from ..images.engine_images import EngineImages
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 from ..volumes.engine_volumes import EngineVolumes
+from ..volumes.vanished import check_volumes_exist
 from ..volumes.writer_checks import WriterChecks
 from .cleanup import Cleanup
 from .members import EngineMembers
@@ -343,10 +344,20 @@ class Engine(Actor):
             self.calls.run(Runtime.stop, one.id, "", lane="call", then=self._when_done(one, "stop"))
 
     def _start_replica(self, wanted: DesiredReplica, existing: ObservedReplica | None) -> None:
-        """Start a replica, unless somebody else writes to its data. In that case, the next list tries again."""
+        """Start a replica, unless its data has vanished or is in use. In that case, the next list tries again."""
 
-        def checked(may_start: bool) -> None:
-            if not may_start:
+        def check_writers(obstacle: str) -> None:
+            if obstacle:
+                decide(obstacle)
+            else:
+                self._writers.check_writers(wanted, decide)
+
+        def decide(obstacle: str) -> None:
+            if wanted.key not in self.table.wanted:
+                self._release(wanted.key, has_run=False)
+                return
+            self.table.tracked[wanted.key].data_obstacle = obstacle
+            if obstacle:
                 del self._busy[wanted.key]
                 self._touched.pop(wanted.key, None)
                 self.report()
@@ -355,7 +366,7 @@ class Engine(Actor):
             else:
                 self.calls.run(Runtime.start, existing.id, lane="call", then=self._when_done(existing, "start"))
 
-        self._writers.check_writers(wanted, checked)
+        check_volumes_exist(self.calls, wanted, check_writers)
 
     def _create(self, wanted: DesiredReplica) -> None:
         def done(result: CallResult[str]) -> None:

@@ -76,7 +76,7 @@ class AgentReports:
                 yield Notice(task=task, text=f"waiting for its image: {refusal.reason}", retry_s=refusal.pause_s)
             elif self._predecessors.are_writing(one):
                 yield Notice(task=task, text=WAITS)
-            elif tracked.other_writer:
-                yield Notice(task=task, text=tracked.other_writer)
+            elif tracked.data_obstacle:
+                yield Notice(task=task, text=tracked.data_obstacle)
         elif current.state == "running" and self._checks.is_broken(current.id):
             yield Notice(task=task, text=f"{BROKEN_CHECK}{self._checks.problem(current.id)}")

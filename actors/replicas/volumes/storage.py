@@ -30,6 +30,8 @@ USES_S = 60.0
 """The interval at which it is determined what uses a disk that is nearly full."""
 VOLUMES_S = 10.0
 """The interval at which the names of volumes are read."""
+MAX_UNUSED_NAMED = 5
+"""How many unused volumes the report of a full disk names."""
 MOST_VOLUMES = 1_000
 """The maximum number of names that are reported."""
 
@@ -45,6 +47,7 @@ class EngineStorage:
         self._disks_ns = self._uses_ns = 0
         self._uses: dict[str, tuple[tuple[str, int], ...]] = {}
         """Of these disks, by path."""
+        self._largest_unused: tuple[tuple[str, int], ...] = ()
         self._names: tuple[str, ...] | None = None
         """The names of all named volumes. None if they are not known yet."""
         self._names_ns = 0
@@ -58,10 +61,18 @@ class EngineStorage:
 
         def done(result: CallResult[tuple[FullDisk, ...]]) -> None:
             found = () if result.problem else result.value
-            self.full_disks = tuple([replace(disk, uses=self._uses.get(disk.path, ())) for disk in found])
+            self.full_disks = tuple(
+                replace(disk, uses=self._uses.get(disk.path, ()), unused_volumes=self._largest_unused) for disk in found
+            )
             if found and self._now_ns() >= self._uses_ns:
                 self._uses_ns = self._now_ns() + ns_from_s(USES_S)
                 self._calls.run(Runtime.disks, True, lane="read", then=measured)
+                self._calls.run(RuntimeVolumes.measured, lane="read", then=note_unused)
+
+        def note_unused(result: CallResult[tuple[NamedVolume, ...]]) -> None:
+            unused = [volume for volume in result.value or () if ":anonymous" in volume.name and not volume.users]
+            sizes = [(volume.name, volume.size_mib or 0) for volume in unused]
+            self._largest_unused = tuple(sorted(sizes, key=lambda size: -size[1])[:MAX_UNUSED_NAMED])
 
         def measured(result: CallResult[tuple[FullDisk, ...]]) -> None:
             self._uses = {} if result.problem else {disk.path: disk.uses for disk in result.value}

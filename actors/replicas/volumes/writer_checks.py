@@ -1,7 +1,7 @@
 """No replica starts on a volume or directory to which somebody unexpected still writes.
 
-The leader says who is expected (`state/volumes/sharing.py`). Who actually writes is read from the engine just before
-each start, so containers of Docker Compose and `docker run` count, too.
+The leader says who is expected (`state/services/volume_sharing.py`). Who actually writes is read from the engine
+just before each start, so containers of Docker Compose and `docker run` count, too.
 """
 
 from __future__ import annotations
@@ -38,31 +38,27 @@ class WriterChecks:
         self._unlisted: dict[ReplicaKey, list[VolumeWriter]] = {}
         """For each check in progress, the replicas that have been starting at any time since it began."""
 
-    def check_writers(self, wanted: DesiredReplica, then: Callable[[bool], None]) -> None:
-        """Tell `then` whether the replica may start now. If so, call `finish_start` after the attempt."""
+    def check_writers(self, wanted: DesiredReplica, then: Callable[[str], None]) -> None:
+        """Pass on the reason to wait. If it is empty, call `finish_start` after the attempt to start."""
         try:
             mounts = data_mounts(wanted) if wanted.allowed_writers else ()
         except EngineRefused:
             mounts = ()  # The engine will refuse the replica, and say why.
         if not mounts:
-            then(True)
+            then("")
             return
 
         def decide(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
             unlisted = select_writers(mounts, self._unlisted.pop(wanted.key))
-            if self._table.wanted.get(wanted.key) != wanted:
-                then(False)
-                return
             if result.problem:
                 reason = f"waiting until the engine says who uses its volumes: {result.reason}"
             else:
                 reason = self._reason_to_wait(wanted, (*result.value, *unlisted))
-            self._table.tracked[wanted.key].other_writer = reason
             if not reason:
                 writer = self._starting[wanted.key] = as_writer(wanted)
                 for others in self._unlisted.values():
                     others.append(writer)
-            then(not reason)
+            then(reason)
 
         self._unlisted[wanted.key] = list(self._starting.values())
         self._engine.calls.run(RuntimeVolumes.writers, mounts, lane="call", then=decide)

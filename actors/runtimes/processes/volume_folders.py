@@ -32,7 +32,7 @@ from ..interface import (
     VolumeWriter,
 )
 from ..mirror_program import SOURCE, MirrorProgram, ReceiverOptions, directory_command, started
-from ..resource_names import name_of_slot_volume, slot_prefix
+from ..resource_names import name_of_slot_volume, slot_prefix, sum_by_slot
 from ..restic.commands import Command
 from ..restic.jobs import BEFORE, prepare
 from ..volume_writers import select_writers
@@ -78,9 +78,9 @@ class VolumeFolders:
         return tuple([NamedVolume(name=name) for name in sorted(os.listdir(self._folder)) if name != SLOTS])
 
     def measured(self) -> tuple[NamedVolume, ...]:
-        """All named volumes with their last change, their sizes, and their users."""
+        """All volumes with their last change, their sizes, and their users."""
         users = self._users()
-        return tuple(
+        named = tuple(
             [
                 NamedVolume(
                     name=volume.name,
@@ -91,6 +91,11 @@ class VolumeFolders:
                 for volume in self.list_named()
             ]
         )
+        unused, anonymous = {slot.name for slot in self.unused()}, []
+        for slot in self._anonymous():
+            size, services = size_mib(self._folder / SLOTS / slot.name), () if slot.name in unused else (slot.service,)
+            anonymous.append((slot, NamedVolume(name=slot.name, size_mib=size, users=services)))
+        return *named, *sum_by_slot(anonymous)
 
     def writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
         """See `RuntimeVolumes.writers`. Of all processes, only replicas are known."""

@@ -48,7 +48,7 @@ from .databases import SimulatedDatabases
 from .images import SimulatedImages
 from .steps import Step, Steps
 from .volume_store import SimulatedVolumes
-from .volumes import SimulatedVolume
+from .volumes import SimulatedVolume, with_declared_volume
 
 STOPS_WITHIN_NS = NS_PER_S // 10
 """An engine that stops ends its replicas within this time."""
@@ -324,6 +324,8 @@ class SimulatedEngine:
 
     def _new(self, wanted: DesiredReplica) -> str:
         self._made += 1
+        if any(name in (wanted.image or wanted.spec.image) for name in self.images.with_volumes):
+            wanted = with_declared_volume(wanted)
         ignores_stop = self._random.random() < self.faults.ignored_signals
         replica = _Replica(id=f"c{self._made:05d}", wanted=wanted, ignores_stop=ignores_stop)
         self._replicas[replica.id] = replica

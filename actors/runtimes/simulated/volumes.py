@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from ...state.specs.containers import Mount
 from ...state.specs.directories import is_data, normalized
 from ..interface import DesiredReplica, ReplicaKey, SlotData
 from ..resource_names import volume_name
@@ -36,6 +37,14 @@ def named_volumes(wanted: DesiredReplica, *, written: bool = False) -> tuple[str
     named = [mount for mount in wanted.spec.volumes if mount.type == "volume" and mount.source]
     names = [volume_name(wanted, mount) for mount in named if not (written and mount.read_only)]
     return *names, *[normalized(mount.source) for mount in wanted.spec.volumes if is_data(mount)]
+
+
+def with_declared_volume(wanted: DesiredReplica) -> DesiredReplica:
+    """Give a replica the anonymous volume that its image declares, unless its spec has one for that."""
+    if anonymous_volumes(wanted):
+        return wanted
+    spec = msgspec.structs.replace(wanted.spec, volumes=(*wanted.spec.volumes, Mount(target="/declared")))
+    return msgspec.structs.replace(wanted, spec=spec)
 
 
 def anonymous_volumes(wanted: DesiredReplica) -> tuple[SlotData, ...]:

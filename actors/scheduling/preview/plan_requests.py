@@ -38,6 +38,7 @@ class StackPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="s
     keeps_replicas: tuple[str, ...] = ()
     stacks: tuple[str, ...] | None = None
     """Those of the command Authored."""
+    keeps: tuple[str, ...] = ()
 
 
 class CallPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="call"):
@@ -91,6 +92,7 @@ def commands_of(plan_request: PlanRequest, term: int) -> Iterator[c.Command]:
                 services=specs,
                 version=version,
                 keeps_replicas=plan_request.keeps_replicas,
+                keeps=plan_request.keeps,
             )
             stacks = plan_request.stacks
             yield put if stacks is None else c.Authored(author="", command=put, stacks=stacks)

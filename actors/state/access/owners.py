@@ -29,7 +29,9 @@ def check_free(tables: ClusterTables, stack: str, specs: Iterable[ServiceSpec]) 
     current = _current(tables) if owned else {}
     for one in owned:
         if known := current.get((one.kind, one.name)):
-            advice = f"rename it in {stack}, or declare it with `name: {one.name}` to share it"
+            needs_external = one.kind == "volume" and tables.rules >= Rules.WRITERS_ARE_CHECKED
+            keys = f"`name: {one.name}`" + (" and `external: true`" if needs_external else "")
+            advice = f"rename it in {stack}, or declare it with {keys} to share it"
             raise Refused("taken", f"{one} belongs to stack {known.stack}; {advice}")
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..rules import Rules
+from ..tables.volume_places import anonymous_places
 from ..values import commands as c
 from ..values.records import Refused
 from . import admin_changes, older_ownership, owners
@@ -22,15 +23,20 @@ def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ..
     """Raises Refused unless a token for these stacks may give the command."""
     judges_changes = tables.rules >= Rules.RIGHTS_JUDGE_CHANGES
     match command:
-        case c.PutStack(name=name) | c.RemoveStack(name=name) if name not in stacks:
+        case c.PutStack(name=name) | c.RemoveStack(name=name) | c.RollBackStack(name=name) if name not in stacks:
             raise _refused(f"stack {name}")
         case c.PutStack(name=name):
             if judges_changes:
-                admin_changes.check_deployment(tables.services.of_stack(name), dict(command.services), tables.rules)
+                services = tables.services.of_stack(name)
+                kept = {service.name: service.spec for service in services if service.name in command.keeps}
+                admin_changes.check_deployment(services, kept | dict(command.services), tables.rules)
+            _check_inherited_data(tables, command)
             is_recorded = tables.rules >= Rules.OWNERS_ARE_RECORDED
             taken = (_held_by_others if is_recorded else older_ownership.held_by_others)(tables, command)
             if taken is not None:
                 raise _refused(f"{taken}, which does not belong to stack {name}")
+        case c.RollBackStack():
+            pass  # The deployment that it amounts to is judged (`services/rollbacks.py`).
         case c.RemoveStack(name=name):
             if judges_changes:
                 services = tables.services.of_stack(name)
@@ -44,6 +50,15 @@ def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ..
                 admin_changes.check_removal(tables.services.of_stack(known.stack), (name,))
         case _:
             raise _refused(type(command).__name__)
+
+
+def _check_inherited_data(tables: ClusterTables, command: c.PutStack) -> None:
+    """Raise Refused if a new service would get the anonymous volumes that a service of others has left."""
+    for name, _ in command.services:
+        removed = tables.removed.get(name)
+        is_foreign = removed is not None and removed.stack != command.name and tables.services.find(name) is None
+        if is_foreign and anonymous_places(tables, name):
+            raise _refused(f"the data of the removed service {name}, which did not belong to stack {command.name}")
 
 
 def _held_by_others(tables: ClusterTables, command: c.PutStack) -> Holding | None:

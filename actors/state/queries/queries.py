@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..nodes.hosts import Hosts
-from ..services import jobs, nested, temporary
+from ..services import jobs, nested, removals, temporary
 from ..services.simulated_usage import waits_for_its_beginning
 from ..services.updates import is_complete
 from ..tables import restarts
@@ -73,6 +73,8 @@ class Queries(ServiceQueries, NodeQueries):
             record.availability == "drain" and record.drain_deadline_s is not None and record.drain_ms is None
             for record in self.nodes()
         ):
+            return True
+        if removals.waits_for_time(tables, now_ms):
             return True
         for service in tables.services.unsettled():
             if service.held > service.done and restarts.any_due(service.restarts, clock_ms, now_ms):

@@ -9,6 +9,7 @@ import msgspec
 
 from ..services import nested
 from ..services.dependencies import is_waiting, unmet, unmet_for_update
+from ..services.rollbacks import RollbackPreview, preview_rollback
 from ..services.updates import policy_of
 from ..specs.service import Reservations, ServiceSpec, UpdatePolicy, wanted_runtime
 from ..tables import exit_history
@@ -68,6 +69,10 @@ class ServiceQueries:
     def stack(self, name: str) -> StackRecord | None:
         found = self._tables.services.of_stack(name)
         return _stack(name, found) if found else None
+
+    def preview_rollback(self, stack: str) -> RollbackPreview:
+        """Say what a rollback of a stack would do. Raises Refused if it has no previous deployment."""
+        return preview_rollback(self._tables, stack)
 
     def document_of(self, stack: str) -> tuple[str, dict[str, str]]:
         """The Compose file of a stack, and its variables. Empty if it is unknown."""

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from ..services.removals import KEPT_MS
 from ..specs.service import wanted_runtime
-from ..specs.volumes import SLOT, is_among, of_slot
+from ..specs.volumes import SLOT, is_among, is_anonymous, of_slot, slot_with
 from ..tables.cluster_tables import ClusterTables
 from ..tables.tasks import NO_TASKS
 from ..tables.volume_backups import BackupRecord
-from ..tables.volume_places import tasks_with
+from ..tables.volume_places import anonymous_places, tasks_with
 from ..values.volume_backups import SshKey
 from ..volumes.backed_up import BackedUp, backed_up
 from ..volumes.directories import unplaced_directories
 from ..volumes.drains import drained
+from ..volumes.known_data import has_vanished
 from ..volumes.problems import DataProblem, data_problem
 from ..volumes.restores import target_after_loss
 from .standbys import placed_database
@@ -63,6 +65,31 @@ class VolumeQueries:
                 if name in found:
                     found[name].append(service.name)
         return found
+
+    def data_number(self, service: str) -> int | None:
+        """Return the number in the names of a service's anonymous volumes. None if they are no longer kept."""
+        current = self._tables.services.find(service) or self._tables.removed.get(service)
+        return None if current is None else current.data_number
+
+    def slots_with_data(self, service: str) -> list[int]:
+        """List the slots of a service that have anonymous volumes, in the order in which replicas should take them."""
+        places = anonymous_places(self._tables, service)
+        return sorted(places, key=lambda slot: places[slot].is_spare)
+
+    def kept_for_ms(self, volume: str, now_ms: int) -> int | None:
+        """Return how much longer the anonymous volume of a removed replica is kept. None for all other volumes."""
+        tables, place = self._tables, self._tables.volumes.places.get(volume)
+        removed = tables.removed.get(slot_with(volume)[0]) if is_anonymous(volume) else None
+        if place is None or removed is None:
+            return None
+        service = tables.services.find(removed.definition.name)
+        if service is not None and (service.spec.is_global or not place.is_spare):
+            return None
+        return KEPT_MS if removed.until_ms is None else max(0, removed.until_ms - now_ms)
+
+    def has_vanished(self, volume: str, cluster: str) -> bool:
+        """Check whether a volume had data, and no longer exists. Only cluster 0 learns all names from engines."""
+        return has_vanished(self._tables, volume, is_listed=cluster == "0")
 
     def runtime_with(self, volume: str) -> str:
         """The runtime of the replicas that mount a volume. Empty if no service does."""

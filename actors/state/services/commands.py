@@ -24,10 +24,10 @@ from ..tables.services import Service, with_count_of
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
-from ..volumes.sharing import declare_volumes
-from . import image_lookups, nested, stay_simulated as simulation, updates
+from . import image_lookups, nested, removals, stay_simulated as simulation, updates
 from .dependencies import find_circle, in_words
 from .standby_checks import check_standbys
+from .volume_sharing import declare_volumes
 
 TEMPLATES_UNUSED = 10
 """From this number of templates on, unused ones are removed by examining all tasks of the service. The end of an
@@ -262,6 +262,9 @@ def remove_service(tables: ClusterTables, change: Change, command: c.RemoveServi
     service = tables.services.known(command.name)
     _check_version(command.name, service, command.version)
     older_ownership.remember_stack(tables, service)
+    if not is_temporary(service.spec):
+        removals.keep_deployment(tables, service.stack, change.index)
+    removals.keep_service(tables, change, service)
     stopped = tables.remove_service(change, service)
     others = tables.services.of_stack(service.stack) if service.stack else ()
     for other in others:
@@ -352,7 +355,6 @@ def _check_version(name: str, service: Service | None, wanted: int | None) -> No
 HANDLERS: Handlers = {
     c.PutService: put_service,
     c.RemoveService: remove_service,
-    c.RollBackService: roll_back_service,
     c.RestartService: restart_service,
     c.PauseUpdate: pause_update,
     c.FailUpdate: fail_update,

@@ -17,6 +17,7 @@ from ..values.changes import Change
 from ..values.commands import Pin
 from ..values.records import ImageLookup, Lookup, Template
 from . import updates
+from .removals import keep_deployment
 
 MOST_ASKED = 3
 """How many nodes are asked if the service runs on none, for example because it is a job that has finished."""
@@ -60,13 +61,8 @@ def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -
     if answer.image and answer.image != dict(service.images).get(service.next_template):
         service.lookup = None
         change.touch(list(lookup.nodes))
-        if service.spec.is_cron:
-            service.renew(change.index, answer.image)
-        else:
-            updates.renew(service, change, tables, answer.image)
-        change.emit("image-pinned", service=service.name, version=service.version, image=answer.image)
-        tables.suspect((service.number,))
-        tables.services.settle(service)
+        keep_deployment(tables, service.stack, lookup.index)
+        replace_image(tables, change, service, answer.image)
         return True
     asks_registry = lookup.pulls or service.spec.pull_policy == "always"
     if answer.image and asks_registry:
@@ -75,6 +71,17 @@ def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -
     else:
         _without(service, change, node, answer.problem)
     return True
+
+
+def replace_image(tables: ClusterTables, change: Change, service: Service, image: str) -> None:
+    """Update a service to another image with the same name."""
+    if service.spec.is_cron:
+        service.renew(change.index, image)
+    else:
+        updates.renew(service, change, tables, image)
+    change.emit("image-pinned", service=service.name, version=service.version, image=image)
+    tables.suspect((service.number,))
+    tables.services.settle(service)
 
 
 def _without(service: Service, change: Change, node: int, problem: str) -> None:

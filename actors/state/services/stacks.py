@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ..access import domain_guards, owners
 from ..domains.publishing import check_ports
 from ..specs.service import is_temporary
@@ -10,7 +12,8 @@ from ..tables.services import Service, version_of_stack
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
-from . import commands as service_commands
+from ..values.removals import PreviousDeployment
+from . import commands as service_commands, removals
 from .standby_checks import check_standbys
 
 
@@ -18,6 +21,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     """Create or update the services of a stack, and remove those that are omitted."""
     before = tables.services.of_stack(command.name)
     _check(tables, before, command)
+    previous, version_before = removals.capture_deployment(tables, command.name, change.index), version_of_stack(before)
     owners.record(tables, command.name, [spec for _, spec in command.services])
     tables.documents.pop(command.name, None)
     if command.document:
@@ -38,18 +42,33 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
         service = tables.services.find(name)
         assert service is not None
         service.stack = command.name
+    staying = {*named, *command.keeps}
     for service in before:
-        if service.name not in named and not is_temporary(service.spec):
+        if service.name not in staying and not is_temporary(service.spec):
             service_commands.remove_service(tables, change, c.RemoveService(name=service.name))
             is_changed = True
     after = tables.services.of_stack(command.name)
     if change.is_limited:
         domain_guards.note_own(after, guards)
     version = version_of_stack(after)
+    if previous is not None and version != version_before:
+        _keep_previous(tables, change, previous)
     if not is_changed:
         return Outcome(duplicate=True, version=version)
     change.emit("stack-set", stack=command.name, services=tuple(named), version=version)
     return Outcome(services=True, version=version)
+
+
+def _keep_previous(tables: ClusterTables, change: Change, previous: PreviousDeployment) -> None:
+    """Record what a deployment has replaced. Replicas that it takes away keep their data, as removed services do."""
+    rescaled = []
+    for definition in previous.services:
+        service, replicas = tables.services.find(definition.name), definition.spec.replicas
+        if service is not None and replicas and service.spec.replicas != replicas:
+            rescaled.append(service.name)
+            if service.replicas < replicas:
+                removals.keep_service(tables, change, service)
+    tables.previous_deployments[previous.stack] = replace(previous, rescaled=tuple(rescaled))
 
 
 def remove_stack(tables: ClusterTables, change: Change, command: c.RemoveStack) -> Outcome:
@@ -57,6 +76,7 @@ def remove_stack(tables: ClusterTables, change: Change, command: c.RemoveStack) 
     if not services:
         raise Refused("unknown-stack", f"there is no stack {command.name}")
     _check_version(command.name, services, command.version)
+    removals.keep_deployment(tables, command.name, change.index)
     tables.documents.pop(command.name, None)
     for service in services:
         service_commands.remove_service(tables, change, c.RemoveService(name=service.name))
@@ -76,7 +96,7 @@ def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutSta
             whose = f"of stack {service.stack}" if service.stack else "a separate service"
             raise Refused("taken", f"{name} is {whose}; remove it first, or give the stack another name")
         service_commands.check_spec(tables, c.PutService(name=name, spec=spec))
-    leaving = {service.name for service in before}.difference(names)
+    leaving = {service.name for service in before}.difference(names, command.keeps)
     owners.check_free(tables, command.name, [spec for _, spec in command.services])
     check_ports(tables, dict(command.services), leaving)
     check_standbys(tables, command.name, dict(command.services), leaving)

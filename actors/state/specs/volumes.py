@@ -39,6 +39,10 @@ class Volume(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     engines: tuple[str, ...]
     is_used: bool = False
     is_chosen: bool = False
+    is_spare: bool = False
+    """It is anonymous, and only kept in case its slot returns (`state/services/removals.py`)."""
+    has_data: bool = False
+    """A container or process has run with it, so it must exist (`state/volumes/known_data.py`)."""
 
 
 class Located(Placement, frozen=True, kw_only=True):
@@ -66,6 +70,16 @@ def anonymous(service: str) -> str:
     return f"{service}.{SLOT}:anonymous"
 
 
+def anonymous_in_slot(service: str, slot: int) -> str:
+    """Name the anonymous volumes of one slot."""
+    return of_slot((anonymous(service),), slot)[0]
+
+
+def has_anonymous_volumes(spec: ServiceSpec, owner: Owner) -> bool:
+    """Check whether the replicas of a service have anonymous volumes that outlive them."""
+    return not (spec.is_cron or spec.standbys) and (owner.has_volumes or any(map(_has_no_name, spec.volumes)))
+
+
 def slot_with(volume: str) -> tuple[str, int]:
     """The service and the slot to which anonymous volumes with this name belong."""
     service, _, slot = volume.removesuffix(":anonymous").rpartition(".")
@@ -81,7 +95,7 @@ def volumes_of(spec: ServiceSpec, owner: Owner) -> tuple[str, ...]:
     if not (spec.volumes or owner.has_volumes) or spec.is_global:
         return ()
     names = [name_of(mount, owner.stack) for mount in staying_mounts(_counted(spec, owner))]
-    if not (spec.is_cron or spec.standbys) and (owner.has_volumes or any(map(_has_no_name, spec.volumes))):
+    if has_anonymous_volumes(spec, owner):
         names.append(anonymous(owner.service))
     return tuple(dict.fromkeys(names))
 

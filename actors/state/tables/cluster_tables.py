@@ -21,9 +21,11 @@ from ..values.number_runs import Ints, Mask
 from ..values.owners import OwnerRecord
 from ..values.records import NodeRecord, Outcome, StoredNotice, TokenRecord
 from ..values.registry_logins import RegistryLogin
+from ..values.removals import PreviousDeployment, RemovedService
 from ..values.settings import Settings
 from ..values.task_states import TaskState
 from ..values.volume_backups import SshKey
+from ..values.volume_sharing import DeclaredVolume
 from . import restarted_nodes, restarts, volume_places
 from .databases import DatabaseTable
 from .nodes import NodeTable
@@ -68,6 +70,10 @@ class ClusterTables:
         """The service that displaced replicas of a waiting one, by its number."""
         self.documents: dict[str, tuple[str, dict[str, str]]] = {}
         """The Compose files of stacks that were deployed as text, and the values of their variables."""
+        self.removed: dict[str, RemovedService] = {}
+        """By name, oldest first (`state/services/removals.py`)."""
+        self.previous_deployments: dict[str, PreviousDeployment] = {}
+        """By stack."""
         self.notices: dict[int, tuple[StoredNotice, ...]] = {}
         """About replicas on each node, by its number (`state/tasks/notices.py`)."""
         self.backups: dict[str, BackupRecord] = {}
@@ -100,9 +106,14 @@ class ClusterTables:
             volume_places.adopt_directories(self)
 
     def add_service(self, name: str) -> Service:
-        """A new service, which follows the rules in effect."""
+        """A new service, which follows the rules in effect, and inherits the data of a removed one with its name."""
         service = self.services.add(name)
         service.with_directories = self.rules >= Rules.DIRECTORIES_ARE_DATA
+        removed = self.removed.get(name)
+        if removed is not None:
+            service.inherited_number, service.has_volumes = removed.data_number, removed.definition.has_volumes
+            service.declared_volumes = tuple([DeclaredVolume(name=volume) for volume in removed.shared_volumes])
+            volume_places.forget_lost_slots(self, name)
         return service
 
     # nodes

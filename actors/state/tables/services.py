@@ -98,7 +98,11 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     token_guards: tuple[str, ...] = ()
     """The guards of its domains that a token for its stack has set (`state/access/domain_guards.py`)."""
     declared_volumes: tuple[DeclaredVolume, ...] = ()
-    """See `state/volumes/sharing.py`."""
+    """See `state/services/volume_sharing.py`."""
+    inherited_number: int | None = None
+    """The `data_number` of a removed service with the same name (`state/services/removals.py`)."""
+    image_with_volumes: str = ""
+    """The pinned image from which `has_volumes` is known."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""
@@ -123,6 +127,11 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     def needs(self) -> Needs:
         """The needs of a new task."""
         return needs_of(self.spec)
+
+    @property
+    def data_number(self) -> int:
+        """The number in the names of its anonymous volumes."""
+        return self.number if self.inherited_number is None else self.inherited_number
 
     @property
     def owner(self) -> Owner:

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from ..rules import Rules
 from ..specs.directories import is_directory
-from ..specs.volumes import Volume, anonymous, is_among, of_slot, volumes_of
+from ..specs.volumes import Volume, anonymous, is_among, is_anonymous, of_slot, slot_with, volumes_of
 from ..values.changes import Change
 from ..values.task_states import TaskState
 from . import exit_history
@@ -34,6 +36,8 @@ def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool
     for name in own:
         if is_there and name not in volumes.places:
             volumes.places[name] = Volume(name=name, engines=(engine,), is_used=bool(volumes.copies(name)))
+        elif is_there and volumes.places[name].is_spare:
+            volumes.places[name] = replace(volumes.places[name], is_spare=False)
     return is_there
 
 
@@ -142,6 +146,8 @@ def engine_is_known(tables: ClusterTables, change: Change, number: int, *, was_r
 def image_is_known(tables: ClusterTables, service: Service, *, has_volumes: bool) -> bool:
     """The image of a service declares volumes, or none. Its containers are created after this. Returns whether this is
     new."""
+    if has_volumes and tables.rules >= Rules.VANISHED_VOLUMES_WAIT:
+        service.image_with_volumes = dict(service.images).get(service.template, "")
     if tables.rules < Rules.VOLUMES_ARE_RECORDED or service.has_volumes == has_volumes:
         return False
     service.has_volumes = has_volumes
@@ -152,8 +158,15 @@ def image_is_known(tables: ClusterTables, service: Service, *, has_volumes: bool
 
 
 def forget_slots(tables: ClusterTables, service: Service, tasks: Tasks | None = None) -> None:
-    """The slots of these tasks, or all, no longer exist, and their anonymous volumes are removed with them."""
+    """The slots of these tasks, or all, no longer exist, and their anonymous volumes are removed with them, unless
+    that may still be undone (`state/services/removals.py`)."""
     if not tables.volumes.places:
+        return
+    removed = tables.removed.get(service.name)
+    if removed is not None and removed.data_number is not None:
+        places = anonymous_places(tables, service.name)
+        for volume in [places[task.slot] for task in tasks or () if task.slot in places]:
+            tables.volumes.places[volume.name] = replace(volume, is_spare=True)
         return
     name = anonymous(service.name)
     if tasks is None:
@@ -162,6 +175,20 @@ def forget_slots(tables: ClusterTables, service: Service, tasks: Tasks | None = 
         gone = [one for task in tasks for one in of_slot((name,), task.slot)]
     for one in gone:
         tables.volumes.places.pop(one, None)
+
+
+def anonymous_places(tables: ClusterTables, service: str) -> dict[int, Volume]:
+    """Find the anonymous volumes of a service, in the order of their slots."""
+    places, prefix = tables.volumes.places, f"{service}."
+    owners = sorted([(*slot_with(name), name) for name in places if name.startswith(prefix) and is_anonymous(name)])
+    return {slot: places[name] for owner, slot, name in owners if owner == service}
+
+
+def forget_lost_slots(tables: ClusterTables, service: str) -> None:
+    """Keep a returning service from waiting for anonymous volumes that were never used, or whose host has left."""
+    for volume in anonymous_places(tables, service).values():
+        if not volume.is_used or not tables.nodes.with_engine(*volume.engines):
+            del tables.volumes.places[volume.name]
 
 
 def forget_copy(tables: ClusterTables, engine: str, volume: str) -> None:

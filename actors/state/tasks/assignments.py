@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from ..services.image_lookups import lookups_of
+from ..services.volume_sharing import VolumeSharing
 from ..specs.domains import domain_ports
 from ..specs.service import ServiceSpec, Simulated, runtime_of, wanted_runtime
 from ..tables import gpus
@@ -14,7 +15,7 @@ from ..tables.successors import wait_for_another
 from ..tables.tasks import TaskRun, Tasks
 from ..values.records import AssignedTasks, Assignments, NodeRecord, Template
 from ..values.task_states import TaskState
-from ..volumes.sharing import VolumeSharing
+from ..volumes.known_data import expected_volumes
 
 
 def assignments(tables: ClusterTables, node: str) -> Assignments:
@@ -48,9 +49,9 @@ def assignments(tables: ClusterTables, node: str) -> Assignments:
         version=int(tables.nodes.versions[record.number]),
         runs=tuple(map(assigned, (tasks - waiting).runs() if waiting else runs)),
         waiting=tuple(map(assigned, waiting.runs())),
-        templates=_templates(record, tables, runs),
+        templates=_templates(record, tables, runs, tasks),
         lookups=lookups_of(services, record.number) if record.runtimes else (),
-        kept_images=_kept_images(record, services, runs),
+        kept_images=_kept_images(record, tables, runs),
     )
 
 
@@ -62,18 +63,20 @@ def _behaviour(service: Service, version: int) -> Simulated:
     return msgspec.structs.replace(service.template_at(version).simulate, usage=now.usage, demand=now.demand)
 
 
-def _templates(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun]) -> tuple[Template, ...]:
+def _templates(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun], tasks: Tasks) -> tuple[Template, ...]:
     """The templates of the node's containers and processes, each once, including tasks that do not start yet, so that
     their images can be pulled in advance."""
     services, sharing = tables.services.all, VolumeSharing(tables.services)
     # Costs nothing if everything is simulated.
     real = [(run.service, run.version) for run in runs if node.runtimes or services[run.service].spec.runtime]
+    expected = expected_volumes(tables, tasks) if node.runtimes else {}
     found = []
     for number, version in dict.fromkeys(real):
         template = template_of_version(services, services[number], version)
         if runtime_of(template.spec, node.runtimes) != "simulated":
             allowed = sharing.allowed_writers(services[number], template.spec)
-            found.append(msgspec.structs.replace(template, allowed_writers=allowed))
+            volumes = tuple(dict.fromkeys(expected.get(number, ())))
+            found.append(msgspec.structs.replace(template, allowed_writers=allowed, expected_volumes=volumes))
     return tuple(found)
 
 
@@ -90,6 +93,7 @@ def template_of_version(services: dict[int, Service], service: Service, version:
         siblings=_siblings(services, service) if _needs_names(spec) else (),
         domain_ports=domain_ports(service.spec),
         is_job=service.spec.is_job,
+        inherited_number=service.inherited_number,
     )
 
 
@@ -108,13 +112,14 @@ def _siblings(services: dict[int, Service], service: Service) -> tuple[str, ...]
     return tuple([one.name for one in services.values() if one.stack == service.stack and not one.is_removed])
 
 
-def _kept_images(node: NodeRecord, services: dict[int, Service], runs: list[TaskRun]) -> tuple[str, ...]:
+def _kept_images(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun]) -> tuple[str, ...]:
     """The images of the versions to which the node's containers would be rolled back."""
     if "container" not in node.runtimes:
         return ()
-    found = []
+    # No registry has an image that is pinned by its ID.
+    found = [kept.definition.image for kept in tables.removed.values() if kept.definition.image.startswith("sha256:")]
     for number in dict.fromkeys([run.service for run in runs]):
-        service = services[number]
+        service = tables.services.all[number]
         if service.previous is not None:
             found.append(dict(service.images).get(service.previous[0], ""))
     return tuple([image for image in dict.fromkeys(found) if image])

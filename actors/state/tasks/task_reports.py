@@ -16,7 +16,7 @@ from ..tables.tasks import Tasks, TaskTable
 from ..values.changes import Change
 from ..values.number_runs import Ints, Mask, are_among, expand
 from ..values.task_states import NUMBERS, RUNNING, STATES, TaskState
-from ..volumes import moves as volume_move_commands
+from ..volumes import known_data, moves as volume_move_commands
 
 _ENDED = int(TaskState.COMPLETE)
 """The first state of tasks that have ended."""
@@ -36,6 +36,7 @@ def take_reports(tables: ClusterTables, change: Change, reports: list[tuple[int,
     if tables.volumes.places:
         volume_places.take_report(tables, reported)
         volume_move_commands.take_report(tables, change, reported)
+        known_data.record_data(tables, reported)
     is_failed = (states >= _ENDED) & (reported.desired_states == RUNNING)
     failed = reported[is_failed]
     if failed:

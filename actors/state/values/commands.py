@@ -74,6 +74,7 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("Observe.machine", "Machine"), 9),
     **dict.fromkeys(("AddReplica", "AnnounceRestart", "ChangeSettings.replace_after_s"), 9),
     **dict.fromkeys(("DecideStandbys", "Decision", "Position", "Decision.has_data", "UseVolume.accepts_loss"), 10),
+    **dict.fromkeys(("PutStack.keeps", "RollBackStack"), 11),
 }
 """The rules needed by commands that are newer than rules 1, and by newer fields of commands and specs: `Class` or
 `Class.field`. The default value of a field needs nothing. Commands wait until all hosts know their rules.
@@ -401,6 +402,16 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     """The text of the Compose file, if it is known, to be changed later."""
     variables: dict[str, str] = {}
     """Their values in that text."""
+    keeps: tuple[str, ...] = ()
+    """Services that stay as they are although they are omitted, because their profile is not enabled."""
+
+
+class RollBackStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="roll-back-stack"):
+    """Return a stack to its previous deployment."""
+
+    name: str
+    version: int | None = None
+    at_ms: int = 0
 
 
 class RemoveStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="remove-stack"):
@@ -860,6 +871,7 @@ Command = (
     | RunNow
     | PutStack
     | RemoveStack
+    | RollBackStack
     | PassTime
     | RemoveNode
     | MoveNodes

@@ -266,6 +266,10 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     is_job: bool = False
     allowed_writers: tuple[AllowedWriters, ...] = ()
     """For each mount that the host checks for other writers."""
+    inherited_number: int | None = None
+    """Replaces `number` in the names of anonymous volumes, if these are from a removed service."""
+    expected_volumes: tuple[str, ...] = ()
+    """The volumes that have data, so that a replica waits instead of creating them."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -1,4 +1,4 @@
-"""Which services may write to the same volume or directory (`state/volumes/sharing.py`)."""
+"""Which services may write to the same volume or directory (`state/services/volume_sharing.py`)."""
 
 from __future__ import annotations
 

@@ -9,10 +9,11 @@ from ..services import standbys
 from ..specs.directories import is_directory
 from ..specs.volumes import Volume
 from ..tables.cluster_tables import ClusterTables, Handlers
-from ..tables.volume_places import forget_copy, tasks_with
+from ..tables.volume_places import forget_copy, tasks_with, tell_engines
 from ..values.changes import Change
 from ..values.commands import ForgetVolume, UseVolume
 from ..values.records import Outcome, Refused
+from .known_data import record_data
 
 
 def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Outcome:
@@ -28,7 +29,8 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
     if database is not None and not command.accepts_loss:
         why = f"the other hosts of {database.service} may have commits that {command.node} lacks"
         raise Refused("only-copy", f"{why}; wait until one of them is back, or add --accept-loss to do without these")
-    if known is not None and known.engines == (engine,) and known.is_chosen and not is_missing and database is None:
+    is_chosen = known is not None and known.engines == (engine,) and known.is_chosen and not known.has_data
+    if is_chosen and not is_missing and database is None:
         return Outcome(duplicate=True)
     elsewhere = tasks_with(tables, name).on(~nodes.using(engine))
     if database is not None and database.group.primary is None:
@@ -41,6 +43,9 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
     if name in tables.backups:
         tables.backups[name] = tables.backups[name].with_other_data()
     tables.lose(change, elsewhere.desired())
+    if known is not None and known.has_data:
+        record_data(tables, tasks_with(tables, name))
+        tell_engines(tables, change, engine)  # A replica may be waiting for data that has vanished.
     standbys.begin_again(tables, change, name)
     change.emit("volume-used", volume=name, name=command.node)
     return Outcome(services=True)

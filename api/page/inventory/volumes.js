@@ -17,7 +17,7 @@ const isMoving = ({move}) => Boolean(move) && move.state !== 'failed';
 const isBusy = volume => isMoving(volume) || Boolean(volume.backups?.under_way);
 const hasNoBackup = ({backups}) => backups?.age_s == null;
 /** The copies with which replicas run, or might. */
-const inUse = ({copies}) => copies.filter(({data}) => ['current', 'undecided'].includes(data));
+const inUse = ({copies}) => copies.filter(copy => ['current', 'undecided'].includes(copy.data) && !copy.is_missing);
 const isAway = volume => !inUse(volume).some(copy => copy.is_reachable);
 
 export class Volumes {
@@ -76,8 +76,9 @@ export class Volumes {
   #row(volume) {
     const {backups, name, services} = volume, backup = backupOf(volume), trouble = troubleOf(volume), hosts = this.#hostsOf(volume);
     const users = services.slice(0, USERS).map((service, i) => [i > 0 && ', ', serviceLink(this.#app, service)]);
+    const kept = volume.removed_service && `left by ${volume.removed_service}, deleted in ${age(volume.kept_for_s)}`;
     return row(name, trouble?.level ?? (hasNoBackup(volume) ? 'warn' : 'well'),
-      heading(name, services.length ? ['used by ', users, services.length > USERS && ` and ${number(services.length - USERS)} more`] : 'no service uses it'),
+      heading(name, kept || (services.length ? ['used by ', users, services.length > USERS && ` and ${number(services.length - USERS)} more`] : 'no service uses it')),
       titled('where', 'Host', hosts.length ? some(hosts) : '–', this.#place(volume)),
       titled('count', 'Size', bytes(this.#sizes.get(name))),
       titled('how', 'Last backup', stateMark(backup), h('small', null, backup.note)),

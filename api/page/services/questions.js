@@ -19,11 +19,11 @@ function lost(names, services) {
   const needs = ({spec}) => Object.keys(spec.depends_on ?? {}).some(name => names.includes(name));
   const others = [...services.values()].filter(service => !names.includes(service.name) && needs(service)).map(({name}) => name);
   return [
-    deleted.length > 0 && `The data in ${list(deleted)} is deleted.`,
+    deleted.length > 0 && `The data in ${list(deleted)} is deleted after seven days.`,
     kept.length > 0 && `The ${kept.length > 1 ? 'volumes' : 'volume'} ${list(kept)} ${is(kept)} kept.`,
     ports.length > 0 && `The published ${ports.length > 1 ? 'ports' : 'port'} ${list(ports)} ${is(ports)} closed.`,
     others.length > 0 && `${list(others)} ${others.length > 1 ? 'depend' : 'depends'} on ${names.length > 1 ? 'these services' : 'it'}.`,
-    'Earlier versions are lost.',
+    'For seven days, a rollback can undo this. Earlier versions are lost.',
   ];
 }
 
@@ -58,6 +58,15 @@ export function questionsFor(app) {
       return {title: `Remove stack ${stack} with ${plural(names.length, 'service')} and ${plural(replicas, 'replica')}?`,
         lines: [`${list(names)} will stop.`, ...lost(names, services)],
         confirm: `Remove ${stack}`, isDanger: true, requests: [actions.removeStack(stack)], leads: 'services'};
+    }),
+    rollBackStack: opens(async stack => {
+      const {version, restored, changed, removed} = await ask(`/clusters/${cluster}/stacks/${encodeURIComponent(stack)}/rollback`);
+      const lines = [[restored, 'brought back'], [changed, 'changed back'], [removed, 'removed']]
+        .filter(([names]) => names.length).map(([names, what]) => `${list(names)} ${is(names)} ${what}.`);
+      if (!lines.length) throw new Error(`Stack ${stack} is already as it was before its last deployment.`);
+      return {title: `Roll stack ${stack} back to its previous deployment?`,
+        lines: [...lines, 'The data in volumes is not rolled back. Domains keep their passwords and address lists.'],
+        confirm: `Roll back ${stack}`, requests: [actions.rollBackStack(stack, version)]};
     }),
     restart: opens(async names => {
       const services = await allServices(cluster);

@@ -45,6 +45,7 @@ function group(app, stack, i) {
   return h('div', {key: ` ${stack}`, role: 'row', class: 'group'},
     cell('', h('h2', null, h('span', {class: 'soft'}, 'Stack '), stack)),
     cell('', h('a', {href: `#${app.cluster}/deploy/${encodeURIComponent(stack)}`}, 'Change'),
+      h('button', changing(app, {class: 'link', onclick: () => app.ask.rollBackStack(stack)}, stack), 'Roll back…'),
       h('button', changing(app, {class: 'link', onclick: () => app.ask.removeStack(stack)}, stack), 'Remove…')));
 }
 

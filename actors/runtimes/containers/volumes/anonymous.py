@@ -68,10 +68,10 @@ class SlotVolumes:
 
     def of_slot(self, cluster: str, service: str, slot: int) -> tuple[str, ...]:
         """The names of those of a slot."""
-        found = map(_slot_of, self._ours())
+        found = map(slot_of, self.list_own())
         return tuple([one.name for one in found if (one.cluster, one.service, one.slot) == (cluster, service, slot)])
 
-    def _ours(self) -> list[Mapping[str, object]]:
+    def list_own(self) -> list[Mapping[str, object]]:
         """Those of this home."""
         # Podman 4.3 returns what matches any of several filters, so this only uses one.
         with self._api.client() as client:
@@ -80,11 +80,11 @@ class SlotVolumes:
 
     def unused(self) -> tuple[SlotData, ...]:
         """Those of this home that no container has."""
-        ours = self._ours()
+        ours = self.list_own()
         with self._api.client() as client:
             rows = client.containers(all=True) if ours else ()
         mounted = {mount.get("Name") for row in rows for mount in row.get("Mounts") or ()}
-        return tuple([_slot_of(volume) for volume in ours if volume["Name"] not in mounted])
+        return tuple([slot_of(volume) for volume in ours if volume["Name"] not in mounted])
 
     def remove(self, names: Iterable[str]) -> None:
         """Remove these volumes. One that a container has got in the meantime stays."""
@@ -112,7 +112,8 @@ def name_here(labels: Mapping[str, str], name: str) -> str:
     return name_of_slot_volume((home, cluster, number, service, slot, posixpath.normpath(labels[SLOT_LABEL])))
 
 
-def _slot_of(volume: Mapping[str, object]) -> SlotData:
+def slot_of(volume: Mapping[str, object]) -> SlotData:
+    """Read from its labels to which slot an anonymous volume belongs."""
     labels = volume["Labels"]
     assert isinstance(labels, Mapping)
     return SlotData(

@@ -3,22 +3,26 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
 from ....storage.disk_space import MIB
 from ...interface import NamedVolume
+from ...resource_names import sum_by_slot
 from ..client.api import EngineApi, EngineFailure
 from ..helper_containers import IMAGE
 from ..request_body import LABEL
-from .anonymous import SLOT_LABEL
+from .anonymous import SLOT_LABEL, slot_of
 
 _ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 
 
-def named_volumes(api: EngineApi, *, measures: bool) -> tuple[NamedVolume, ...]:
-    """In the order of their names, without those of plugins, whose data is not on this engine."""
+def named_volumes(
+    api: EngineApi, *, measures: bool, anonymous: Sequence[Mapping[str, Any]] = ()
+) -> tuple[NamedVolume, ...]:
+    """In the order of their names, without those of plugins, whose data is not on this engine. The `anonymous`
+    volumes are measured, too."""
     with api.client() as client:
         found = [volume for volume in client.volumes()["Volumes"] or () if _is_named(volume)]
         if not measures:
@@ -30,17 +34,17 @@ def named_volumes(api: EngineApi, *, measures: bool) -> tuple[NamedVolume, ...]:
     for row in rows:
         for mount in row.get("Mounts") or ():
             users.setdefault(mount.get("Name", ""), []).append(_user(row))
-    return tuple(
-        [
-            NamedVolume(
-                name=volume["Name"],
-                created_s=_time(volume.get("CreatedAt") or ""),
-                size_mib=sizes.get(volume["Name"]),
-                users=tuple(dict.fromkeys(users.get(volume["Name"], ()))),
-            )
-            for volume in sorted(found, key=lambda volume: str(volume["Name"]))
-        ]
-    )
+
+    def describe(volume: Mapping[str, Any]) -> NamedVolume:
+        return NamedVolume(
+            name=volume["Name"],
+            created_s=_time(volume.get("CreatedAt") or ""),
+            size_mib=sizes.get(volume["Name"]),
+            users=tuple(dict.fromkeys(users.get(volume["Name"], ()))),
+        )
+
+    named = map(describe, sorted(found, key=lambda volume: str(volume["Name"])))
+    return *named, *sum_by_slot([(slot_of(volume), describe(volume)) for volume in anonymous])
 
 
 def _is_named(volume: Mapping[str, Any]) -> bool:

@@ -43,7 +43,7 @@ class ContainerVolumes:
         return named_volumes(self._api, measures=False)
 
     def measured(self) -> tuple[NamedVolume, ...]:
-        return named_volumes(self._api, measures=True)
+        return named_volumes(self._api, measures=True, anonymous=self.slots.list_own())
 
     def writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
         with refusing(self._api):

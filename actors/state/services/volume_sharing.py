@@ -17,6 +17,7 @@ from ..specs.volumes import SLOT, allows_outsiders, name_of, written_mounts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, ServiceTable
 from ..values.changes import Change
+from ..values.removals import RemovedService
 from ..values.volume_sharing import AllowedWriters, DeclaredVolume
 
 
@@ -40,6 +41,21 @@ def declare_volumes(tables: ClusterTables, change: Change, service: Service, spe
         service.declared_volumes = tuple(after.values())
         # Replicas of other services that have not started yet need to know.
         change.touch([node.number for node in tables.nodes.among(tables.nodes.is_real)])
+
+
+def volumes_from_before_checks(service: Service) -> tuple[str, ...]:
+    """List the volumes that a service has had since before hosts looked for other writers."""
+    return tuple([name for name, declared in _declarations(service).items() if declared == DeclaredVolume(name=name)])
+
+
+def volumes_taken_over(removed: RemovedService, other: Service) -> list[str]:
+    """List the volumes of a removed service that another one only got with that removal, or later."""
+    theirs = _declarations(other)
+    return [
+        name
+        for name in _written_volumes(removed.definition.spec, removed.stack)
+        if name in theirs and theirs[name].until_index is None and theirs[name].since_index >= removed.index
+    ]
 
 
 class VolumeSharing:

@@ -1,0 +1,126 @@
+"""Keeps removed services and the previous deployment of each stack, so that mistakes can be undone.
+
+Anonymous volumes are named after the number of their service. A service that returns inherits that number, and finds
+them where the log still places them. Engines delete them once the record has expired (`replicas/volumes/unused.py`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from msgspec.structs import replace
+
+from ..domains.kept_guards import spec_before_release
+from ..rules import Rules
+from ..specs.service import is_temporary
+from ..specs.volumes import Volume, anonymous_in_slot, has_anonymous_volumes, is_anonymous, slot_with
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service, with_count_of
+from ..tables.volume_places import anonymous_places
+from ..values.changes import Change
+from ..values.removals import KEPT_DAYS, Definition, PreviousDeployment, RemovedService
+from .updates import has_failed
+from .volume_sharing import volumes_from_before_checks
+
+KEPT_MS = KEPT_DAYS * 86_400_000
+CLOCK_INTERVAL_MS = 3_600_000
+"""How often the time is logged meanwhile. A new leader continues from there, so restarts hardly delay the expiry."""
+MAX_KEPT_WITHOUT_DATA = 1_000
+"""Beyond this many removed services without anonymous volumes, the oldest are forgotten early."""
+
+
+def keep_service(tables: ClusterTables, change: Change, service: Service) -> None:
+    """Keep the definition and the anonymous volumes of a service that is about to lose replicas."""
+    if tables.rules < Rules.REMOVALS_CAN_BE_UNDONE or is_temporary(service.spec):
+        return
+    earlier = tables.removed.pop(service.name, None)  # The records stay in the order of their expiry.
+    keeps_data = not service.spec.is_job or (earlier is not None and earlier.data_number is not None)
+    tables.removed[service.name] = RemovedService(
+        definition=definition_of(service),
+        index=change.index,
+        stack=service.stack,
+        data_number=service.data_number if keeps_data else None,
+        shared_volumes=volumes_from_before_checks(service),
+    )
+    if keeps_data and service.spec.is_global and has_anonymous_volumes(service.spec, service.owner):
+        for task in tables.replicas_of(service):
+            name, engines = anonymous_in_slot(service.name, task.slot), (tables.nodes.engine_of(task.node),)
+            tables.volumes.places[name] = Volume(name=name, engines=engines, is_used=True, is_spare=True)
+
+
+def definition_of(service: Service) -> Definition:
+    """Describe a service as it runs. A version whose update has failed is never the one to return to."""
+    version, spec = service.next_template, service.spec
+    if has_failed(service) and service.previous is not None:
+        version, spec = service.previous[0], with_count_of(spec_before_release(service), service)
+    return Definition(
+        name=service.name,
+        spec=spec,
+        image=dict(service.images).get(version, ""),
+        has_volumes=service.has_volumes,
+        token_guards=service.token_guards,
+    )
+
+
+def capture_deployment(tables: ClusterTables, stack: str, index: int) -> PreviousDeployment | None:
+    """Describe a stack before the entry `index` changes it. None if there is nothing to return to."""
+    if tables.rules < Rules.REMOVALS_CAN_BE_UNDONE or not stack:
+        return None
+    services = [service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)]
+    if not services:
+        return None
+    document, variables = tables.documents.get(stack, ("", {}))
+    definitions = tuple(map(definition_of, services))
+    return PreviousDeployment(stack=stack, index=index, services=definitions, document=document, variables=variables)
+
+
+def keep_deployment(tables: ClusterTables, stack: str, index: int) -> None:
+    """Make the stack as it is now the target of a rollback, unless the entry `index` has already changed it."""
+    known = tables.previous_deployments.get(stack)
+    if (known is None or known.index < index) and (current := capture_deployment(tables, stack, index)):
+        tables.previous_deployments[stack] = current
+
+
+def waits_for_time(tables: ClusterTables, now_ms: int) -> bool:
+    """Check whether the log needs to know the time."""
+    if not tables.removed:
+        return False
+    oldest, newest = next(iter(tables.removed.values())), next(reversed(tables.removed.values()))
+    if oldest.until_ms is None or newest.until_ms is None:
+        return True
+    return now_ms >= min(oldest.until_ms, tables.clock_ms + CLOCK_INTERVAL_MS)
+
+
+def expire_removals(tables: ClusterTables, change: Change) -> None:
+    """Start the period of new records, and forget the records whose period is over."""
+    if not waits_for_time(tables, tables.clock_ms):
+        return
+    with_data = {slot_with(name)[0] for name in tables.volumes.places if is_anonymous(name)}
+    expired = [name for name in tables.removed if name not in with_data][:-MAX_KEPT_WITHOUT_DATA]
+    for name, removed in tables.removed.items():
+        if removed.until_ms is None:
+            tables.removed[name] = replace(removed, until_ms=tables.clock_ms + KEPT_MS)
+        elif removed.until_ms <= tables.clock_ms:
+            expired.append(name)
+    for name in dict.fromkeys(expired):
+        for volume in _kept_volumes(tables, name) if name in with_data else ():
+            del tables.volumes.places[volume]
+            change.emit("volume-expired", volume=volume, service=name)
+        del tables.removed[name]
+    if expired:
+        _forget_deployments(tables, {name for name in expired if tables.services.find(name) is None})
+
+
+def _kept_volumes(tables: ClusterTables, name: str) -> list[str]:
+    """List the anonymous volumes that will be deleted when the record of this service expires."""
+    is_removed = tables.services.find(name) is None
+    return [volume.name for volume in anonymous_places(tables, name).values() if is_removed or volume.is_spare]
+
+
+def _forget_deployments(tables: ClusterTables, services: Collection[str]) -> None:
+    """Forget deployments with these services, which a rollback would start without their data."""
+    tables.previous_deployments = {
+        stack: previous
+        for stack, previous in tables.previous_deployments.items()
+        if not any(definition.name in services for definition in previous.services)
+    }
