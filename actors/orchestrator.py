@@ -28,6 +28,7 @@ from .frontdoor.clusters.nested_clusters import NestedClusterManager
 from .frontdoor.clusters.nested_first_nodes import is_founding
 from .frontdoor.clusters.ports import ClusterPorts
 from .frontdoor.clusters.settings import OrchestratorSettings, find_homes, first_cluster, new_home
+from .frontdoor.history.recorder import forward_events
 from .host.home import Home
 from .host.host import DestroyData, Host
 from .messages import (
@@ -76,6 +77,8 @@ def start_orchestrator(
     settings = settings or OrchestratorSettings()
     homes = homes or find_homes(settings)
     shared = settings.engines, settings.proxy, settings.node_engines, settings.websites, settings.sender
+    if settings.keeps_history:
+        forward_events(system)
     system.spawn(Host, HOST, *shared)
     system.spawn(Orchestrator, ORCHESTRATOR, settings, homes)
     system.ask(ORCHESTRATOR, ListClusters(), timeout_s=60)
@@ -183,6 +186,7 @@ class Orchestrator(Actor):
                 hosts=settings.hosts,
                 tokens=settings.tokens,
                 is_older=self._is_joining and under is None and cluster != "0",
+                keeps_history=settings.keeps_history,
                 plain_http=settings.plain_http and cluster == "0",
             ),
             parent=self.context.name,

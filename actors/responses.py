@@ -179,6 +179,35 @@ class StandbysView(TypedDict):
     """Whether it would continue after the failure of any one host."""
 
 
+class PastEventView(TypedDict):
+    """An event in the history. Texts in `data` are cut to their first line, and `nodes` replaces `runs`."""
+
+    time_ms: int
+    """Since 1970."""
+    kind: str
+    node: str | None
+    term: int | None
+    data: dict[str, Any]
+
+
+class HistoryMetadata(TypedDict):
+    """The number of selected events, and how the selection was understood."""
+
+    count: int
+    is_complete: bool
+    """False if no leader has answered, so that events may be missing."""
+    since_ms: int
+    machines: list[str]
+    """The names of the selected host."""
+
+
+class HistoryList(TypedDict):
+    """Past events, newest first."""
+
+    metadata: HistoryMetadata
+    results: list[PastEventView]
+
+
 class ProblemView(TypedDict):
     """Something that is wrong, or about to be. `service`, `nodes` and `cluster` are what is affected."""
 

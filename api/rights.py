@@ -45,6 +45,7 @@ SERVER_RIGHTS: Mapping[str, Need] = {
     "DELETE /clusters/{cluster}": "admin",
     "GET /clusters/{cluster}/stats": "read",
     "GET /clusters/{cluster}/state": "read",
+    "GET /clusters/{cluster}/history": "read",
     "GET /clusters/{cluster}/events": "read",
     "GET /clusters/{cluster}/services/{service}/logs": "own-read",
     "POST /clusters/{cluster}/service": "admin",

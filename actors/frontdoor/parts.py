@@ -16,6 +16,9 @@ from .domains.certificates import Certificates
 from .domains.domain_list import DomainLists
 from .domains.domains import Domains
 from .domains.sites import Sites
+from .history.lists import HistoryLists
+from .history.problem_watch import ProblemWatch
+from .history.recorder import HistoryRecorder
 from .nodes.admission import Admission
 from .nodes.changes import HostRemoval, NodeChanges
 from .nodes.first_nodes import NodeOnNewHost
@@ -61,6 +64,7 @@ class Parts:
         certificates = Certificates(shared) if is_first else None
         others = OtherClusters(shared, offer.own_ports)
         releases = ReleaseChecks(shared, offer.cluster)
+        events, recorder = Events(shared, home, metrics.happened, releases.happened), HistoryRecorder(shared)
         self.links = LinkTable(shared)
         self.nodes = NodeChanges(shared, settings, removal_checks)
         self.nested = None if parent is None else NestedNodes(shared, parent)
@@ -84,7 +88,8 @@ class Parts:
             storage,
             Overview(shared, self.links, replicas, storage),
             releases,
-            Events(shared, home, metrics.happened, releases.happened),
+            events,
+            HistoryLists(shared, recorder.pending),
             StateCopies(shared),
         ]
         if is_first:
@@ -94,6 +99,10 @@ class Parts:
         self.all += [self.links, Sites(shared, offer.cluster, certificates)]
         if certificates is not None:
             self.all += [certificates, Notifications(shared, health), RegistryLogins(shared)]
+        if settings.keeps_history:
+            watch = ProblemWatch(shared, health)
+            events.on_applied_here += [recorder.date_events, lambda _: watch.check_soon()]
+            self.all += [recorder, watch]
         if settings.is_older:
             self.all.append(NodeOnNewHost(shared))
         if self.nested is not None:

@@ -260,9 +260,17 @@ class Home:
     def close(self) -> None:
         """The cluster stops and may be started again. Unless the disk is full, events that were reported until now are
         not reported again."""
+        self.save_event_position()
+
+    def save_event_position(self) -> None:
+        """Store how far events were reported, so that the log does not repeat them after a crash."""
         if not self._is_destroyed:
             with suppress(StorageBroken):
                 self._write()
+
+    @property
+    def is_durable(self) -> bool:
+        return self._folder is not None
 
     def save_term(self) -> None:
         """Before clusters begin that only leaders from this term on know."""

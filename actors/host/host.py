@@ -97,6 +97,7 @@ class ClusterSettings(msgspec.Struct, frozen=True, kw_only=True):
     """In cluster 0: the TokenTable that REST reads."""
     is_older: bool = False
     """Whether this host joins now, and the cluster existed before."""
+    keeps_history: bool = False
     plain_http: bool = False
     """See OrchestratorSettings."""
 

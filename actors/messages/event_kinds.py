@@ -5,6 +5,11 @@ from .links import LINK_FAULTS
 EVENT_KINDS = {
     "leader-elected": "a node won the election of `term`",
     "leader-stepped-down": "reason",
+    "leader-missing": "the host of `node` has had no leader for some time",
+    "leader-found": "it has a leader again",
+    "problem-began": "problem (its kind), sentence, reason, and the service or nodes",
+    "problem-ended": "problem, sentence, lasted_s, and the service or nodes",
+    "decision": "action, reason, and the service, volume or name (of a node); why the leader acts",
     "election-started": "a node stands for election in `term`",
     "vote-granted": "to; each node has one vote in a term",
     "committed": "index; the leader's log is final up to there; at most once a second",

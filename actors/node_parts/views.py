@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
+from ..leader.answers.history import list_history
 from ..leader.answers.standbys import show_standbys, standbys_views
 from ..messages import (
     AskMetrics,
@@ -14,6 +15,7 @@ from ..messages import (
     NodeAnswer,
     parent_node,
 )
+from ..messages.history import AskOwnHistory
 from ..raft import sessions
 from ..raft.events import NO_OP, is_application
 from ..responses import MemberMetrics
@@ -40,7 +42,16 @@ class NodeViews:
         """The part of the log that was last asked for, as it was described."""
 
     def handlers(self) -> dict[type, Callable[[Any], Any]]:
-        return {DescribeNode: self._describe, AskMetrics: self._send_metrics, AskReceivers: self._send_receivers}
+        return {
+            DescribeNode: self._describe,
+            AskMetrics: self._send_metrics,
+            AskReceivers: self._send_receivers,
+            AskOwnHistory: self._send_history,
+        }
+
+    def _send_history(self, message: AskOwnHistory) -> None:
+        value = self._node.applied, list_history(self._node.state, message.question)
+        self._node.context.send(message.reply_to, NodeAnswer(ref=message.ref, node=self._node.node, value=value))
 
     def _send_receivers(self, question: AskReceivers) -> None:
         value = self._node.raft.last_index, receivers_in_log(self._node)

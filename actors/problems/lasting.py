@@ -36,7 +36,7 @@ class LastingProblems:
 
     def look(self, clusters: Mapping[str, HealthView], now_s: float) -> None:
         """The health of each cluster at this time."""
-        self._now, self._unknown = {}, tuple([name for name, health in clusters.items() if _is_partial(health)])
+        self._now, self._unknown = {}, tuple([name for name, health in clusters.items() if is_partial(health)])
         for cluster, health in clusters.items():
             for problem in sorted(health["problems"], key=_grade, reverse=True):
                 if problem["severity"] != "notice" and problem["kind"] not in _UNTOLD:
@@ -98,6 +98,7 @@ def _affected_by(problem: ProblemView, cluster: str) -> Collection[str]:
     return [f"{cluster}/node/{node}" for node in nodes] or (f"{cluster}/{problem['kind']}{about}/",)
 
 
-def _is_partial(health: HealthView) -> bool:
+def is_partial(health: HealthView) -> bool:
+    """Check whether there may be problems that are not listed."""
     is_cut = health["problem_count"] > len(health["problems"])
     return is_cut or any(one["kind"] in _HIDES_OTHERS for one in health["problems"])

@@ -14,6 +14,7 @@ from .snapshots import LARGE
 from .tables.call_queue import CallQueue
 from .tables.cluster_tables import ClusterTables
 from .tables.databases import DatabaseTable
+from .tables.history import HistoryTable
 from .tables.nodes import NodeTable
 from .tables.services import ServiceTable
 from .tables.tasks import TaskTable
@@ -33,7 +34,7 @@ def fork(state: ClusterState) -> ClusterState:
 
 def fork_slices(state: ClusterState) -> Generator[None, None, ClusterState]:
     """Copy the state in steps. Yields after a few milliseconds of work if there are many tasks. Meanwhile, nothing may
-    be applied to the original. Unreported events are not copied."""
+    be applied to the original. Unreported events and the history are not copied."""
     before: ClusterTables = state._tables
     tasks = yield from _tasks(before.tasks)
     made = ClusterState()
@@ -45,6 +46,8 @@ def fork_slices(state: ClusterState) -> Generator[None, None, ClusterState]:
         match value:
             case TaskTable():
                 own: Any = tasks
+            case HistoryTable():
+                own = None
             case NodeTable():
                 own = _nodes(value)
             case DatabaseTable():

@@ -118,3 +118,5 @@ class Rules(IntEnum):
     """A rollback keeps the current passwords and address lists of domains (`domains/kept_guards.py`)."""
     WEBHOOKS_ARE_HIDDEN = 11
     """URLs that grant access count as credentials (`specs/secret_addresses.py`)."""
+    HISTORY_IS_KEPT = 11
+    """The state can contain a history of changes, problems and decisions (`history/recording.py`)."""

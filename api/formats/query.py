@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 from falcon import Request
 
-from raftyard.actors.requests import DescribeLogs
-from raftyard.actors.units import NS_PER_S, duration_ns
+from raftyard.actors.requests import DescribeHistory, DescribeLogs
+from raftyard.actors.units import NS_PER_MS, NS_PER_S, duration_ns
 
 from ..errors import Malformed
 from ..interface import Page
@@ -39,6 +39,12 @@ EVENTS = {
     "limit": _LIMIT,
     "kinds": {"type": "string", "examples": ["link-cut,leader-elected"]},
     "wait": _DURATION,
+}
+HISTORY = {
+    "since": {"type": "string", "examples": ["7d", "2027-01-31T12:00:00Z"]},
+    "kinds": EVENTS["kinds"],
+    **{name: {"type": "string"} for name in ("service", "stack", "host")},
+    **PAGE,
 }
 WAIT = {"wait": {"type": "string", "enum": ["executed"]}, "timeout": _DURATION}
 LOGS = {
@@ -150,6 +156,22 @@ def event_range(req: Request, known_kinds: Collection[str]) -> EventRange:
     if wait_s is not None and wait_s > MAX_WAIT_S:
         raise Malformed(f"wait={wait} is too long", f"wait for {MAX_WAIT_S:.0f}s at most, and repeat the request")
     return EventRange(since, _limit(req), _kinds(req, known_kinds), wait_s)
+
+
+def history_query(req: Request, known_kinds: Collection[str]) -> DescribeHistory:
+    """Read `?since=7d&service=web&host=db1&kinds=decision`."""
+    since = req.get_param("since") or ""
+    age_ns = duration_ns(since)
+    return DescribeHistory(
+        since_ms=_since_ns(since, 0) // NS_PER_MS if since and age_ns is None else 0,
+        max_age_ms=None if age_ns is None else age_ns // NS_PER_MS,
+        kinds=tuple(sorted(_kinds(req, known_kinds) or ())),
+        service=req.get_param("service") or "",
+        stack=req.get_param("stack") or "",
+        host=req.get_param("host") or "",
+        offset=_whole(req, "offset", 0),
+        limit=_limit(req),
+    )
 
 
 def _kinds(req: Request, known: Collection[str]) -> frozenset[str] | None:

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from raftyard.actors.parsing.printable import printable
-from raftyard.actors.problems.words import counted, some
+from raftyard.actors.problems.words import counted, some, span
 
 from .printing import Answer
 
@@ -49,6 +49,10 @@ class Line(msgspec.Struct, kw_only=True):
         return _plain(self.events[0])
 
 
+def has_sentence(kind: str) -> bool:
+    return kind in TEMPLATES or kind in SPECIAL
+
+
 def sentences(
     events: Iterable[Answer], replicas: dict[str, int] | None = None, *, has_all: bool = False
 ) -> list[Line]:
@@ -60,13 +64,15 @@ def sentences(
     replicas = {} if replicas is None else replicas
     for event in events:
         kind, data = event["kind"], event["data"]
-        if not (has_all or kind in TEMPLATES or kind in SPECIAL):
+        if not (has_all or has_sentence(kind)):
             continue
         if kind == "tasks-ended" and _is_told(lines[-4:], event):
             continue
         if kind == "service-set":
             event = event | {"was": replicas.get(data["service"])}
             replicas[data["service"]] = data["replicas"]
+        elif kind == "service-removed":
+            replicas.pop(data["service"], None)
         near = next((line for line in lines[-4:] if _belongs(line, event)), None)
         if near is None:
             lines.append(Line(kind=kind, t_ns=event["t_ns"], events=[event]))
@@ -75,10 +81,11 @@ def sentences(
     return lines
 
 
-def timed(line: Line, started_at: datetime) -> str:
+def timed(line: Line, started_at: datetime, *, has_date: bool = False) -> str:
     """The sentence with its time of day, safe for terminals."""
     time = (started_at + timedelta(microseconds=line.t_ns // 1000)).astimezone()
-    return printable(f"{time:%H:%M:%S}  {line.text}")
+    date = f"{time:%Y-%m-%d} " if has_date else ""
+    return printable(f"{date}{time:%H:%M:%S}  {line.text}")
 
 
 def _plain(event: Answer) -> str:
@@ -132,7 +139,7 @@ def _filled(template: str, events: list[Answer]) -> str:
         found = fields[name]
         return counted(len(found) if isinstance(found, list) else found, noun) if noun else _first_line(found)
 
-    return _FIELD.sub(value, template)
+    return _FIELD.sub(value, template).rstrip()
 
 
 def _tasks(events: list[Answer]) -> str:
@@ -142,7 +149,8 @@ def _tasks(events: list[Answer]) -> str:
 
 
 def _places(events: list[Answer]) -> str:
-    nodes = list(dict.fromkeys(run[0] for event in events for run in event["data"].get("runs") or ()))
+    of_runs = [run[0] for event in events for run in event["data"].get("runs") or ()]
+    nodes = list(dict.fromkeys([*of_runs, *[node for event in events for node in event["data"].get("nodes", ())]]))
     return f" on {some(nodes)}" if nodes else ""
 
 
@@ -217,6 +225,7 @@ _AVAILABILITY = {"drain": "is being drained", "pause": "paused", "active": "is a
 _OF_ALL: dict[str, Callable[[list[Answer]], str]] = {
     "names": lambda events: some(_named(events)),
     "are": lambda events: "are" if len(_named(events)) > 1 else "is",
+    "lasted_s": lambda events: span(events[0]["data"]["lasted_s"]),
     "tasks": _tasks,
     "places": _places,
     "links": _links,

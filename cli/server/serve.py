@@ -28,6 +28,7 @@ from raftyard.server.settings import Settings, page_mode
 
 from ..stop_signals import StopRequest
 from . import memory
+from .event_logger import logging_events
 from .output import WithoutFirstElection, print_line, prints_to_journal
 
 if TYPE_CHECKING:
@@ -42,7 +43,8 @@ def serve(settings: Settings, order: Found | Join | None = None) -> None:
     logging.basicConfig(
         level=settings.log_level, format="%(asctime)s %(levelname)s %(message)s", stream=sys.stderr
     )
-    if sys.stdout.isatty() and sys.stderr.isatty():
+    is_terminal = sys.stdout.isatty() and sys.stderr.isatty()
+    if is_terminal:
         for handler in logging.getLogger().handlers:
             handler.addFilter(WithoutFirstElection())
     raise_open_file_limit()
@@ -61,8 +63,10 @@ def serve(settings: Settings, order: Found | Join | None = None) -> None:
             _announce_host(server.host, stop)
         # Everything that was loaded is permanent, so the garbage collector can skip it.
         gc.freeze()
-        while not stop.wait(memory.RELEASE_S):
-            memory.release()
+        # A terminal has already shown how the server started.
+        with logging_events(server.system.events, server.system.events.last_seq if is_terminal else 0):
+            while not stop.wait(memory.RELEASE_S):
+                memory.release()
         print_line("stopping: waiting for requests in progress")
 
 

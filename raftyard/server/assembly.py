@@ -224,6 +224,7 @@ class Assembly:
             machine=Machine(hostname=socket.gethostname(), os=platform.system().lower(), arch=platform.machine()),
             hosts=self._table if is_live else None,
             tokens=self._tokens,
+            keeps_history=True,
             plain_http=self.is_reachable and self._plain.is_accepted and not self._plain.is_decided,
         )
 

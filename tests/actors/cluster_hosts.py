@@ -66,6 +66,7 @@ class ClusterHosts:
 
     raft = RaftConfig()
     step_s = STEP_S
+    keeps_history = False
 
     def __init__(
         self,
@@ -109,7 +110,8 @@ class ClusterHosts:
             engine = SimulatedEngine(random.Random(name)) if self.has_engines else None
             folder = self.folder and self.folder / name
             self.hosts[name] = OneHost("abcdefg".index(name), table, folder, engine, self.proxy_for(name))
-            self.hosts[name].settings = replace(self.hosts[name].settings, raft=self.raft)
+            settings = self.hosts[name].settings
+            self.hosts[name].settings = replace(settings, raft=self.raft, keeps_history=self.keeps_history)
         host = self.hosts[name]
         if name in self.hostnames:
             host.settings = replace(host.settings, machine=Machine(hostname=self.hostnames[name]))

@@ -189,6 +189,18 @@ def test_lists_are_complete_however_long(client: Client, monkeypatch: pytest.Mon
     assert sorted(task["slot"] for task in client.all("tasks")["results"]) == [1, 2, 3, 4, 5, 6]
 
 
+def test_events_are_selected_by_time_service_and_host(run: Run, client: Client) -> None:
+    client.ask("PUT", "services/brief", {"replicas": 0})
+    client.ask("DELETE", "services/brief")
+    lines = run("events", "--since", "7d", "--service", "brief").stdout.splitlines()
+    assert [line.partition("  ")[2] for line in lines] == ["brief deployed with 0 replicas", "brief removed"]
+    assert "brief removed" in run("events", "--since", lines[0].partition("  ")[0]).stdout
+    of_host = run("events", "--host", "node_1").stdout
+    assert "node_1" in of_host and "brief" not in of_host
+    assert "no events match" in run("events", "--since", "2999-01-01").stderr
+    assert "for example 7d" in run("events", "--since", "yesterday").stderr
+
+
 def test_events_are_printed_and_followed_until_ctrl_c(run: Run, client: Client) -> None:
     assert "  web deployed with 6 replicas\n" in run("events", "--kind", "service-set").stdout
     assert json.loads(run("events", "-n", "1", "--json").stdout)["metadata"]["count"] == 1

@@ -133,7 +133,8 @@ class CommandSender:
         """Send a command to the leader until it is applied; `done` gets its result and its index in the log, or an
         error after `within_s`. With `about`, the result has the leader's `answer`. Raises QueueFull."""
         if by.stacks is not None or (by.name and self.has_rules(commands.NEWER["Authored"])):
-            command = commands.Authored(author=by.name, command=command, stacks=by.stacks)
+            at_ms = self._door.context.wall_ns() // NS_PER_MS if self.has_rules(commands.NEWER["Authored.at_ms"]) else 0
+            command = commands.Authored(author=by.name, command=command, stacks=by.stacks, at_ms=at_ms)
         encoded = commands.encode(command)
         if len(self.waiting) + len(self._held) >= self._queue_limit or (
             self._bytes and self._bytes + len(encoded) > QUEUE_BYTES

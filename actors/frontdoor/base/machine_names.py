@@ -39,6 +39,16 @@ def resolve_host(directory: Directory, text: str) -> str:
     return found[0]
 
 
+def names_of_machine(directory: Directory, text: str) -> tuple[str, ...]:
+    """List what events may call a machine or node. An unknown name is kept, because the machine may have left."""
+    table, specs = directory.hosts, directory.nodes.values()
+    named = [spec for spec in specs if text in (spec.name, spec.address)]
+    hosts = [table.host_of(spec) for spec in named] or _hosts_called(directory, text)
+    nodes = [spec.name for spec in named or specs if table.host_of(spec) in hosts]
+    records = [host for host in table.hosts.all if host.id in hosts]
+    return tuple(dict.fromkeys([text, *nodes, *[name for host in records for name in (host.id, _ip_of(host.address))]]))
+
+
 def hostnames_in(directory: Directory) -> Hostnames:
     """For sentences about this cluster."""
     table = directory.hosts

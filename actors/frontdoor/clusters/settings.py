@@ -79,6 +79,8 @@ class OrchestratorSettings(msgspec.Struct, frozen=True, kw_only=True):
     """Where REST finds out which tokens are valid."""
     plain_http: bool = False
     """Whether this server accepts requests of other machines without encryption, although nobody has decided that."""
+    keeps_history: bool = False
+    """Whether clusters record their changes, problems and decisions. This takes log entries of its own."""
 
     def __post_init__(self) -> None:
         for name in ("nodes", "capacity", "queue_limit"):

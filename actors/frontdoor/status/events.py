@@ -11,10 +11,11 @@ from ...messages import (
     ResendEvents,
     node_actor,
 )
-from ...state.values.records import StateEvent
+from ...state.values.records import Happening, StateEvent
 from ..base.part import Part, PartContext, handles
 
 ASK_AGAIN_S = 1.0
+SAVE_AFTER_S = 10.0
 ACKNOWLEDGE_EVERY = 8
 """After this many entries whose events were added to the event log, the front door reports its progress."""
 
@@ -25,10 +26,13 @@ class Events(Part):
     def __init__(self, shared: PartContext, home: Home, *listeners: Callable[[StateEvent], None]) -> None:
         super().__init__(shared)
         self._home, self._listeners = home, listeners
+        self.on_applied_here: list[Callable[[Happening], None]] = []
+        """Called with the events of each entry, if the leader runs on this host."""
         self._unacknowledged = 0
         self._asked_again = (0, 0)
         """The term in which a leader was asked to repeat events, and the entry after which they start."""
         self._ask_again_s = 0.0
+        self._is_saved = True
 
     @handles(EventReport)
     def add(self, message: EventReport) -> None:
@@ -53,7 +57,17 @@ class Events(Part):
             for listener in self._listeners:
                 listener(event)
             context.emit(event.kind, cluster=self._door.id, node=message.node, term=message.term, **event.data)
+        if self.on_applied_here and self._directory.is_here(message.node):
+            for listener in self.on_applied_here:
+                listener(happening)
+        if self._is_saved and home.is_durable:
+            self._is_saved = False
+            self._questions.later(SAVE_AFTER_S, self._save_position)
         self._unacknowledged += 1
         if self._unacknowledged >= ACKNOWLEDGE_EVERY and self._directory.is_here(message.node):
             self._unacknowledged = 0
             context.send(leader, EventsAcknowledged(index=home.told_index))
+
+    def _save_position(self) -> None:
+        self._is_saved = True
+        self._home.save_event_position()

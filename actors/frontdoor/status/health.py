@@ -73,7 +73,11 @@ class Health(Part):
         """List the problems that somebody may see, without asking other clusters."""
         if not by.reads_all:
             return self.describe(DescribeHealth(by=by)).then(lambda health: health["problems"])
-        return self._gather().then(lambda found: self._view(found, [])["problems"])
+        return self.of_own_cluster().then(lambda health: health["problems"])
+
+    def of_own_cluster(self) -> Promise:
+        """Gather the health of this cluster alone."""
+        return self._gather().then(lambda found: self._view(found, []))
 
     def of_all_clusters(self) -> Promise:
         """The health of this cluster and of the others on the same server, by ID."""

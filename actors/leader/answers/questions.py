@@ -12,6 +12,7 @@ from . import (
     cluster,
     domains,
     health,
+    history,
     machines,
     nodes,
     notifying,
@@ -25,7 +26,7 @@ from . import (
 from .kinds import Address, QuestionKind, Source
 
 _SUBJECTS = (
-    *(access, cluster, domains, health, machines, nodes),
+    *(access, cluster, domains, health, history, machines, nodes),
     *(notifying, rebalancing, rollouts, services, stacks, tasks, volumes),
 )
 KINDS = {kind.about: kind for subject in _SUBJECTS for kind in vars(subject).values() if isinstance(kind, QuestionKind)}

@@ -9,6 +9,7 @@ from ..services.updates import is_complete
 from ..tables import restarts
 from ..tables.call_queue import CallQueue, QueuedCall
 from ..tables.cluster_tables import ClusterTables
+from ..tables.history import HistoryTable
 from ..tables.nodes import NodeTable
 from ..tables.rebalance import Rebalance
 from ..tables.services import ServiceTable
@@ -48,6 +49,10 @@ class Queries(ServiceQueries, NodeQueries):
     @property
     def volumes(self) -> VolumeQueries:
         return VolumeQueries(self._tables)
+
+    @property
+    def event_history(self) -> HistoryTable:
+        return self._tables.history or HistoryTable()
 
     @property
     def domains(self) -> DomainQueries:

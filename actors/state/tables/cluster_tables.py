@@ -28,6 +28,7 @@ from ..values.volume_backups import SshKey
 from ..values.volume_sharing import DeclaredVolume
 from . import restarted_nodes, restarts, volume_places
 from .databases import DatabaseTable
+from .history import HistoryTable
 from .nodes import NodeTable
 from .rebalance import Rebalance
 from .reserved_room import Returning
@@ -91,6 +92,8 @@ class ClusterTables:
         self.owners: dict[tuple[str, str], OwnerRecord] = {}
         """Of volumes and networks, by kind and name (`state/access/owners.py`)."""
         self.notifying = Notifying()
+        self.history: HistoryTable | None = None
+        """Only servers begin one."""
         self.running: dict[int, int] = {}
         """How many of a service's placed tasks are running, by its number. Otherwise, each list of services would count
         them again."""

@@ -20,6 +20,7 @@ from ..specs.constraints import Machine
 from ..specs.placeholders import needs_newer_nodes
 from ..specs.service import NEWER_IN_SPECS, NestedCluster, ServiceSpec
 from .certificates import CertificateRecord
+from .history import HistoryEntry, ProblemChange
 from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
 from .standbys import Decision
@@ -34,6 +35,7 @@ RULES = int(max(Rules))
 
 NEWER: dict[str, int] = {
     **NEWER_IN_SPECS,
+    **dict.fromkeys(("RecordHistory", "HistoryEntry", "ProblemChange", "Authored.at_ms"), int(Rules.HISTORY_IS_KEPT)),
     "ReplaceJoinSecret.for_workers": 6,
     "Observe.engine": 7,
     "Observe.since": 7,
@@ -792,6 +794,8 @@ class Authored(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     command: Command
     stacks: tuple[str, ...] | None = None
     """The only stacks that they may change (`state/access/ownership.py`). None: they may change everything."""
+    at_ms: int = 0
+    """When they requested it, in ms since 1970."""
 
 
 class StoreCertificate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="store-certificate"):
@@ -840,6 +844,15 @@ class TellProblems(msgspec.Struct, frozen=True, kw_only=True, array_like=True, t
     began: tuple[ToldProblem, ...] = ()
     over: tuple[str, ...] = ()
     at_ms: int = 0
+
+
+class RecordHistory(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="record-history"):
+    """Add to the history what the log does not say. `times` are (log index, when it was applied in ms since 1970)."""
+
+    times: tuple[tuple[int, int], ...] = ()
+    entries: tuple[HistoryEntry, ...] = ()
+    began: tuple[ProblemChange, ...] = ()
+    ended: tuple[ProblemChange, ...] = ()
 
 
 class ReportDelivery(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="report-delivery"):
@@ -923,6 +936,7 @@ Command = (
     | RemoveReceiver
     | TellProblems
     | ReportDelivery
+    | RecordHistory
     | DecideStandbys
 )
 

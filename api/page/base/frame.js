@@ -15,7 +15,7 @@ export const changing = ({rights, ui}, props = {}, stack) =>
   ({disabled: Boolean(ui.silent) || ui.at != null, 'aria-disabled': rights.whyNot(stack) ? 'true' : null, ...props});
 
 /** The views that a capital letter leads to, from all others. */
-export const VIEW_KEYS = {S: 'services', H: 'hosts', D: 'data', O: 'domains'};
+export const VIEW_KEYS = {S: 'services', H: 'hosts', D: 'data', O: 'domains', E: 'history'};
 
 const HOW_TO_BE_REAL = 'For real replicas, start the server with --runtime container or --runtime process';
 
@@ -24,7 +24,7 @@ export function bar(app, view) {
   const {cluster, isSimulated, recorded, rights} = app;
   if (recorded) return null;
   const to = (name, text) => h('a', {key: name, href: `#${cluster}/${name}`, 'aria-current': view === name ? 'page' : null}, text);
-  const links = [to('services', 'Services'), to('hosts', 'Hosts'), to('data', 'Data'), to('domains', 'Domains')], nodes = to('nodes', 'Nodes and Raft');
+  const links = [to('services', 'Services'), to('hosts', 'Hosts'), to('data', 'Data'), to('domains', 'Domains'), to('history', 'History')], nodes = to('nodes', 'Nodes and Raft');
   return h('nav', {key: 'bar', class: 'bar', 'aria-label': 'views'},
     isSimulated != null && (isSimulated ? [nodes, links] : [links, nodes]),
     isSimulated && h('span', {key: 'simulated', class: 'label', title: HOW_TO_BE_REAL}, 'Simulated: nothing really runs'),
@@ -32,6 +32,10 @@ export function bar(app, view) {
       rights.lacksRights && h('button', {class: 'link', onclick: () => { token.forget(); location.reload(); }}, 'Change token')),
     h('span', {key: 'space', class: 'space'}), chooser(app), isSimulated != null && to('deploy', 'Deploy'), keysButton(app));
 }
+
+/** A link to the history of one `service`, `stack` or `host`. */
+export const historyLink = ({cluster}, kind, name) =>
+  h('a', {key: 'history', href: `#${cluster}/history/${kind}=${encodeURIComponent(name)}`, 'aria-label': `Events of ${name}`}, 'Events');
 
 export function chooser({cluster, clusters, ui}) {
   if (clusters.length < 2) return null;
@@ -44,7 +48,7 @@ export const keysButton = ({set, ui}) =>
   h('button', {key: 'keys', class: 'keys', onclick: () => set({help: !ui.help}), 'aria-expanded': String(ui.help)}, 'Keys', h('kbd', null, '?'));
 
 export const helpDialog = ({recorded, ui}, keys) => ui.help && h('dialog', {key: 'help', open: true, 'aria-label': 'keys'}, h('h2', null, 'Keys'),
-  h('dl', null, [...keys, ...(recorded ? [] : [['Shift S H D O', 'to services, hosts, data or domains']])].map(([key, what]) => [h('dt', null, h('kbd', null, key)), h('dd', null, what)])));
+  h('dl', null, [...keys, ...(recorded ? [] : [['Shift S H D O E', 'to services, hosts, data, domains or the history']])].map(([key, what]) => [h('dt', null, h('kbd', null, key)), h('dd', null, what)])));
 
 /** The last action as a curl command, and what came of it. */
 export function commandLine({mode, rights, ui, set}) {

@@ -1,7 +1,7 @@
 // Events as people read them: a sentence for what happened, and one line for what happened together.
 
 import {TEMPLATES} from './templates.js';
-import {plural, some, why} from '../base/words.js';
+import {age, plural, some, why} from '../base/words.js';
 
 const named = events => [...new Set(events.map(({data}) => data.name))];
 
@@ -12,12 +12,13 @@ const firstLine = value => String(value).trim().split('\n')[0];
 const OF_ALL = {
   names: events => some(named(events)),
   are: events => (named(events).length > 1 ? 'are' : 'is'),
+  lasted_s: events => age(events[0].data.lasted_s),
   tasks(events) {
     const services = [...new Set(events.map(({data}) => data.service))];
     return `${plural(events.reduce((sum, {data}) => sum + data.replicas, 0), 'replica')} of ${services.length > 1 ? plural(services.length, 'service') : services[0]}`;
   },
   places(events) {
-    const nodes = [...new Set(events.flatMap(({data}) => data.runs ?? []).map(([node]) => node))];
+    const nodes = [...new Set(events.flatMap(({data}) => data.nodes ?? data.runs?.map(([node]) => node) ?? []))];
     return nodes.length ? ` on ${some(nodes)}` : '';
   },
   links(events) {
@@ -60,7 +61,7 @@ const says = {
   'scenario-ended': ({data}) => (data.passed ? 'Passed' : 'Failed'),
 };
 const ALARMS = new Set(['leader-stepped-down', 'node-down', 'tasks-lost', 'link-cut', 'call-failed', 'storage-failed', 'promise-broken', 'replica-exited', 'port-failed', 'domain-failed', 'engine-away', 'cluster-failed', 'cron-missed',
-  'node-crashed', 'node-paused', 'fault-started']);
+  'node-crashed', 'node-paused', 'fault-started', 'problem-began', 'leader-missing']);
 const TOGETHER = /^(link|tasks|membership)-|^node-(added|removed|down|ready)/;
 const NEAR = 1e8, LONGEST = 2e9; // ns between two events of a line, and between the first and the last one
 

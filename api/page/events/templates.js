@@ -4,6 +4,12 @@
 export const TEMPLATES = {
   "leader-elected": "{node} elected leader in term {term}",
   "leader-stepped-down": "{node} stepped down in term {term}: {reason}",
+  "leader-missing": "{node} cannot reach a leader",
+  "leader-found": "{node} has a leader again",
+  "problem-began": "Problem: {sentence} {reason}",
+  "problem-ended": "Resolved after {lasted_s}: {sentence}",
+  "volume-removed": "Volume {volume} removed from {name}",
+  "decision": "Decided to {action}: {reason}",
   "membership-changed": "{voters:node} can vote",
   "node-removed": "{names} left",
   "host-joined": "Host {id} joined at {address}",

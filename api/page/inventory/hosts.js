@@ -1,6 +1,7 @@
 // The machines of a cluster: what they use, what their loss would stop, and draining them.
 
 import {h} from '../base/draw.js';
+import {historyLink} from '../base/frame.js';
 import {Listing} from './listing.js';
 import {opener} from '../services/questions.js';
 import {ask} from '../base/rest.js';
@@ -49,7 +50,7 @@ export class Hosts {
     const {address, engine, host, hostname, nodes, replicas, role, usage = {}, version} = machine, name = nameOf(machine, this.items), state = stateOf(machine);
     const facts = [name === hostname && address, nodes.length > 2 ? plural(nodes.length, 'node') : nodes.join(', '), version && `v${version}`];
     return row(`${host} ${engine}`, state.level,
-      heading(name, facts.filter(Boolean).join(' · ')),
+      heading(name, facts.filter(Boolean).join(' · '), ' · ', historyLink(this.#app, 'host', nodes.length > 1 ? hostname || host || address : nodes[0])),
       cell('how', stateMark(state), h('small', null, state.note || role)),
       meter('CPU', usage.cpu_percent == null ? null : usage.cpu_percent / 100, `of ${plural(usage.cores ?? 0, 'core')}`),
       meter('Memory', memoryShare(usage), `of ${bytes(usage.memory_total_mib)}`),

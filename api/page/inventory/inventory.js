@@ -1,19 +1,20 @@
-// The views of hosts, data and domains: a list that can be searched and filtered, and keys that act on one of its rows.
+// The views of hosts, data, domains and the history: a list that can be searched and filtered, and keys that act on one of its rows.
 //
-// Each list has `listings`, the first of which has its `items`; `filters` as [text, test]; the `words` by which an item is
+// Each list has `listings`, the first of which has its `items`; `filters` as [text, test, class of the count]; the `words` by which an item is
 // found; a `summary`; and its `table`, which is only made again after the list has called `changed`.
 
 import {Domains} from './domains.js';
 import {h} from '../base/draw.js';
 import {copy} from '../base/frame.js';
 import {Hosts} from './hosts.js';
+import {PastEvents} from './past_events.js';
 import {nothing} from './sheet.js';
 import {Volumes} from './volumes.js';
 import {wide} from '../services/wide.js';
 import {number} from '../base/words.js';
 
 /** By the name of the view in the address. */
-export const LISTS = {hosts: Hosts, data: Volumes, domains: Domains};
+export const LISTS = {hosts: Hosts, data: Volumes, domains: Domains, history: PastEvents};
 
 export class InventoryView {
   #app;
@@ -26,8 +27,8 @@ export class InventoryView {
 
   /** `find` is searched for at first. */
   constructor(app, view, find) {
-    [this.#app, this.#kind, this.#find] = [app, LISTS[view], find];
-    this.#list = new this.#kind(app, () => { this.#changes++; app.draw(); });
+    [this.#app, this.#kind, this.#find] = [app, LISTS[view], LISTS[view].isSubject?.(find) ? '' : find];
+    this.#list = new this.#kind(app, () => { this.#changes++; app.draw(); }, find);
     this.refresh();
   }
 
@@ -96,9 +97,9 @@ export class InventoryView {
   }
 
   #tools(items) {
-    const choice = ([text, test], i) => {
+    const choice = ([text, test, level = 'bad'], i) => {
       const count = items.filter(test).length;
-      return h('button', {type: 'button', 'aria-pressed': String(i === this.#filter), onclick: () => this.#show(i, this.#find)}, text, ' ', h('b', {class: i && count ? 'bad' : ''}, number(count)));
+      return h('button', {type: 'button', 'aria-pressed': String(i === this.#filter), onclick: () => this.#show(i, this.#find)}, text, ' ', h('b', {class: i && count ? level : ''}, number(count)));
     };
     const label = `Find ${this.#kind.title}`, toRows = event => { event.preventDefault(); this.#walk(1); };
     return h('form', {key: 'tools', class: 'tools', onsubmit: toRows},

@@ -1,7 +1,7 @@
 // The page of one service: how it is doing and what can be done about it, its replicas, its versions, and its output.
 
 import {h} from '../base/draw.js';
-import {changing, submitted} from '../base/frame.js';
+import {changing, historyLink, submitted} from '../base/frame.js';
 import {nameOf} from '../base/model.js';
 import {outputView} from './output.js';
 import {levelOf} from '../problems/problems.js';
@@ -22,7 +22,7 @@ export function serviceView(app, service, problem) {
   return [
     h('div', {key: 'title', class: 'title'},
       h('nav', {'aria-label': 'path'}, h('a', {href: `#${app.cluster}/services`}, 'Services'), ' / ',
-        stack ? h('a', {href: `#${app.cluster}/deploy/${encodeURIComponent(stack)}`}, `stack ${stack}`) : 'without a stack'),
+        stack ? h('a', {href: `#${app.cluster}/deploy/${encodeURIComponent(stack)}`}, `stack ${stack}`) : 'without a stack', ' · ', historyLink(app, 'service', name)),
       h('h2', null, icon(service.look), name), stateMark(state), !problem && h('span', {class: 'note'}, state.note),
       actions(app, service, found, versions)),
     problem && trouble(app, problem, found, service),

@@ -1,0 +1,1 @@
+"""The history of a cluster: dates its entries, adds decisions and problems, and lists it."""
