@@ -266,6 +266,8 @@ class ServiceSummary(TypedDict):
     """Only if the replicas are the nodes of a cluster."""
     update: NotRequired[UpdateView]
     image_check: NotRequired[ImageCheck]
+    is_stopped: NotRequired[bool]
+    """Only while it is stopped. `replicas` is then 0, and its spec is unchanged."""
     image_has_volumes: NotRequired[bool]
     """Only if its image declares volumes, which is known once that has been pulled."""
     stack: NotRequired[str]

@@ -48,6 +48,10 @@ class Server:
         if not any("leads cluster 0" in line for line in self._process.stdout):
             raise RuntimeError("the server did not start; its own words are above")
 
+    def client_environment(self) -> dict[str, str]:
+        """Return the environment in which commands find this server."""
+        return os.environ | {"RAFTYARD_API": f"http://127.0.0.1:{self._port}", "RAFTYARD_TOKEN": "benchmark"}
+
     def restart(self) -> None:
         """Its replicas keep running."""
         self._process.terminate()

@@ -112,12 +112,12 @@ class HttpClient:
             answer: Answer = self._read(lambda: json.load(response))
         return answer
 
-    def all(self, path: str) -> Answer:
+    def all(self, path: str, **query: Any) -> Answer:
         """Return a complete list, regardless of the number of pages. Raises RaftyardError."""
-        listed = self.ask("GET", path, limit=PAGE)
+        listed = self.ask("GET", path, **query, limit=PAGE)
         results = listed["results"]
         while len(results) < listed["metadata"]["count"]:
-            page = self.ask("GET", path, limit=PAGE, offset=len(results))["results"]
+            page = self.ask("GET", path, **query, limit=PAGE, offset=len(results))["results"]
             if not page:  # Some items were removed in the meantime.
                 break
             results += page

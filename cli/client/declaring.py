@@ -28,6 +28,7 @@ from ..errors import Failed, failed_by
 from ..output.printing import Answer, Rows, Table, as_json_text
 from ..output.tables import NODES, TABLES
 from .connection import connect
+from .short_names import ServiceArgument, expand_service_arguments
 
 ELECTION_S = 60.0
 """For how long commands with `--wait` try to make their change while there is no leader."""
@@ -78,6 +79,7 @@ def with_client(command: _Command) -> _Command:
             client = connect(url, cluster)
             if options.get("is_waiting"):
                 client.sit_out_elections(min(options["timeout_s"], ELECTION_S))
+            expand_service_arguments(client, options)
             return command(client, *arguments, **options)
         except RaftyardError as error:
             raise failed_by(error) from None
@@ -245,6 +247,7 @@ def name_of(kind: str, argument: str = "name", **settings: Any) -> Callable[[_Co
     is_list = settings.get("nargs") == -1
     word = kind.removesuffix("s").upper()
     metavar = (word if settings.get("required", not is_list) else f"[{word}]") + ("..." if is_list else "")
+    settings.setdefault("cls", ServiceArgument if kind == "services" else click.Argument)
     return click.argument(argument, shell_complete=names_of(kind), metavar=metavar, **settings)
 
 

@@ -8,11 +8,11 @@ from collections.abc import Iterable
 
 import click
 
-from raftyard.actors.errors import NotPermitted, UnknownService
 from raftyard.api.calling.http_client import Answer
 from raftyard.api.client import Client
 
 from ..errors import Failed
+from .short_names import find_service, full_service_name
 
 _REPLICA = re.compile(r"(?P<service>.+)\.(?P<slot>[0-9]{1,9})")
 _POLL_S = 0.2
@@ -22,14 +22,11 @@ _PATIENCE_S = 3.0
 
 def service_and_slot(client: Client, name: str) -> tuple[str, int | None]:
     """`web.2` is replica 2 of web, unless a service has that name."""
+    name = full_service_name(client, name)
     replica = _REPLICA.fullmatch(name)
-    if replica is None:
+    if replica is None or find_service(client, name):
         return name, None
-    try:
-        client.ask("GET", f"services/{name}")
-    except (UnknownService, NotPermitted):  # Tokens for single stacks are not told which other services exist.
-        return replica["service"], int(replica["slot"])
-    return name, None
+    return full_service_name(client, replica["service"]), int(replica["slot"])
 
 
 def replicas_of(client: Client, services: Iterable[str]) -> Answer:

@@ -8,18 +8,29 @@ from raftyard.api.client import Client
 
 from ..client.declaring import name_of, shown_as, with_client, with_node_names
 from ..client.replica_names import replicas_of
+from ..client.short_names import current_project, find_stack
 from ..output.past_usage import past_usage
 from ..output.printing import Answer, Rows
 from ..output.screen import keep_showing
 from ..output.tables import TASKS, USAGE
+from ..stacks.options import with_selection
+from ..stacks.selection import Selection
 
 
 @click.command("ps")
-@name_of("services", "names", nargs=-1)
+@with_selection()
+@click.option("-a", "--all", "is_all", is_flag=True, help="List all services, also in a project's directory.")
 @shown_as(TASKS, has_addresses=True)
-def ps(client: Client, names: tuple[str, ...]) -> Answer:
-    """List the replicas of all services, or of the given services."""
-    return _replicas(client, names)
+def ps(client: Client, selection: Selection, is_all: bool) -> Answer:
+    """List the replicas of services or stacks.
+
+    The default is the project in this directory if it is deployed, and otherwise all services.
+    """
+    if not (selection.names or selection.project):
+        project = "" if is_all else current_project()
+        if not project or not find_stack(client, project):
+            return client.all("tasks")
+    return replicas_of(client, [match.service["name"] for match in selection.resolve_services(client)])
 
 
 @click.command("stats")

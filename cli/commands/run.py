@@ -11,12 +11,14 @@ from raftyard.api.client import Client
 
 from ..client.declaring import name_of, with_client
 from ..client.replica_names import started_replica
+from ..client.short_names import current_project
 from ..stop_signals import Stopped, signals_raise
 from .exec import run_command, with_command_options
 
 
 @click.command("run", context_settings={"allow_interspersed_args": False})
 @click.option("--timeout", type=click.IntRange(1), default=300, show_default=True, help="Seconds to wait for the replica to start.")
+@click.option("--rm", is_flag=True, expose_value=False, hidden=True)
 @with_command_options
 @name_of("services", "service")
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED, metavar="[--] COMMAND [ARGUMENT]...")
@@ -30,7 +32,13 @@ def run(client: Client, service: str, command: tuple[str, ...], timeout: int, **
     \b
     raftyard run web -- ./manage.py migrate
     """
-    spec = client.service(service)["spec"]
+    try:
+        spec = client.service(service)["spec"]
+    except NotFound as error:
+        if current_project():
+            error.command = ""
+            error.hint = f"if it is in the Compose file, first run: raftyard up --scale {service}=0 {service}"
+        raise
     entrypoint = spec.get("entrypoint")
     try:
         with signals_raise():

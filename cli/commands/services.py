@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import re
-import sys
 from collections.abc import Iterator
-from typing import Any
 
 import click
 
@@ -13,17 +11,17 @@ from raftyard.actors.errors import StaleVersion
 from raftyard.actors.problems.words import counted
 from raftyard.api.client import Client
 
-from ..client.declaring import Commands, add_actions, as_json, name_of, shown_as, with_client
-from ..client.replica_names import replicas_of, service_and_slot
+from ..client.declaring import Commands, add_actions, name_of, shown_as, with_client
+from ..client.replica_names import replicas_of
+from ..client.short_names import full_service_name
 from ..errors import Failed, Invalid
 from ..output.deployment_notes import finish
-from ..output.log_lines import for_terminal
-from ..output.printing import Answer, Rows, echo_json
+from ..output.printing import Answer, Rows
 from ..output.rollout import follow_services, with_wait
-from ..output.screen import interruptible
 from ..output.service_settings import settings_of
 from ..output.standbys import standbys_of
 from ..output.tables import SERVICES, TASKS
+from ..stacks.logs import logs
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
 
 _SCALED = re.compile(r"(?P<name>.+)=(?P<replicas>\d{1,9})", re.ASCII)
@@ -93,78 +91,7 @@ def _ps(client: Client, names: tuple[str, ...]) -> Answer:
     return replicas_of(client, names)
 
 
-@service.command("logs")
-@name_of("services")
-@click.option("-f", "--follow", is_flag=True, help="Print new lines as they are written.")
-@click.option(
-    "-n",
-    "--tail",
-    type=click.IntRange(0, 10_000),
-    default=1000,
-    show_default=True,
-    help="Number of lines to print for each replica.",
-)
-@click.option(
-    "--since",
-    metavar="TIME",
-    help="Show lines since this time, including from ended replicas: 24h, or 2027-01-31T12:00:00Z.",
-)
-@click.option("--grep", metavar="TEXT", help="Show only lines that contain this text, ignoring case.")
-@click.option("-p", "--previous", is_flag=True, help="Print the output of the previous replicas.")
-@click.option("-t", "--timestamps", is_flag=True, help="Show timestamps.")
-@as_json
-@with_client
-def _logs(
-    client: Client,
-    name: str,
-    follow: bool,
-    tail: int,
-    since: str | None,
-    grep: str | None,
-    previous: bool,
-    timestamps: bool,
-    is_json: bool,
-) -> None:
-    """Print the output of a service's replicas.
-
-    SERVICE is the name of a service, such as web, or of one of its replicas, such as web.2.
-    """
-    service, slot = service_and_slot(client, name)
-    wanted: dict[str, Any] = {"tail": tail, "since": since, "search": grep, "slot": slot}
-    if previous:
-        wanted["previous"] = "true"
-    if follow:
-        with interruptible():
-            for line in client.follow(f"services/{service}/logs", **wanted, follow="true"):
-                _echo_line(line, timestamps, is_json)
-        return
-    found = client.ask("GET", f"services/{service}/logs", **wanted)
-    if is_json:
-        echo_json(found)
-        return
-    for line in found["results"]:
-        _echo_line(line, timestamps, is_json)
-    if not found["metadata"]["replicas"]:
-        missing = "earlier replica" if previous else "replica"
-        click.echo(f"raftyard: no {missing} of {name} has any output; simulated ones never do", err=True)
-    if not found["metadata"].get("is_complete", True):  # Older versions do not store any.
-        click.echo(
-            "raftyard: this is not all stored output; narrow it down with --grep, a lower --tail, "
-            f"or a single replica, such as {service}.1",
-            err=True,
-        )
-
-
-def _echo_line(line: dict[str, Any], has_time: bool, is_json: bool) -> None:
-    if is_json:
-        import json
-
-        click.echo(json.dumps(line, ensure_ascii=False))
-        return
-    time = f"{line['time']} " if has_time else ""
-    is_error = line["stream"] == "stderr"
-    text = for_terminal(line["text"]) if (sys.stderr if is_error else sys.stdout).isatty() else line["text"]
-    click.echo(f"{time}{line['service']}.{line['slot']} | {text}", err=is_error)
+service.add_command(logs)
 
 
 @service.command("scale")
@@ -178,7 +105,7 @@ def _scale(client: Client, sizes: tuple[str, ...], is_waiting: bool, timeout_s: 
         found = _SCALED.fullmatch(size)
         if found is None:
             raise Invalid(f"{size}: expected NAME=REPLICAS, for example web=5")
-        wanted.append((found["name"], int(found["replicas"])))
+        wanted.append((full_service_name(client, found["name"]), int(found["replicas"])))
     scaled = []
     for name, replicas in wanted:
         scaled += client.scale({name: replicas})
@@ -195,7 +122,7 @@ def _explain_order(context: click.Context, parameter: click.Parameter, name: str
 
 @service.command("create")
 @click.option("--name", "stated", hidden=True, expose_value=False, is_eager=True, callback=_explain_order)
-@name_of("services")
+@name_of("services", cls=click.Argument)
 @with_new_spec
 @with_wait
 @with_client

@@ -2,4 +2,4 @@
 
 from .services import service
 
-logs, restart, scale = (service.commands[name] for name in ("logs", "restart", "scale"))
+scale = service.commands["scale"]

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from raftyard.actors.errors import NotPermitted
+from raftyard.actors.parsing.compose.text import active_services
 from raftyard.api.client import Client
 from raftyard.server.user_engine import user_engine
 
@@ -39,7 +40,7 @@ def prepare_images(
     """Build the images if the cluster runs containers; clusters that only simulate replicas need none. Without
     `build`, existing images are inspected. A changed image replaces the service's replicas, even if its name is the
     same. Raises Failed."""
-    built = name_images(document, stack)
+    built = tuple([name for name in name_images(document, stack) if name in active_services(document)])
     if not built or not _runs_containers(client):
         return
     if build:

@@ -166,11 +166,11 @@ def compose_files(sources: Sources) -> list[Path]:
     one."""
     if sources.files:
         return [Path(file) for file in sources.files if file != "-"]
-    named = os.environ.get("COMPOSE_FILE") or _named_in_dotenv("COMPOSE_FILE")
+    named = os.environ.get("COMPOSE_FILE") or _named_in_dotenv("COMPOSE_FILE", sources)
     if named:
         separator = os.environ.get("COMPOSE_PATH_SEPARATOR") or os.pathsep
         return [Path(file) for file in named.split(separator) if file]
-    here = Path.cwd()
+    here = Path(sources.project_directory).resolve()
     folder = next((folder for folder in (here, *here.parents) if _has_compose_file(folder)), here)
     usual = next((folder / name for name in NAMES if (folder / name).is_file()), None)
     overrides = [folder / name.replace(".y", ".override.y") for name in NAMES]
@@ -183,10 +183,11 @@ def project_folder(sources: Sources) -> Path:
     return Path(sources.project_directory or (files[0].resolve().parent if files else "")).resolve()
 
 
-def _named_in_dotenv(name: str) -> str:
-    """The value of a variable in the `.env` of the current directory."""
+def _named_in_dotenv(name: str, sources: Sources) -> str:
+    """The value of a variable in the files that Compose reads before it knows the project."""
+    files = [Path(file) for file in sources.env_files] or [Path(sources.project_directory, ".env")]
     try:
-        variables = parse_variables(read_text(Path(".env")), ".env")
+        variables = [variable for file in files for variable in parse_variables(read_text(file), str(file))]
     except (OSError, ValueError):
         return ""
     return next((one.literal for one in reversed(variables) if one.name == name), "")

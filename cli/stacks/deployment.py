@@ -7,11 +7,15 @@ from typing import Any
 
 import click
 import msgspec
+from msgspec.structs import replace
 
+from raftyard.actors.parsing.compose.text import active_services
 from raftyard.api.client import Client
 
+from ..client.short_names import find_stack
 from ..client.volume_import import IMAGE, import_directories
 from ..compose.sources import Sources
+from ..errors import Invalid
 from ..output.deployment_notes import finish
 from ..output.printing import Answer, echo_json, terminal_width
 from ..output.rollout import follow
@@ -19,9 +23,16 @@ from ..output.tables import SERVICES
 from .document import compose_document
 from .file_messages import echo_warnings, naming
 from .host_access import AccessOptions
+from .lifecycle import can_restart
+from .local_engine import find_local_engine
+from .other_names import warn_of_other_names
+from .service_choice import ALL_SERVICES, ServiceChoice
+from .takeover import Takeover
 
 UP_MONITOR_S = 0.5
 """For how long `up` watches a new service without a health check."""
+TAKEOVER_MONITOR_S = 2.0
+"""The same before the containers of Compose are removed."""
 
 
 class Deployment(msgspec.Struct, frozen=True, kw_only=True):
@@ -36,11 +47,14 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     version: int | None = None
     pull: bool = False
     build: bool = True
+    choice: ServiceChoice = ALL_SERVICES
+    force_recreate: bool = False
     import_data: bool = False
     send: tuple[str, ...] = ()
     import_image: str = IMAGE
     is_waiting: bool = False
     timeout_s: float = 300.0
+    max_monitor_s: float | None = None
     is_json: bool = False
 
 
@@ -50,13 +64,53 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
     access = AccessOptions(
         is_up=deployment.is_up, is_agreed=deployment.is_agreed, import_data=deployment.import_data, send=deployment.send
     )
-    document, imports = compose_document(client, sources, name, access, build=deployment.build)
+    document, imports = compose_document(
+        client, sources, name, access, build=deployment.build, choice=deployment.choice
+    )
+    before = find_stack(client, name)
+    engine = find_local_engine(client) if before is None or deployment.is_up else None
+    if before is None:
+        warn_of_other_names(client, engine, sources, name, document, is_agreed=deployment.is_agreed)
+    takeover = Takeover(client, engine, sources, name, document) if engine and deployment.is_up else None
+    if takeover and takeover.containers:
+        if imports:
+            raise Invalid("a takeover continues with the project's directories in place; omit --import-data")
+        _take_over(client, deployment, document, takeover)
+        return
     with naming(sources.label, sources):
         if imports:
             _plan_stack(client, deployment, document)  # No data is copied for a stack that will be refused.
             import_directories(client, name, document, imports, deployment.import_image)
         deployed = _put_stack(client, deployment, document)
+    if deployment.force_recreate and before is not None:
+        names = [f"{name}_{service}" for service in deployment.choice.names or active_services(document)]
+        deployed |= _restart_unchanged(client, before, deployed, names)
+    if deployment.choice.names:
+        chosen = {f"{name}_{service}" for service in active_services(document)}
+        deployed["services"] = [service for service in deployed["services"] if service["name"] in chosen]
     _report_deployment(client, deployment, deployed)
+
+
+def _restart_unchanged(client: Client, before: Answer, deployed: Answer, names: list[str]) -> Answer:
+    """Restart those of these services whose replicas the deployment does not replace, and return the stack."""
+    had_replicas = {service["name"] for service in before["services"] if can_restart(service)}.intersection(names)
+    for service in deployed["services"]:
+        is_updating = service.get("update", {}).get("state") == "updating"
+        if service["name"] in had_replicas and can_restart(service) and not is_updating:
+            client.restart_service(service["name"])
+    return client.ask("GET", f"stacks/{deployed['name']}")
+
+
+def _take_over(client: Client, deployment: Deployment, document: dict[str, Any], takeover: Takeover) -> None:
+    """Deploy in place of Compose's containers. This always waits, because they are only removed after a success."""
+    pinned = takeover.pin_to_this_host()
+    with naming(deployment.sources.label, deployment.sources):
+        takeover.prepare(_plan_stack(client, deployment, pinned), is_agreed=deployment.is_agreed)
+        deployment = replace(deployment, is_waiting=True, version=None, max_monitor_s=TAKEOVER_MONITOR_S)
+        with takeover.replace_compose():
+            _report_deployment(client, deployment, _put_stack(client, deployment, pinned))
+        if pinned != document:
+            _put_stack(client, deployment, document)
 
 
 def _plan_stack(client: Client, deployment: Deployment, document: dict[str, Any]) -> Answer:
@@ -72,7 +126,7 @@ def _put_stack(client: Client, deployment: Deployment, document: dict[str, Any])
 def _report_deployment(client: Client, deployment: Deployment, deployed: Answer) -> None:
     """Print what was deployed, and wait for it if the user asked to. Raises Exit only if it fails."""
     name, is_waiting, timeout_s = deployment.name, deployment.is_waiting, deployment.timeout_s
-    wait = partial(follow, client, deployed, timeout_s, max_monitor_s=UP_MONITOR_S if deployment.is_up else None)
+    wait = partial(follow, client, deployed, timeout_s, max_monitor_s=deployment.max_monitor_s)
     if deployment.is_json:
         code = wait(is_quiet=True) if is_waiting else 0
         echo_json(deployed if not is_waiting else deployed | client.ask("GET", f"stacks/{name}"))

@@ -12,21 +12,27 @@ from raftyard.api.client import Client
 
 from ..compose.build import prepare_images
 from ..compose.file import WrongFile
-from ..compose.loader import load
 from ..compose.sources import Sources
 from ..errors import Invalid
 from .host_access import AccessOptions, prepare_access
+from .service_choice import ALL_SERVICES, ServiceChoice, load_chosen
 
 
 def compose_document(
-    client: Client, sources: Sources, name: str, access: AccessOptions, *, build: bool = False
+    client: Client,
+    sources: Sources,
+    name: str,
+    access: AccessOptions,
+    *,
+    build: bool = False,
+    choice: ServiceChoice = ALL_SERVICES,
 ) -> tuple[dict[str, Any], Mapping[str, str]]:
     """The content of the Compose files as one document for this stack, and for an import the directories that its
     volumes need, by volume. With `build`, images are built if necessary. Raises Failed."""
     url = click.get_current_context().params.get("url") or ""
     sources = msgspec.structs.replace(sources, url=url)
     try:
-        loaded = load(sources, name)
+        loaded = load_chosen(sources, name, choice)
     except WrongFile as error:
         raise Invalid(str(error)) from None
     for warning in loaded.warnings:

@@ -20,16 +20,17 @@ from ..compose.relative_paths import deployed_services, replace_relative_paths
 from ..compose.sources import Sources, project_folder
 from ..errors import Invalid
 from .host_ties import services_elsewhere, tie_service
+from .questions import require_consent
 from .server_host import ServerHost, describe_host
 
 if TYPE_CHECKING:
     from raftyard.actors.state.specs.service import ServiceSpec
 
 _OF_THE_HOST = frozenset(
-    "volumes privileged cap_add devices device_cgroup_rules security_opt pid ipc uts cgroup userns_mode post_start "
+    "privileged cap_add devices device_cgroup_rules security_opt pid ipc uts cgroup userns_mode post_start "
     "pre_stop x-raftyard".split()
 )
-"""A service without these keys needs no permission, so the parser, which takes time to load, is not needed."""
+"""Without these keys or host paths, a service needs no permission, so the slow import of the parser is avoided."""
 
 
 class AccessOptions(NamedTuple):
@@ -48,7 +49,7 @@ def prepare_access(
     """Change the loaded document, and return the directories that have to be imported, by volume. Raises Failed."""
     document, folder = loaded.document, project_folder(sources)
     services = [service for service in document["services"].values() if isinstance(service, dict)]
-    if not options.send and all(_OF_THE_HOST.isdisjoint(service) for service in services):
+    if not options.send and not any(_may_use_host(service, document) for service in services):
         return {}
     host = describe_host(client) if options.is_up or loaded.relative else ServerHost()
     deployed, is_on_server = deployed_services(client, stack), options.is_up and host.is_here
@@ -81,6 +82,17 @@ def prepare_access(
     return replaced.imports
 
 
+def _may_use_host(service: Mapping[str, Any], document: Mapping[str, Any]) -> bool:
+    """Tell cheaply whether a service has more than plain volumes, as Docker Compose writes them."""
+    if not _OF_THE_HOST.isdisjoint(service):
+        return True
+    mounts, declared = service.get("volumes") or [], document.get("volumes") or {}
+    if not isinstance(mounts, list) or not isinstance(declared, dict):
+        return True
+    are_plain = all(isinstance(volume, dict) and volume.keys() <= {"name"} for volume in declared.values())
+    return not all(are_plain and isinstance(mount, dict) and mount.get("type") == "volume" for mount in mounts)
+
+
 def _read_specs(stack: str, document: dict[str, Any]) -> dict[str, ServiceSpec]:
     """Parse the services, by their names in the file. Empty if the file is invalid, which the server will explain."""
     from raftyard.actors.parsing.compose.document import read_stack
@@ -107,14 +119,13 @@ def _settle_on_host(
     options: AccessOptions,
 ) -> dict[str, list[str]]:
     """Grant what the stack needs on this machine, and return the nodes of the services that have to stay here."""
-    from .needs import confirm_needs, echo_needs, find_needs, is_in_project, missing_needs
+    from .needs import echo_needs, find_needs, is_in_project, missing_needs
 
     needs = find_needs(host, stack, specs, relative)
     missing = missing_needs(host, stack, needs)
     if questions := [need for need in missing if not is_in_project(need, paths.folder, host)]:
         echo_needs(stack, questions)
-        if not options.is_agreed and not options.is_preview:
-            confirm_needs(stack)
+        require_consent(f"Allow this for stack {stack}?", is_agreed=options.is_agreed or options.is_preview)
     if missing and not options.is_preview:
         host.grant_permissions([need.permission for need in missing])
     permitted = {name for need in needs for name in need.services}

@@ -115,13 +115,3 @@ def echo_needs(stack: str, needs: Sequence[Need]) -> None:
     click.echo(f"raftyard: stack {stack} needs permission on this host for:", err=True)
     for need in needs:
         click.echo(printable(f"  {need.text} ({', '.join(need.services)})"), err=True)
-
-
-def confirm_needs(stack: str) -> None:
-    """Ask the user. Raises Failed unless they agree."""
-    try:
-        if click.confirm(f"Allow this for stack {stack}?", err=True):
-            return
-    except click.Abort:
-        click.echo(err=True)
-    raise Failed("nothing was changed; to allow this, run the command again with --yes")

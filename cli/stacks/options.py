@@ -9,16 +9,16 @@ from typing import Any, TypeVar
 
 import click
 
+from ..client.declaring import names_of
 from ..client.volume_import import IMAGE
-from ..compose.file import WrongFile
-from ..compose.project_names import find_project_name
 from ..compose.sources import Sources
-from ..errors import Invalid
+from .selection import Selection, require_project_name
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 with_send = click.option(
     "--send", multiple=True, metavar="PATH", help="Send this mounted directory of settings with every deployment."
 )
+_FILE_ALIASES = ("-f", "-c", "--compose-file")
 _DEPLOYMENT_OPTIONS = (
     with_send,
     click.option(
@@ -53,7 +53,7 @@ def with_sources(command: _Command) -> _Command:
 
     @click.argument("file", required=False, metavar="[FILE]")
     @click.argument("name", required=False, metavar="NAME")
-    @_with_file_options
+    @_file_options(*_FILE_ALIASES)
     @functools.wraps(command)
     def wrapped(*arguments: Any, file: str | None, name: str | None, **options: Any) -> Any:
         if file is None:
@@ -73,52 +73,66 @@ def with_sources(command: _Command) -> _Command:
 def with_project(command: _Command) -> _Command:
     """Add the options with which Compose selects a project. The command receives `sources` and `name`."""
 
-    @click.option(
-        "-p", "--project-name", "name", metavar="NAME", help="Name of the stack [default: as in Docker Compose]."
-    )
-    @_with_file_options
+    @_name_option("-p")
+    @_file_options(*_FILE_ALIASES)
     @functools.wraps(command)
     def wrapped(*arguments: Any, name: str | None, **options: Any) -> Any:
         sources = _pop_sources(options)
-        try:
-            name = name or find_project_name(sources)
-        except WrongFile as error:
-            raise Invalid(str(error)) from None
-        return command(*arguments, sources=sources, name=name, **options)
+        return command(*arguments, sources=sources, name=name or require_project_name(sources), **options)
 
     return wrapped  # type: ignore[return-value]
 
 
-def _with_file_options(command: _Command) -> _Command:
-    @click.option(
-        "-f",
-        "--file",
-        "-c",
-        "--compose-file",
-        "files",
-        multiple=True,
-        metavar="FILE",
-        help="Compose file; repeat to merge several [default: compose.yaml with its override].",
-    )
-    @click.option("--profile", "profiles", multiple=True, help="Also deploy the services of this profile.")
-    @click.option(
-        "--env-file",
-        "env_files",
-        multiple=True,
-        metavar="FILE",
-        help="Read variables from FILE instead of .env; later files win.",
-    )
-    @click.option(
-        "--project-directory",
-        default="",
-        metavar="DIR",
-        help="Resolve relative paths and find .env in DIR instead of beside the first file.",
-    )
-    @functools.wraps(command)
-    def wrapped(*arguments: Any, **options: Any) -> Any:
-        return command(*arguments, **options)
+def with_selection(*, has_short_options: bool = True) -> Callable[[_Command], _Command]:
+    """Add the argument `[NAME]...` and the options that select a project. The command receives `selection`."""
 
-    return wrapped  # type: ignore[return-value]
+    def add(command: _Command) -> _Command:
+        @click.argument("names", nargs=-1, metavar="[NAME]...", shell_complete=names_of("services"))
+        @_name_option(*["-p"] * has_short_options)
+        @_file_options(*["-f"] * has_short_options)
+        @functools.wraps(command)
+        def wrapped(*arguments: Any, names: tuple[str, ...], name: str | None, **options: Any) -> Any:
+            sources = _pop_sources(options)
+            project = name or ("" if sources == Sources() else require_project_name(sources))
+            return command(*arguments, selection=Selection(names, project), **options)
+
+        return wrapped  # type: ignore[return-value]
+
+    return add
+
+
+def _name_option(*aliases: str) -> Callable[[_Command], _Command]:
+    text = "Name of the stack [default: as in Docker Compose]."
+    return click.option(*aliases, "--project-name", "name", metavar="NAME", help=text)
+
+
+def _file_options(*aliases: str) -> Callable[[_Command], _Command]:
+    """Add the options of Compose for reading files, with these other names for `--file`."""
+    options = (
+        click.option(
+            "--file",
+            *aliases,
+            "files",
+            multiple=True,
+            metavar="FILE",
+            help="Compose file; repeat to merge several [default: compose.yaml with its override].",
+        ),
+        click.option("--profile", "profiles", multiple=True, help="Also deploy the services of this profile."),
+        click.option(
+            "--env-file",
+            "env_files",
+            multiple=True,
+            metavar="FILE",
+            help="Read variables from FILE instead of .env; later files win.",
+        ),
+        click.option(
+            "--project-directory",
+            default="",
+            metavar="DIR",
+            help="Resolve relative paths and find .env in DIR instead of beside the first file.",
+        ),
+    )
+    return lambda command: functools.reduce(lambda decorated, option: option(decorated), reversed(options), command)
 
 
 def _pop_sources(options: dict[str, Any]) -> Sources:

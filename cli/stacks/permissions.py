@@ -13,6 +13,7 @@ from raftyard.api.client import Client
 from ..client.declaring import Commands, name_of, shown_as, with_client
 from ..errors import Failed
 from ..output.printing import Answer, Column, Table
+from .questions import require_consent
 from .server_host import ServerHost, describe_host
 
 _PERMISSIONS = Table(
@@ -51,7 +52,7 @@ def _grant(client: Client, name: str, is_agreed: bool) -> None:
     """
     from raftyard.actors.state.specs.service import ServiceSpec
 
-    from .needs import confirm_needs, echo_needs, find_needs, missing_needs
+    from .needs import echo_needs, find_needs, missing_needs
 
     host = _require_this_host(client)
     services = {service["name"]: service for service in client.ask("GET", f"stacks/{name}")["services"]}
@@ -61,8 +62,7 @@ def _grant(client: Client, name: str, is_agreed: bool) -> None:
         click.echo(f"stack {name} needs no further permissions on this host")
         return
     echo_needs(name, missing)
-    if not is_agreed:
-        confirm_needs(name)
+    require_consent(f"Allow this for stack {name}?", is_agreed=is_agreed)
     host.grant_permissions([need.permission for need in missing])
     click.echo(f"{counted(len(missing), 'permission')} granted to stack {name}")
     refused = {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import click
@@ -9,12 +10,17 @@ import click
 from raftyard.api.client import Client
 
 from ..client.declaring import as_json, with_client
-from .deployment import Deployment, deploy_stack
+from .deployment import UP_MONITOR_S, Deployment, deploy_stack
 from .options import with_deployment_options, with_project
+from .service_choice import ServiceChoice
 
 
 @click.command("up")
+@click.argument("services", nargs=-1, metavar="[SERVICE]...")
 @with_project
+@click.option("--no-deps", is_flag=True, help="Do not deploy the dependencies of the named services.")
+@click.option("--scale", multiple=True, metavar="SERVICE=N", help="Set the number of replicas of a service.")
+@click.option("--force-recreate", is_flag=True, help="Also replace replicas that have not changed.")
 @click.option("--build/--no-build", default=True, help="Build images first [default: build].")
 @click.option(
     "--pull",
@@ -36,11 +42,24 @@ from .options import with_deployment_options, with_project
     help="Time limit for waiting.",
 )
 @click.option("-d", "--detach", is_flag=True, expose_value=False, help="Ignored: replicas always run detached.")
+@click.option("--remove-orphans", "--quiet-pull", "--no-color", is_flag=True, expose_value=False, hidden=True)
 @as_json
 @with_client
-def up(client: Client, pull: str, **options: Any) -> None:
+def up(
+    client: Client, services: tuple[str, ...], no_deps: bool, scale: tuple[str, ...], pull: str, **options: Any
+) -> None:
     """Deploy the Compose project in this directory, and wait until it runs.
 
-    Files, variables, profiles and the project's name are found as by `docker compose up -d`.
+    Files, variables, profiles and the project's name are found as by `docker compose up -d`. If Compose is running
+    the project, its containers are replaced, and their data is kept. With SERVICE, other services stay as they are.
     """
-    deploy_stack(client, Deployment(is_up=True, pull=pull == "always", **options))
+    choice = ServiceChoice(services, with_dependencies=not no_deps, replicas=dict(map(_parse_scale, scale)))
+    deployment = Deployment(is_up=True, max_monitor_s=UP_MONITOR_S, choice=choice, pull=pull == "always", **options)
+    deploy_stack(client, deployment)
+
+
+def _parse_scale(text: str) -> tuple[str, int]:
+    name, _, count = text.partition("=")
+    if not re.fullmatch("[0-9]{1,9}", count):
+        raise click.UsageError(f"--scale {text}: expected SERVICE=N, for example web=3")
+    return name, int(count)

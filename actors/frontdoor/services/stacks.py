@@ -81,7 +81,7 @@ class Stacks(Part):
             keeps_replicas=read.without_replicas,
             looks_up=self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP),
             pulls=tuple([name for name, _ in read.services if request.pull and name not in read.built]),
-            keeps=read.inactive if can_keep else (),
+            keeps=read.inactive if can_keep or read.is_partial else (),
             document=text,
             variables={name: value for name, value in shown.items() if name in text},
         )

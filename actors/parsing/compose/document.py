@@ -74,6 +74,8 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     """Those whose image is built, so that no registry has it."""
     inactive: tuple[str, ...] = ()
     """Services that are left out because their profile is not enabled."""
+    is_partial: bool = False
+    """Whether the user has named the services to deploy. The others are `inactive`, too."""
 
 
 def read_stack(stack: str, document: object, variables: Mapping[str, str] | None = None) -> StackSpec:
@@ -97,12 +99,14 @@ def _read(stack: str, document: object) -> StackSpec:
         size.add(draft.fields, draft.path)
     services = tuple([(name, draft.spec()) for name, draft in drafts.items()])
     reader.refuse_circles(dict(services))
+    inactive = _inactive_services(stack, document)
     return StackSpec(
-        services=services,
+        services=tuple([(name, spec) for name, spec in services if name not in inactive]),
         ignored=tuple(dict.fromkeys(reader.notes.ignored)),
         without_replicas=tuple([name for name, draft in drafts.items() if draft.get("replicas") is None]),
         built=reader.built(),
-        inactive=_inactive_services(stack, document),
+        inactive=inactive,
+        is_partial=not drafts.keys().isdisjoint(inactive),
     )
 
 

@@ -11,11 +11,10 @@ from ...state.specs.containers import BIND_OPTIONS
 from ..errors import InvalidCall
 from ..expansion import SizeLimit
 from .notes import Draft, Notes
+from .text import NOT_FOR_FILES
 from .values import boolean, is_off, items, kind_of, mib, pairs, plain, text, texts, whole
 
 KEYS = ("volumes", "tmpfs", "secrets", "configs")
-NOT_FOR_FILES = ("template_driver", "driver", "driver_opts")
-"""Keys of secrets and configs that have no effect."""
 _LONG_FORM = ("type", "source", "target", "read_only", "volume", "bind", "tmpfs")
 _VOLUME = ("name", "external", "driver", "driver_opts")
 _VOLUME_IGNORED = {"nocopy": "a new volume gets the files that the image has in its place"}

@@ -13,7 +13,10 @@ from .variables import WrongVariable, with_variables
 _ELSEWHERE = ("extends", "env_file", "label_file")
 """Keys of services that name other files."""
 INACTIVE = "x-raftyard-inactive"
-"""The top-level key that lists services whose profile is not enabled. A deployment leaves them as they are."""
+"""The top-level key that lists services which a deployment leaves as they are: their profile is not enabled, or the
+user has named other services. The document may still describe them, for their relations to the others."""
+NOT_FOR_FILES = ("template_driver", "driver", "driver_opts")
+"""Keys of secrets and configs that have no effect."""
 LOCAL = "deploy the file with: raftyard stack deploy"
 LONGEST = 1 << 16
 """Reading that many characters takes a tenth of a second, during which the cluster does nothing else."""
@@ -89,6 +92,11 @@ class ComposeText:
                     wrong = InvalidCall(f"$.services.{name}.{key}", f"{key} names a file that is not here", LOCAL)
                     raise self.located(wrong)
         note_inactive(self.document, names)
+
+
+def active_services(document: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the services that a document deploys."""
+    return {name: service for name, service in document["services"].items() if name not in document.get(INACTIVE, ())}
 
 
 def note_inactive(document: dict[str, Any], all_services: Iterable[object]) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ...messages import NodeAnswer
+from ...runtimes.interface import ObservedReplica
 from ...units import ns_from_s
 from ..engine_part import EngineCore
 from ..images.engine_images import EngineImages
@@ -23,6 +24,8 @@ class Cleanup:
         self._images = images
         self._storage = storage
         self._due_ns = ns_from_s(PRUNE_S)
+        self._stopped: dict[str, bool] = {}
+        """The replicas that have got the stop signal, and whether they belong to a stack."""
 
     def receive(self, message: object) -> bool:
         """Handle a node's answer about the slots of a service. Returns False for all other messages."""
@@ -33,8 +36,15 @@ class Cleanup:
         self._storage.remove_unused(message)
         return True
 
-    def replica_removed(self) -> None:
-        self._run_within(PRUNE_SOON_S)
+    def replica_removed(self, replica: ObservedReplica) -> None:
+        """Schedule a cleanup. The networks of a stack that was stopped go at once, because Docker Compose cannot start
+        the project while they exist."""
+        was_stopped = self._stopped.pop(replica.id, False)
+        is_last = was_stopped and all(wanted.stack != replica.stack for wanted in self._engine.table.wanted.values())
+        self._run_within(0.0 if is_last else PRUNE_SOON_S)
+
+    def replica_stopped(self, replica: ObservedReplica) -> None:
+        self._stopped[replica.id] = bool(replica.stack)
 
     def run_if_due(self, *, is_busy: bool) -> None:
         """is_busy: replicas are being created or removed."""

@@ -341,6 +341,7 @@ class Engine(Actor):
         else:
             self._deadlines[one.id] = self.context.now_ns() + ns_from_s(one.grace_s)
             self.context.after(one.grace_s, _Look())
+            self._cleanup.replica_stopped(one)
             self.calls.run(Runtime.stop, one.id, "", lane="call", then=self._when_done(one, "stop"))
 
     def _start_replica(self, wanted: DesiredReplica, existing: ObservedReplica | None) -> None:
@@ -405,7 +406,7 @@ class Engine(Actor):
             elif result.problem == "refused":
                 self.context.log.warning("engine refuses method=%s id=%s reason=%s", method, one.id, result.reason)
             elif method == "remove":
-                self._cleanup.replica_removed()
+                self._cleanup.replica_removed(one)
             self._release(one.key, has_run=method == "start" and not result.problem)
 
         return done

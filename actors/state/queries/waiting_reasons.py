@@ -103,7 +103,7 @@ def why_held_back(
 
 def why_not_running(service: Service, tables: ClusterTables, now_ms: int | None = None) -> str:
     """What prevents a service from running as it should, although no replica waits. Otherwise empty."""
-    if service.pending:
+    if service.pending or service.is_stopped:
         return ""
     nodes, name = tables.nodes, f"{service.misplaced} of {max(service.replicas, service.placed)} replicas"
     is_nowhere = service.spec.is_global and not service.replicas and not service.placed

@@ -27,6 +27,7 @@ from ..values.records import Outcome, Refused
 from . import image_lookups, nested, removals, stay_simulated as simulation, updates
 from .dependencies import find_circle, in_words
 from .standby_checks import check_standbys
+from .stopping import start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
 
 TEMPLATES_UNUSED = 10
@@ -51,6 +52,7 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
 def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, stack: str = "") -> Outcome:
     """Create a service, or replace its spec, after all checks have passed. `stack` is being deployed with it."""
     service = tables.services.find(command.name)
+    is_started = service is not None and start_replicas(tables, change, service)
     before = None if service is None else service.spec
     spec = with_secrets_of(command.spec, before)
     if tables.rules >= Rules.CREDENTIALS_ARE_HIDDEN:
@@ -77,7 +79,8 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, s
             restart(tables, change, service)
             return Outcome(services=True, version=service.version)
         is_looking = command.looks_up and image_lookups.begin(tables, change, service, pulls=command.pulls)
-        return Outcome(duplicate=not is_looking, services=is_looking, version=service.version)
+        is_changed = is_looking or is_started
+        return Outcome(duplicate=not is_changed, services=is_changed, version=service.version)
     service.keeps_on_nodes = True
     set_spec(tables, change, service, spec, scales=command.scales)
     if simulation.is_kept(tables, service) and not command.scales:
@@ -203,6 +206,8 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
     """Replace all replicas without changing anything else."""
     service = tables.services.known(command.name)
     _check_version(command.name, service, command.version)
+    if start_replicas(tables, change, service):
+        return Outcome(services=True, version=service.version)
     if simulation.is_kept(tables, service):
         restart(tables, change, service)
         return Outcome(services=True, version=service.version)
@@ -222,6 +227,17 @@ def restart(tables: ClusterTables, change: Change, service: Service) -> None:
     else:
         updates.renew(service, change, tables)
     _after(tables, change, service)
+
+
+def stop_or_start_service(tables: ClusterTables, change: Change, command: c.StopService | c.StartService) -> Outcome:
+    service = tables.services.known(command.name)
+    _check_version(command.name, service, command.version)
+    if service.spec.cluster is not None:
+        reason = f"{command.name} is a cluster, which would lose its data"
+        raise Refused("invalid", f"{reason}; stop the services in it instead")
+    switch = stop_replicas if isinstance(command, c.StopService) else start_replicas
+    is_changed = switch(tables, change, service)
+    return Outcome(duplicate=not is_changed, services=is_changed, version=service.version)
 
 
 def pause_update(tables: ClusterTables, change: Change, command: c.PauseUpdate) -> Outcome:
@@ -284,6 +300,7 @@ def set_by_call(tables: ClusterTables, change: Change, request: c.ServiceRequest
         return
     if service.spec.is_global or nested.fault_of_request(service, request):
         return
+    start_replicas(tables, change, service)
     spec = nested.as_asked(service.spec, request)
     if spec != service.spec or not service.version or _is_scaled(service, spec):
         # Service calls cannot specify dependencies, so existing ones stay unchanged.
@@ -356,6 +373,8 @@ HANDLERS: Handlers = {
     c.PutService: put_service,
     c.RemoveService: remove_service,
     c.RestartService: restart_service,
+    c.StopService: stop_or_start_service,
+    c.StartService: stop_or_start_service,
     c.PauseUpdate: pause_update,
     c.FailUpdate: fail_update,
     c.ResumeUpdate: resume_update,

@@ -24,6 +24,8 @@ def run_due(tables: ClusterTables, change: Change, command: c.RunDue) -> Outcome
             f"{command.name} is at version {service.version}; this was decided on version {command.version}"
         )
         raise Refused("stale-version", reason)
+    if service.is_stopped:
+        return Outcome(duplicate=True, version=service.version)
     cron = service.cron or CronStatus()
     if cron.decided_ms is not None and command.up_to_ms <= cron.decided_ms:
         if not command.is_reset or command.up_to_ms == cron.decided_ms:
@@ -48,6 +50,8 @@ def run_now(tables: ClusterTables, change: Change, command: c.RunNow) -> Outcome
     if not service.spec.is_cron:
         reason = f"{command.name} is {service.spec.mode} and has no schedule"
         raise Refused("no-cron", f"{reason}; change force_update to restart its replicas")
+    if service.is_stopped:
+        raise Refused("no-replicas", f"{command.name} is stopped; start it first")
     if not service.spec.replicas:
         raise Refused("no-replicas", f"{command.name} has 0 replicas; give it 1 or more")
     left = _unfinished(tables, service)

@@ -276,6 +276,8 @@ class ClusterTables:
 
     def belonging(self, service: Service) -> tuple[int, int]:
         """(replicas that should run, replicas that have to leave their nodes)."""
+        if service.is_stopped:
+            return 0, 0
         nodes, spec = self.nodes, service.spec
         names_models = bool(service.spec.reservations.gpu_models)
         has_rules = bool(spec.placement.constraints or spec.placement.platforms)

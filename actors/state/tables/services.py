@@ -103,6 +103,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """The `data_number` of a removed service with the same name (`state/services/removals.py`)."""
     image_with_volumes: str = ""
     """The pinned image from which `has_volumes` is known."""
+    is_stopped: bool = False
+    """Whether it has no replicas, whatever its spec says (`state/services/stopping.py`)."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""
@@ -290,7 +292,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
 
     def set_replicas(self, replicas: int) -> None:
         """Change the number of replicas. If it decreases, replicas that are not running are removed first."""
-        self.replicas = replicas
+        self.replicas = 0 if self.is_stopped else replicas
         if self.restarts:
             running = min(self.placed + self.lost, replicas)
             self.set_restarts(restarts.trimmed(self.restarts, replicas - running))
@@ -337,6 +339,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             with_directories=self.with_directories,
             dates=self.dates,
             authors=self.authors,
+            is_stopped=self.is_stopped,
         )
 
 
@@ -359,7 +362,7 @@ def with_count_of(spec: ServiceSpec, service: Service) -> ServiceSpec:
     """The spec with the current number of replicas, whether it was set by a user or by the autoscaler."""
     if spec.is_global or not service.version:
         return spec
-    is_scaled = service.spec.autoscale is not None and spec.autoscale is None
+    is_scaled = service.spec.autoscale is not None and spec.autoscale is None and not service.is_stopped
     return msgspec.structs.replace(spec, replicas=service.replicas if is_scaled else service.spec.replicas)
 
 
@@ -497,11 +500,11 @@ class ServiceTable:
 
     def autoscaled(self) -> list[Service]:
         """Autoscaled services, in the order of creation."""
-        return [service for service in self._watching() if service.spec.autoscale is not None]
+        return [service for service in self._watching() if service.spec.autoscale and not service.is_stopped]
 
     def crons(self) -> list[Service]:
         """Scheduled services, in the order of creation."""
-        return [service for service in self._watching() if service.spec.is_cron]
+        return [service for service in self._watching() if service.spec.is_cron and not service.is_stopped]
 
     def backed_up(self) -> list[Service]:
         """Services with settings for backups, in the order of creation."""

@@ -40,7 +40,7 @@ def carry_out(tables: ClusterTables, change: Change, plan: tuple[ParsedPlan, ...
         return
     for part in plan:
         service = tables.services.find(part.service)
-        if service is not None and part.starts.size:
+        if service is not None and part.starts.size and not service.is_stopped:
             _start(tables, change, service, part.starts, part.devices)
 
 

@@ -44,6 +44,7 @@ NEWER: dict[str, int] = {
     "Observe.volumes": 7,
     "Pin.has_volumes": 7,
     "RestartService": 7,
+    **dict.fromkeys(("StopService", "StartService"), 11),
     "Pin.lookup": 7,
     "Pin.problem": 7,
     **dict.fromkeys(("PutService.looks_up", "PutService.pulls", "PutStack.looks_up", "PutStack.pulls"), 7),
@@ -341,6 +342,20 @@ class RollBackService(msgspec.Struct, frozen=True, kw_only=True, array_like=True
     spares_same: bool = True
     """Always true: it holds its place in the format of the log."""
     at_ms: int = 0
+
+
+class StopService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="stop-service"):
+    """Stop all replicas of a service without changing its spec."""
+
+    name: str
+    version: int | None = None
+
+
+class StartService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="start-service"):
+    """Undo StopService."""
+
+    name: str
+    version: int | None = None
 
 
 class RestartService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restart-service"):
@@ -864,7 +879,9 @@ class ReportDelivery(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     problem: str = ""
 
 
-OF_SERVICES = (RestartService, PauseUpdate, ResumeUpdate, RunNow, RemoveService, CreateTemporaryService)
+OF_SERVICES = (
+    RestartService, StopService, StartService, PauseUpdate, ResumeUpdate, RunNow, RemoveService, CreateTemporaryService
+)
 """What tokens for single stacks may do to their services. A rollback could bring back privileges that an administrator
 gave to another image with the same name."""
 
@@ -878,6 +895,8 @@ Command = (
     | RemoveService
     | RollBackService
     | RestartService
+    | StopService
+    | StartService
     | PauseUpdate
     | FailUpdate
     | ResumeUpdate

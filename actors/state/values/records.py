@@ -166,6 +166,7 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     """(version, who has set it), if this is known."""
     with_directories: bool = False
     """Whether its replicas stay with the directories of their host."""
+    is_stopped: bool = False
 
     @property
     def owner(self) -> Owner:

@@ -16,7 +16,9 @@ from ....state.specs.containers import Mount
 from ...interface import DesiredReplica, SlotData
 from ...resource_names import name_of_slot_volume, slot_volume_name
 from ..client.api import EngineApi, EngineFailure
+from ..compose_containers import ADOPTS
 from ..request_body import LABEL, file_volumes
+from .adopted import find_predecessors, provide_volume, remove_placeholders, volumes_in_effect
 
 SLOT_LABEL = f"{LABEL}slot-volume"
 """The label with the path in the container, which other volumes do not have."""
@@ -46,12 +48,14 @@ class SlotVolumes:
         found = anonymous_mounts(wanted, declared)
         if not found:
             return wanted
-        named = []
-        for mount in found:
-            name = slot_volume_name(wanted, posixpath.normpath(mount.target))
-            with self._api.client() as client:
-                client.create_volume(name, labels=self._labels(wanted, mount))
-            named.append(msgspec.structs.replace(mount, source=name, exact_name=True))
+        named: list[Mount] = []
+        predecessors = find_predecessors(self._api, wanted)
+        with self._api.client() as client:
+            for mount in found:
+                name = slot_volume_name(wanted, posixpath.normpath(mount.target))
+                own = msgspec.structs.replace(mount, source=name, exact_name=True)
+                named += provide_volume(client, own, self._labels(wanted, mount), predecessors)
+            remove_placeholders(client, predecessors)
         others = [mount for mount in wanted.spec.volumes if mount not in found]
         spec = msgspec.structs.replace(wanted.spec, volumes=(*others, *named))
         return msgspec.structs.replace(wanted, spec=spec)
@@ -75,8 +79,8 @@ class SlotVolumes:
         """Those of this home."""
         # Podman 4.3 returns what matches any of several filters, so this only uses one.
         with self._api.client() as client:
-            found = client.volumes(filters={"label": [SLOT_LABEL]})["Volumes"] or ()
-        return [volume for volume in found if volume["Labels"].get(f"{LABEL}home") == self._home]
+            found = client.volumes(filters={"label": [SLOT_LABEL]})["Volumes"] or []
+        return [volume for volume in volumes_in_effect(found) if volume["Labels"].get(f"{LABEL}home") == self._home]
 
     def unused(self) -> tuple[SlotData, ...]:
         """Those of this home that no container has."""
@@ -91,7 +95,10 @@ class SlotVolumes:
         for name in names:
             try:
                 with self._api.client() as client:
+                    adopted = (client.inspect_volume(name)["Labels"] or {}).get(ADOPTS)
                     client.remove_volume(name)
+                    if adopted:
+                        client.remove_volume(adopted)
             except EngineFailure as failure:
                 if failure.status not in (404, 409):
                     raise

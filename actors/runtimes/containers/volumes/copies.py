@@ -20,6 +20,7 @@ from ...interface import EngineRefused
 from ...mirror_program import SOURCE, MirrorProgram, ReceiverOptions, Role, command
 from .. import attached_program
 from ..client.api import EngineApi, EngineFailure
+from ..compose_containers import ADOPTS
 from ..helper_containers import HelperContainers, machine_program
 from ..request_body import LABEL
 from .anonymous import name_here
@@ -49,6 +50,7 @@ class VolumePrograms:
         if found is None:
             raise EngineRefused(f"the volume {name} does not exist", is_gone=True)
         labels = {label: value for label, value in (found.get("Labels") or {}).items() if label != _COPY}
+        name = labels.pop(ADOPTS, name)
         # Podman adds options of its own, such as UID.
         options = {option: value for option, value in (found.get("Options") or {}).items() if option.islower()}
         check_is_own_data(name, options, found.get("Driver") or "local")

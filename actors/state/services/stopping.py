@@ -1,0 +1,39 @@
+"""Stops and starts services of any mode. A stopped service keeps its spec, its version and its data."""
+
+from __future__ import annotations
+
+import msgspec
+
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service, desired
+from ..values.changes import Change
+
+
+def stop_replicas(tables: ClusterTables, change: Change, service: Service) -> bool:
+    """Stop a service, including its schedule and its autoscaler. Returns False if it was stopped already."""
+    if service.is_stopped:
+        return False
+    service.is_stopped = True
+    tables.stop_all(change, service)
+    service.set_restarts(b"")
+    if service.cron is not None:
+        # Runs that fall into the pause are neither missed nor made up for.
+        service.cron = msgspec.structs.replace(service.cron, decided_ms=None)
+    _set_replicas(tables, change, service, 0)
+    return True
+
+
+def start_replicas(tables: ClusterTables, change: Change, service: Service) -> bool:
+    """Start a service, which waits for its dependencies like a new one. Returns False if it was not stopped."""
+    if not service.is_stopped:
+        return False
+    service.is_stopped = service.has_begun = False
+    _set_replicas(tables, change, service, desired(service.spec, None, 0, scales=True))
+    return True
+
+
+def _set_replicas(tables: ClusterTables, change: Change, service: Service, replicas: int) -> None:
+    service.set_replicas(replicas)
+    tables.suspect((service.number,))
+    tables.services.settle(service)
+    change.emit("service-set", service=service.name, replicas=replicas, version=service.version)

@@ -1,0 +1,137 @@
+"""Stops the containers that Docker Compose has for a project, and then either removes them or starts them again."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+from raftyard.actors.runtimes.containers.compose_containers import (
+    ADOPTS,
+    OFFER,
+    ComposeContainer,
+    project_filter,
+)
+
+from ..errors import Failed
+from .local_engine import LocalEngine
+from .ordering import find_dependents, run_in_order, wait_until
+
+MAX_HEALTH_WAIT_S = 60.0
+_DEFAULT_GRACE_S = 10
+
+
+class ComposeProject:
+    """Remembers the containers and networks as they were before the takeover. All methods raise Failed."""
+
+    def __init__(self, engine: LocalEngine, name: str, containers: Sequence[ComposeContainer]) -> None:
+        self._engine = engine
+        self._name = name
+        self._containers = {container.id: container for container in containers}
+        self._running = [container for container in containers if container.is_running]
+        with engine.docker() as docker:
+            self._details = {id: docker.inspect_container(id) for id in self._containers}
+        self._removed_networks: list[dict[str, Any]] = []
+
+    def release(self) -> None:
+        """Stop the containers, offer their anonymous volumes, and free their names and networks."""
+        run_in_order(find_dependents(self._list_dependencies()), self._stop_container)
+        with self._engine.docker() as docker:
+            for container in self._containers.values():
+                if not container.is_offer:
+                    docker.rename(container.id, container.name + OFFER)
+            networks = docker.networks(filters=project_filter(self._name))
+            others = [row for row in docker.containers(all=True) if row["Id"] not in self._containers]
+        shared = {name for row in others for name in (row.get("NetworkSettings") or {}).get("Networks") or ()}
+        for network in networks:
+            if network["Name"] not in shared:
+                # Podman keeps the networks of stopped containers. The stack works with such a network, too.
+                with suppress(Failed), self._engine.docker() as docker:
+                    docker.remove_network(network["Id"])
+                    self._removed_networks.append(network)
+                    # Otherwise, they would count as members of the stack's network, which has the same name.
+                    for id in self._find_endpoints(network["Name"]):
+                        docker.disconnect_container_from_network(id, network["Name"], force=True)
+
+    def restore(self) -> None:
+        """Undo as much of `release` as has happened. The same containers run again, whatever the files now say."""
+        with self._engine.docker() as docker:
+            for network in self._removed_networks:
+                self._restore_network(docker, network)
+            for container in self._engine.list_compose_containers(self._name):
+                if container.id in self._containers and container.is_offer:
+                    docker.rename(container.id, container.name.removesuffix(OFFER))
+        run_in_order(self._list_dependencies(), self._start_container)
+
+    def remove(self) -> None:
+        """Remove the containers without their volumes. With `restart: always`, a reboot would start them again."""
+        run_in_order(dict.fromkeys(self._containers, ()), self._remove_container)
+
+    def list_unadopted_volumes(self) -> list[tuple[str, str, str]]:
+        """List the anonymous volumes that no replica continues with, as (service, path, volume)."""
+        with self._engine.docker() as docker:
+            volumes = docker.volumes(filters={"label": ["raftyard.home"]})["Volumes"] or ()
+        adopted = {volume["Labels"].get(ADOPTS, volume["Name"]) for volume in volumes}
+        return [
+            (container.service, path, volume)
+            for container in self._containers.values()
+            for path, volume in container.anonymous_volumes.items()
+            if volume not in adopted
+        ]
+
+    def _list_dependencies(self) -> dict[str, list[str]]:
+        return {
+            container.id: [other.id for other in self._running if other.service in container.depends_on]
+            for container in self._running
+        }
+
+    def _stop_container(self, id: str) -> None:
+        grace_s = self._details[id]["Config"].get("StopTimeout")
+        with self._engine.docker() as docker:
+            # The SDK only extends its own time limit by an explicit grace period.
+            docker.stop(id, timeout=_DEFAULT_GRACE_S if grace_s is None else grace_s)
+
+    def _start_container(self, id: str) -> None:
+        service = self._containers[id].service
+        with self._engine.docker() as docker:
+
+            def has_started() -> bool:
+                return bool((docker.inspect_container(id)["State"].get("Health") or {}).get("Status") != "starting")
+
+            docker.start(id)
+            if any(other.depends_on.get(service) == "service_healthy" for other in self._running):
+                wait_until(has_started, MAX_HEALTH_WAIT_S)
+
+    def _remove_container(self, id: str) -> None:
+        with self._engine.docker() as docker:
+            docker.remove_container(id)
+
+    def _restore_network(self, docker: Any, network: dict[str, Any]) -> None:
+        """Create a network again, and reconnect its containers."""
+        name = network["Name"]
+        docker.create_network(
+            name,
+            driver=network["Driver"],
+            options=network["Options"],
+            ipam=network["IPAM"],
+            internal=network["Internal"],
+            labels=network["Labels"],
+            enable_ipv6=network["EnableIPv6"],
+            attachable=network["Attachable"],
+            check_duplicate=True,
+        )
+        for id, endpoint in self._find_endpoints(name).items():
+            addresses = endpoint.get("IPAMConfig") or {}
+            docker.connect_container_to_network(
+                id,
+                name,
+                aliases=endpoint.get("Aliases"),
+                links=[tuple(link.split(":")) for link in endpoint.get("Links") or ()] or None,
+                ipv4_address=addresses.get("IPv4Address"),
+                ipv6_address=addresses.get("IPv6Address"),
+            )
+
+    def _find_endpoints(self, network: str) -> dict[str, Any]:
+        """Return the settings that containers had in a network, by their IDs."""
+        joined = {id: details["NetworkSettings"]["Networks"] or {} for id, details in self._details.items()}
+        return {id: endpoints[network] for id, endpoints in joined.items() if network in endpoints}

@@ -1,0 +1,121 @@
+"""`raftyard down`: remove the project in the current directory, and say where its data stays."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from urllib.parse import quote
+
+import click
+
+from raftyard.actors.errors import NotFound, NotPermitted
+from raftyard.actors.state.specs.directories import is_directory
+from raftyard.actors.state.specs.volumes import is_anonymous, slot_with
+from raftyard.api.client import Client
+
+from ..client.declaring import with_client
+from ..compose.sources import Sources
+from ..errors import Failed
+from ..output.printing import Answer
+from .local_engine import LocalEngine, find_local_engine
+from .options import with_project
+from .questions import require_consent
+from .removal import leave_placeholders, remove_stack
+from .server_host import ServerHost
+
+
+@click.command("down")
+@with_project
+@click.option("-v", "--volumes", "deletes_volumes", is_flag=True, help="Also delete its volumes, after asking.")
+@click.option("-y", "--yes", "is_agreed", is_flag=True, help="Do not ask for confirmation.")
+@click.option("--remove-orphans", is_flag=True, expose_value=False, hidden=True)
+@with_client
+def down(client: Client, sources: Sources, name: str, deletes_volumes: bool, is_agreed: bool) -> None:
+    """Stop and remove the project in this directory, and keep its data.
+
+    Afterwards, either `raftyard up` or `docker compose up -d` continues with that data.
+    """
+    engine = find_local_engine(client)
+    try:
+        stack = client.ask("GET", f"stacks/{name}")
+    except NotFound:
+        if deletes_volumes:
+            advice = "find them with `raftyard volume list`, and delete them with `raftyard volume remove`"
+            raise Failed(f"there is no stack {name}, so its volumes are unknown\n  {advice}") from None
+        if engine is not None:
+            leave_placeholders(engine, name, {})
+        click.echo(f"there is no stack {name}; nothing to remove")
+        return
+    volumes = _list_volumes(client, stack, is_required=deletes_volumes)
+    if deletes_volumes:
+        _remove_with_volumes(client, engine, stack, volumes, is_agreed=is_agreed)
+        return
+    remove_stack(client, engine, stack, hands_over=True)
+    containers = engine.list_compose_containers(name) if engine else []
+    placeholders = [container.name for container in containers if container.is_placeholder]
+    click.echo(f"stack {name} removed")
+    for line in _describe_data(stack, volumes, placeholders, engine.host if engine else ServerHost()):
+        click.echo(line)
+
+
+def _list_volumes(client: Client, stack: Answer, *, is_required: bool) -> list[Answer]:
+    services = {service["name"] for service in stack["services"]}
+    try:
+        volumes = client.all("volumes", sizes="false")["results"]
+    except NotPermitted:
+        if is_required:
+            raise
+        return []
+    return [volume for volume in volumes if services.intersection(volume["services"])]
+
+
+def _remove_with_volumes(
+    client: Client, engine: LocalEngine | None, stack: Answer, volumes: Sequence[Answer], *, is_agreed: bool
+) -> None:
+    """As in Compose, directories and external volumes stay, and so do volumes that others use."""
+    services = {service["name"] for service in stack["services"]}
+    external = {mount["source"] for service in stack["services"] for mount in _mounts(service) if mount.get("external")}
+    own = [volume["name"] for volume in volumes if services.issuperset(volume["services"])]
+    named = [name for name in own if not (is_directory(name) or is_anonymous(name) or name in external)]
+    if doomed := [*named, *(f"the anonymous volumes of {name}" for name in _list_anonymous_users(stack))]:
+        require_consent(f"Permanently delete {', '.join(doomed)}?", is_agreed=is_agreed)
+    remove_stack(client, engine, stack)
+    click.echo(f"stack {stack['name']} removed")
+    for volume in client.all("volumes", sizes="false")["results"]:
+        name = volume["name"]
+        if name in named or (is_anonymous(name) and slot_with(name)[0] in services):
+            for node in [copy["nodes"][0] for copy in volume["copies"] if copy["nodes"]]:
+                client.ask("DELETE", f"volumes/{quote(name, safe='')}/nodes/{node}", accept_loss="true")
+                click.echo(f"{name} deleted on {node}")
+
+
+def _describe_data(
+    stack: Answer, volumes: Sequence[Answer], placeholders: Sequence[str], host: ServerHost
+) -> Iterator[str]:
+    """Say what is kept and for how long, and what Compose would not find."""
+    named = [volume for volume in volumes if not is_anonymous(volume["name"])]
+    if named:
+        yield f"kept until you delete them: {', '.join(volume['name'] for volume in named)}"
+    for volume in named:
+        if not host.is_alone and volume["nodes"] and set(volume["nodes"]).isdisjoint(host.nodes):
+            yield f"{volume['name']} is on another host, so Docker Compose would not find its data here"
+        if volume["name"].startswith(f"{stack['name']}_dir-"):
+            yield f"{volume['name']} has replaced a directory of the project, so Docker Compose would not find its data"
+    if placeholders:
+        yield f"anonymous volumes are kept for the next `up` by these stopped containers: {', '.join(placeholders)}"
+    if (users := _list_anonymous_users(stack)) and not (host.is_alone and placeholders):
+        which = "on other hosts, the" if placeholders else "the"
+        yield f"{which} anonymous volumes of {', '.join(users)} will be deleted in 7 days"
+        yield "  to keep them for longer, run `raftyard up`, then `raftyard stop`"
+
+
+def _list_anonymous_users(stack: Answer) -> list[str]:
+    return [
+        service["name"]
+        for service in stack["services"]
+        if service.get("image_has_volumes")
+        or any(mount.get("type", "volume") == "volume" and not mount.get("source") for mount in _mounts(service))
+    ]
+
+
+def _mounts(service: Answer) -> list[Answer]:
+    return list(service["spec"].get("volumes", ()))

@@ -1,0 +1,122 @@
+"""`raftyard stop`, `start` and `restart`, for single services or a whole stack."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import click
+
+from raftyard.api.client import Client
+
+from ..client.declaring import with_client
+from ..client.short_names import find_service
+from ..errors import Failed
+from ..output.printing import Answer
+from ..output.rollout import follow_services, with_wait
+from .options import with_selection
+from .ordering import add_dependencies, find_dependents, run_in_order, wait_until
+from .selection import Selection
+
+MAX_OVERTIME_S = 60.0
+"""How long a replica may take to end beyond its grace period. It first finishes its requests."""
+
+
+@click.command("stop")
+@with_selection()
+@with_client
+def stop(client: Client, selection: Selection) -> None:
+    """Stop services, a stack, or the project in this directory.
+
+    Their settings and data are kept. They stay stopped until they are started, scaled or deployed again.
+    """
+    unconfirmed = stop_services(client, [match.service for match in selection.resolve_services(client)])
+    if unconfirmed:
+        raise still_running(unconfirmed)
+
+
+@click.command("start")
+@with_selection()
+@with_wait
+@with_client
+def start(client: Client, selection: Selection, is_waiting: bool, timeout_s: float) -> None:
+    """Start stopped services, a stack, or the project in this directory.
+
+    Stopped services that they depend on are started first.
+    """
+    services = [match.service for match in selection.resolve_services(client)]
+    for service in services:
+        if not service.get("is_stopped"):
+            name = service["name"]
+            advice = "" if service["spec"].get("replicas", 1) else f", but has no replicas: raftyard scale {name}=1"
+            click.echo(f"{name} is not stopped{advice}")
+    started = _start_services(client, services)
+    if is_waiting:
+        raise click.exceptions.Exit(follow_services(client, started or services, timeout_s))
+
+
+@click.command("restart")
+@with_selection()
+@with_wait
+@with_client
+def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: float) -> None:
+    """Restart services, a stack, or the project in this directory.
+
+    Replicas are replaced as in a rolling update. Stopped services are started.
+    """
+    matches = selection.resolve_services(client)
+    changed = _start_services(client, [match.service for match in matches if match.service.get("is_stopped")])
+    for service, _, is_named in matches:
+        if not service.get("is_stopped") and (is_named or can_restart(service)):
+            changed += client.restart_service(service["name"])
+            click.echo(f"{service['name']} restarts, version {changed[-1]['version']}")
+    if is_waiting and changed:
+        raise click.exceptions.Exit(follow_services(client, changed, timeout_s))
+
+
+def can_restart(service: Answer) -> bool:
+    return bool(service["replicas"]) and service["mode"] != "cron"
+
+
+def stop_services(client: Client, services: Sequence[Answer], *, is_quiet: bool = False) -> list[str]:
+    """Stop each service after those that depend on it. Returns the services whose end could not be confirmed."""
+    specs = {service["name"]: service["spec"] for service in services}
+    unconfirmed = []
+
+    def stop_service(name: str) -> None:
+        def list_tasks() -> list[Answer]:
+            return list(client.all(f"services/{name}/tasks")["results"])
+
+        client.ask("POST", f"services/{name}/stop")
+        timeout_s = specs[name].get("stop_grace_period_s", 0) + MAX_OVERTIME_S
+        wait_until(lambda: all(task.get("is_unknown") for task in list_tasks()), timeout_s)
+        if list_tasks():
+            unconfirmed.append(name)
+        elif not is_quiet:
+            click.echo(f"{name} stopped")
+
+    run_in_order(find_dependents({name: spec.get("depends_on", ()) for name, spec in specs.items()}), stop_service)
+    return sorted(unconfirmed)
+
+
+def still_running(names: Sequence[str]) -> Failed:
+    """Describe services whose hosts have not confirmed their end."""
+    return Failed(
+        f"replicas of {', '.join(names)} may still be running; they end as soon as their hosts respond\n"
+        "  see why with `raftyard status`"
+    )
+
+
+def _start_services(client: Client, services: Sequence[Answer]) -> list[Answer]:
+    """Start what is stopped among these services and their dependencies. The server keeps their order."""
+    known = {service["name"]: service for service in services}
+
+    def read_dependencies(name: str) -> list[str]:
+        known[name] = known.get(name) or find_service(client, name) or {"spec": {}}
+        return list(known[name]["spec"].get("depends_on", ()))
+
+    started = []
+    for name in reversed(add_dependencies(known, read_dependencies)):
+        if known[name].get("is_stopped"):
+            started.append(client.ask("POST", f"services/{name}/start"))
+            click.echo(f"{name} starts")
+    return started

@@ -1,0 +1,86 @@
+"""Warns if a new stack would start empty although the project has data under another name."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Collection
+from contextlib import suppress
+from typing import Any
+
+import click
+
+from raftyard.actors.errors import NotPermitted
+from raftyard.api.client import Client
+
+from ..compose.file import WrongFile
+from ..compose.project_names import find_project_name
+from ..compose.sources import Sources, project_folder, project_name
+from .local_engine import LocalEngine
+from .questions import require_consent
+
+
+def warn_of_other_names(
+    client: Client,
+    engine: LocalEngine | None,
+    sources: Sources,
+    name: str,
+    document: dict[str, Any],
+    *,
+    is_agreed: bool,
+) -> None:
+    """Name the data that a first deployment would leave behind, and ask on a terminal. Raises Failed."""
+    folder = project_folder(sources)
+    containers = [
+        container
+        for container in (engine.list_compose_containers() if engine else ())
+        if container.folder and os.path.realpath(container.folder) == str(folder)
+    ]
+    aliases = {project_name(folder.name), *(container.project for container in containers)}
+    with suppress(WrongFile):
+        aliases.add(find_project_name(sources))
+    data = _find_named_volumes(client, name, document, aliases)
+    for container in containers:
+        if container.anonymous_volumes and container.project != name:
+            data.setdefault(container.project, []).append(f"the anonymous volumes of {container.name}")
+    for project, volumes in data.items():
+        click.echo(
+            f"raftyard: {name} starts with empty volumes, but the project {project} has data in {', '.join(volumes)}\n"
+            f"  to continue with that data, deploy it as {project} instead: raftyard up -p {project}",
+            err=True,
+        )
+    if data and sys.stdin.isatty():
+        require_consent(f"Start {name} with empty volumes?", is_agreed=is_agreed)
+
+
+def _find_named_volumes(
+    client: Client, name: str, document: dict[str, Any], aliases: Collection[str]
+) -> dict[str, list[str]]:
+    """List the counterparts of the stack's missing volumes, by project. Besides the `aliases` of this project, any
+    project counts that has left all of them unused, because its directory may have been renamed."""
+    declared = document.get("volumes")
+    if not declared or not isinstance(declared, dict):
+        return {}
+    try:
+        volumes = client.all("volumes", sizes="false")["results"]
+    except NotPermitted:
+        return {}
+    users = {volume["name"]: volume["services"] for volume in volumes if volume["copies"]}
+    keys = [key for key in declared if _is_derived(document, key) and f"{name}_{key}" not in users]
+    counterparts: dict[str, list[str]] = {}
+    for volume in users:
+        for key in keys:
+            if volume.endswith(f"_{key}"):
+                counterparts.setdefault(volume.removesuffix(f"_{key}"), []).append(volume)
+    return {
+        project: names
+        for project, names in counterparts.items()
+        if project in aliases or (len(names) == len(keys) and not any(users[volume] for volume in names))
+    }
+
+
+def _is_derived(document: dict[str, Any], key: str) -> bool:
+    """Tell whether the name of a volume depends on the name of the stack."""
+    volume = document["volumes"][key] or {}
+    default = f"{document.get('name')}_{key}"
+    return isinstance(volume, dict) and not volume.get("external") and volume.get("name", default) == default

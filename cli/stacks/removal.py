@@ -1,0 +1,116 @@
+"""Removes a stack so that Docker Compose can continue with the project at once."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from raftyard.actors.errors import NotFound
+from raftyard.actors.runtimes.containers.compose_containers import ADOPTS, COMPOSE, OFFER, PLACEHOLDER
+from raftyard.api.calling.http_client import Rejected
+from raftyard.api.client import Client
+
+from ..output.printing import Answer
+from .lifecycle import MAX_OVERTIME_S, still_running, stop_services
+from .local_engine import LocalEngine
+from .ordering import wait_until
+
+MAX_NETWORK_WAIT_S = 15.0
+SlotVolumes = dict[tuple[str, int], dict[str, str]]
+"""The names of anonymous volumes by service and slot, and then by path."""
+
+
+def remove_stack(
+    client: Client, engine: LocalEngine | None, stack: Answer, *, is_quiet: bool = False, hands_over: bool = False
+) -> None:
+    """Stop the services in order, remove them, and wait until their containers and networks are gone. With
+    `hands_over`, placeholders keep their anonymous volumes. Raises Failed."""
+    name = stack["name"]
+    unconfirmed: list[str] = []
+    with suppress(NotFound, Rejected):  # Older servers cannot stop services, but removing them does, too.
+        unconfirmed = stop_services(client, stack["services"], is_quiet=is_quiet)
+    if engine is not None and hands_over:
+        leave_placeholders(engine, name, _list_slot_volumes(engine, stack))
+    client.ask("DELETE", f"stacks/{name}")
+    if engine is not None:
+        if not wait_until(lambda: not list_stack_containers(engine, name), MAX_OVERTIME_S):
+            raise still_running([name])
+        wait_until(lambda: not _has_unused_networks(engine, name), MAX_NETWORK_WAIT_S)
+    if unconfirmed:
+        raise still_running(unconfirmed)
+
+
+def list_stack_containers(engine: LocalEngine, stack: str) -> list[Mapping[str, Any]]:
+    return _select_own(engine, engine.list_containers({"label": [f"raftyard.stack={stack}"]}))
+
+
+def leave_placeholders(engine: LocalEngine, project: str, slots: SlotVolumes) -> None:
+    """Create the containers from which Compose inherits these anonymous volumes. They also replace the containers of an
+    interrupted takeover, which have lost their networks."""
+    containers = engine.list_compose_containers(project)
+    offers = [container for container in containers if container.is_offer and not container.is_placeholder]
+    offered = {(container.service, container.number): container.anonymous_volumes for container in offers}
+    with engine.docker() as docker:
+        for (service, slot), volumes in (slots | offered).items():
+            older = [container for container in containers if (container.service, container.number) == (service, slot)]
+            if not any(container.is_running for container in older):
+                for container in older:
+                    docker.remove_container(container.id)
+                if volumes:
+                    _create_placeholder(docker, project, service, slot, volumes)
+
+
+def _create_placeholder(docker: Any, project: str, service: str, slot: int, volumes: Mapping[str, str]) -> None:
+    from raftyard.actors.runtimes.containers.helper_containers import IMAGE, ensure_image
+
+    labels = {"project": project, "service": service, "container-number": str(slot), "oneoff": "False"}
+    labels["config-hash"] = "outdated"  # So Compose recreates the container.
+    mounts = [
+        {"Type": "volume", "Source": volume, "Target": path, "VolumeOptions": {"NoCopy": True}}
+        for path, volume in volumes.items()
+    ]
+    body = {
+        "Image": IMAGE,
+        "Cmd": ["keeps-volumes-for-the-next-up"],
+        "Labels": {COMPOSE + key: value for key, value in labels.items()} | {PLACEHOLDER: "1"},
+        "HostConfig": {"NetworkMode": "none", "Mounts": mounts},
+    }
+    ensure_image(docker)
+    docker.create_container_from_config(body, f"{project}-{service}-{slot}{OFFER}")
+
+
+def _list_slot_volumes(engine: LocalEngine, stack: Answer) -> SlotVolumes:
+    """List the anonymous volumes of a stack."""
+    services = {service["name"] for service in stack["services"]}
+    with engine.docker() as docker:
+        volumes = _select_own(engine, docker.volumes(filters={"label": "raftyard.slot-volume"})["Volumes"] or [])
+    slots: SlotVolumes = {}
+    # A newer service of the same name wins, and a pointer wins over the volume that it has replaced.
+    for volume in sorted(volumes, key=lambda volume: (int(volume["Labels"]["raftyard.number"]), volume["Name"])):
+        labels = volume["Labels"]
+        if labels["raftyard.service"] in services:
+            slot = labels["raftyard.service"].removeprefix(f"{stack['name']}_"), int(labels["raftyard.slot"])
+            path = posixpath.normpath(labels["raftyard.slot-volume"])
+            slots.setdefault(slot, {})[path] = labels.get(ADOPTS, volume["Name"])
+    return slots
+
+
+def _has_unused_networks(engine: LocalEngine, stack: str) -> bool:
+    """Tell whether the server still has to remove networks. It keeps those that other containers have joined."""
+    with engine.docker() as docker:
+        networks = _select_own(engine, docker.networks(filters={"label": f"raftyard.stack={stack}"}))
+        rows = [row for row in docker.containers(all=True) if "raftyard.connector" not in (row["Labels"] or {})]
+    joined = {name for row in rows for name in (row.get("NetworkSettings") or {}).get("Networks") or ()}
+    return any(network["Name"] not in joined for network in networks)
+
+
+def _select_own(engine: LocalEngine, resources: list[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+    """Select the containers, networks or volumes of cluster 0 of this installation."""
+    return [
+        resource
+        for resource in resources
+        if resource["Labels"].get("raftyard.home") == engine.host.installation
+        and resource["Labels"].get("raftyard.cluster") == engine.host.cluster
+    ]

@@ -1,0 +1,66 @@
+"""Finds the services that `stop`, `start`, `restart`, `logs` and `ps` are meant for."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from raftyard.api.client import Client
+
+from ..client.replica_names import service_and_slot
+from ..client.short_names import find_service, find_stack
+from ..compose.file import WrongFile
+from ..compose.project_names import find_project_name
+from ..compose.sources import Sources
+from ..errors import Invalid
+from ..output.printing import Answer
+
+
+class Selected(NamedTuple):
+    """A service, or its replica in a slot. `is_named`: the user has not just selected its whole stack."""
+
+    service: Answer
+    slot: int | None = None
+    is_named: bool = False
+
+
+class Selection(NamedTuple):
+    """The names of services, replicas or stacks on the command line, and the project if an option names one."""
+
+    names: tuple[str, ...]
+    project: str
+
+    def resolve(self, client: Client) -> list[Selected]:
+        """Look up all names, or without any, the whole project. Unknown services only have a name, because the logs of
+        a removed service remain. Raises Failed and NotFound."""
+        if not self.names:
+            stack = client.ask("GET", f"stacks/{self.project or require_project_name(Sources())}")
+            return [Selected(service) for service in stack["services"]]
+        matches = [match for name in self.names for match in self._resolve_name(client, name)]
+        return list({(match.service["name"], match.slot): match for match in matches}.values())
+
+    def resolve_services(self, client: Client) -> list[Selected]:
+        """Look up the names for a command that needs whole, existing services."""
+        matches = self.resolve(client)
+        for service, slot, _ in matches:
+            if "spec" not in service:
+                service.update(client.service(service["name"]))  # The server's error says what to do.
+            if slot is not None:
+                raise Invalid(f"{service['name']}.{slot} is a single replica; name its service, {service['name']}")
+        return matches
+
+    def _resolve_name(self, client: Client, given: str) -> list[Selected]:
+        if self.project and not given.startswith(f"{self.project}_"):
+            given = f"{self.project}_{given}"
+        name, slot = service_and_slot(client, given)
+        service = find_service(client, name)
+        if service is None and (stack := find_stack(client, given)):
+            return [Selected(member) for member in stack["services"]]
+        return [Selected(service or {"name": name}, slot, is_named=True)]
+
+
+def require_project_name(sources: Sources) -> str:
+    """Return the name of the project. Raises Failed."""
+    try:
+        return find_project_name(sources)
+    except WrongFile as error:
+        raise Invalid(str(error)) from None

@@ -1,0 +1,207 @@
+"""Takes a project over from Docker Compose, and gives it back if the deployment fails."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import signal
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from copy import deepcopy
+from datetime import datetime
+from typing import Any
+
+import click
+
+from raftyard.actors.errors import RaftyardError
+from raftyard.actors.parsing.compose.text import active_services
+from raftyard.actors.problems.words import counted
+from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
+from raftyard.api.client import Client
+
+from ..client.short_names import find_stack
+from ..compose.loader import reference_loader
+from ..compose.sources import Sources, compose_files, project_folder, readable
+from ..errors import Failed
+from ..output.health import described
+from ..output.printing import Answer
+from ..stop_signals import signals_raise
+from .compose_project import ComposeProject
+from .host_ties import tie_service
+from .local_engine import LocalEngine
+from .questions import require_consent
+from .removal import list_stack_containers, remove_stack
+
+_UNCHANGED = "the containers of Docker Compose were not touched"
+
+
+class Takeover:
+    """The move of one project. `containers` is empty if Compose has nothing that the deployment would replace."""
+
+    def __init__(
+        self, client: Client, engine: LocalEngine, sources: Sources, name: str, document: dict[str, Any]
+    ) -> None:
+        self._client, self._engine = client, engine
+        self._sources, self._name, self._document = sources, name, document
+        self._services = active_services(document)
+        containers = [container for container in engine.list_compose_containers(name) if not container.is_placeholder]
+        self._running = [container for container in containers if container.is_running]
+        self._stack = find_stack(client, name) if containers else None
+        if self._running:
+            self._check_running_containers()
+        else:
+            # A deployed service has newer data than a stopped container, unless its takeover was interrupted.
+            deployed = [service["name"] for service in self._stack["services"]] if self._stack else []
+            containers = [
+                container
+                for container in containers
+                if (container.is_offer or f"{name}_{container.service}" not in deployed)
+                and not self._is_from_elsewhere(container)
+            ]
+        self.containers = [container for container in containers if container.service in self._services]
+
+    def pin_to_this_host(self) -> dict[str, Any]:
+        """Return a document whose services start where their anonymous volumes are, which the cluster cannot know."""
+        document = deepcopy(self._document)
+        names = {container.service for container in self.containers if container.anonymous_volumes}
+        for name in () if self._engine.host.is_alone else names:
+            tie_service(document["services"][name], self._engine.host.nodes)
+        return document
+
+    def prepare(self, plan: Answer, *, is_agreed: bool) -> None:
+        """Do all that is possible while Compose still serves: check the plan, ask, and pull. Raises Failed."""
+        if not self._running:
+            return
+        obstacles = [line for note in plan.get("notes", ()) if note["severity"] == "error" for line in described(note)]
+        if self._stack is None:
+            waiting = [service for service in plan.get("services", ()) if service["waits"] and "waiting" in service]
+            obstacles += [f"{service['name']}: {service.get('reason', '')}" for service in waiting]
+        if obstacles:
+            raise Failed("\n  ".join((f"{self._name} would not start, so {_UNCHANGED}:", *obstacles)))
+        _echo(f"Docker Compose is running {self._name} in {counted(len(self._running), 'container')}")
+        require_consent("Stop these containers, and continue with their data?", is_agreed=is_agreed)
+        self._pull_missing_images()
+
+    @contextmanager
+    def replace_compose(self) -> Iterator[None]:
+        """Stop Compose for the deployment in this block. Any failure, also Ctrl-C, starts its containers again."""
+        project = ComposeProject(self._engine, self._name, self.containers)
+        with signals_raise(), _ignore_hangup():
+            try:
+                if self._running:
+                    self._remove_stack()  # It was deployed beside Compose, and has started without its data.
+                    _echo("stopping the containers of Docker Compose")
+                project.release()
+                yield
+                self._check_exits()
+            except BaseException:
+                self._give_back(project)
+                raise
+            project.remove()
+        for service, path, volume in project.list_unadopted_volumes():
+            _echo(f"{service} does not use the data that it had in {path}; it remains in the Docker volume {volume}")
+        _echo(f"took {self._name} over from Docker Compose; to go back, run `raftyard down` and `docker compose up -d`")
+
+    def _check_exits(self) -> None:
+        """Without a restart policy, an exit does not fail a deployment. But these services ran under Compose."""
+        names = {f"{self._name}_{container.service}" for container in self._running}
+        for service in self._client.ask("GET", f"stacks/{self._name}")["services"]:
+            if service["name"] in names and service["given_up"]:
+                raise Failed(f"{service['name']} ran under Docker Compose, but has exited here")
+
+    def _give_back(self, project: ComposeProject) -> None:
+        if self._stack is not None and not self._running:
+            return  # The stack was serving before, and the next `up` continues from here.
+        _echo(f"the takeover has failed; returning {self._name} to Docker Compose")
+        try:
+            self._remove_stack()
+            project.restore()
+        except (Failed, RaftyardError) as error:
+            _echo(f"that has failed, too: {error}")
+            _echo(f"no data was deleted; run `raftyard down -p {self._name}`, then `docker compose up -d`")
+            return
+        if self._running:
+            _echo("the containers of Docker Compose are running again")
+
+    def _remove_stack(self) -> None:
+        if stack := find_stack(self._client, self._name):
+            remove_stack(self._client, self._engine, stack, is_quiet=True)
+
+    def _check_running_containers(self) -> None:
+        """Refuse to replace containers that are not what the user is about to deploy."""
+        name, running = self._name, self._running
+        if folder := next((container.folder for container in running if self._is_from_elsewhere(container)), ""):
+            raise Failed(
+                f"Docker Compose is running another project called {name}, from {folder}\n"
+                "  run `raftyard up` there to take it over, or give this stack another name with -p NAME"
+            )
+        if self._stack is not None and self._was_stack_first(self._stack):
+            raise Failed(
+                f"Docker Compose was started beside the stack {name}, so their data may differ\n"
+                f"  to keep the stack, run: docker rm -f {_names_of(running)}\n"
+                f"  to continue with the data of Compose, run `raftyard down -p {name}`; then repeat this command"
+            )
+        files = running[-1].files
+        known = [os.path.realpath(file) for file in compose_files(self._sources)]
+        is_forgotten = any(os.path.isfile(file) and os.path.realpath(file) not in known for file in files)
+        if is_forgotten and not self._sources.files:
+            options = shlex.join([word for file in files for word in ("-f", file)])
+            raise Failed(f"Docker Compose is running {name} from other files\n  repeat the command with: {options}")
+        if others := [container for container in running if container.service not in self._services]:
+            services = ", ".join(dict.fromkeys(container.service for container in others))
+            raise Failed(
+                f"Docker Compose is also running {services}, which this deployment does not include\n"
+                f"  deploy all running services, with their --profile, or first run: docker stop {_names_of(others)}"
+            )
+
+    def _is_from_elsewhere(self, container: ComposeContainer) -> bool:
+        """A directory that no longer exists has probably been renamed."""
+        return os.path.isdir(container.folder) and not os.path.samefile(container.folder, project_folder(self._sources))
+
+    def _was_stack_first(self, stack: Answer) -> bool:
+        """Tell whether the stack may have newer data, because it ran before Compose's containers were started."""
+        replicas = list_stack_containers(self._engine, self._name)
+        if not replicas:
+            return any(service.get("is_stopped") or service["running"] for service in stack["services"])
+        with self._engine.docker() as docker:
+            started = min(docker.inspect_container(container.id)["State"]["StartedAt"] for container in self._running)
+        return any(row["Created"] < int(datetime.fromisoformat(started).timestamp()) for row in replicas)
+
+    def _pull_missing_images(self) -> None:
+        """Pull with Compose, which has the user's logins."""
+        services = self._services
+        missing = [name for name in services if (image := services[name].get("image")) and not self._has_image(image)]
+        command = reference_loader()
+        if not missing or command is None:
+            return
+        environment = self._sources.environment() | {"DOCKER_HOST": self._engine.url}
+        with readable(self._sources) as sources:
+            words = [*command, *sources.options(self._name), "pull", *missing]
+            subprocess.run(words, env=environment, stdout=2, check=False)
+        if failed := [services[name]["image"] for name in missing if not self._has_image(services[name]["image"])]:
+            raise Failed(f"{', '.join(failed)} cannot be pulled, so {_UNCHANGED}\n  check the name, or `docker login`")
+
+    def _has_image(self, image: str) -> bool:
+        with suppress(Failed), self._engine.docker() as docker:
+            return bool(docker.inspect_image(image))
+        return False
+
+
+def _names_of(containers: Sequence[ComposeContainer]) -> str:
+    return " ".join(container.name for container in containers)
+
+
+@contextmanager
+def _ignore_hangup() -> Iterator[None]:
+    """Continue if the SSH connection is lost, so that the project does not stay stopped."""
+    before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGHUP, before)
+
+
+def _echo(text: str) -> None:
+    with suppress(OSError):  # The terminal may be gone.
+        click.echo(f"raftyard: {text}", err=True)

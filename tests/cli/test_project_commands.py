@@ -1,0 +1,151 @@
+"""The commands that users of Docker Compose type in a project's directory, with simulated replicas."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
+from raftyard.api import Client, create_server
+from raftyard.cli import main
+from raftyard.cli.compose.loader import reference_loader
+from raftyard.cli.compose.project_names import find_project_name
+from raftyard.cli.compose.sources import Sources
+from raftyard.server.rest_to_actors import ActorClusters
+
+pytestmark = pytest.mark.slow
+
+SHOP = """
+name: shop
+services:
+  web: {image: nginx, depends_on: [db], deploy: {replicas: 2}}
+  db: {image: redis}
+  tool: {image: busybox, profiles: [tools]}
+"""
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[Client]:
+    with Live() as system:
+        rest = create_server(ActorClusters(system))
+        start_orchestrator(system, OrchestratorSettings(nodes=1))
+        rest.start()
+        yield Client(f"http://localhost:{rest.open(0)}")
+        rest.stop()
+
+
+@pytest.fixture
+def client(server: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Client]:
+    (tmp_path / "compose.yaml").write_text(SHOP)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RAFTYARD_API", server.url)
+    run("up -d --no-wait")
+    yield server
+    for name in replicas(server):
+        server.delete(name)
+
+
+def run(command: str, code: int = 0) -> str:
+    result = CliRunner().invoke(main, shlex.split(command), catch_exceptions=False)
+    assert result.exit_code == code, result.output
+    return result.output
+
+
+def replicas(client: Client) -> dict[str, int]:
+    return {service["name"]: service["replicas"] for service in client.services()}
+
+
+def test_a_project_stops_and_starts_in_the_order_of_its_dependencies(client: Client) -> None:
+    run("scale web=3")
+    assert run("stop") == "shop_web stopped\nshop_db stopped\n"
+    assert run("ps -q") == ""
+    assert run("start web") == "shop_db starts\nshop_web starts\n"
+    assert replicas(client) == {"shop_web": 3, "shop_db": 1}
+    run("stop db")
+    assert run("restart") == "shop_db starts\nshop_web restarts, version 3\n"
+
+
+def test_down_needs_only_the_name_and_can_be_repeated(client: Client) -> None:
+    Path("compose.yaml").write_text("name: shop\nservices: {web: {image: '${GONE:?}', ports: !reset []}}")
+    assert "stack shop removed" in run("down")
+    assert "nothing to remove" in run("down")
+    assert replicas(client) == {}
+
+
+def test_an_exact_name_wins_over_a_short_one(client: Client) -> None:
+    run("service create web --image nginx")
+    run("scale web=5 db=0")
+    assert replicas(client) == {"shop_web": 2, "shop_db": 0, "web": 5}
+    assert "service shop_db" in run("service inspect db")
+    assert run("-p shop stop web") == "shop_web stopped\n"
+
+
+def test_nothing_stops_if_one_name_is_wrong(client: Client) -> None:
+    assert "wbe" in run("stop db wbe", 4)
+    assert "single replica" in run("stop web.1", 2)
+    assert replicas(client) == {"shop_web": 2, "shop_db": 1}
+
+
+def test_ps_shows_the_project_in_its_directory_and_everything_elsewhere(client: Client, monkeypatch) -> None:
+    def list_stacks(command: str) -> set[str]:
+        return {task["service"].split("_")[0] for task in json.loads(run(f"{command} --json"))["results"]}
+
+    run("--project-name=test -f compose.yaml up")
+    assert (list_stacks("ps"), list_stacks("ps --all")) == ({"shop"}, {"shop", "test"})
+    monkeypatch.chdir("/")
+    assert (list_stacks("ps"), list_stacks("ps test")) == ({"shop", "test"}, {"test"})
+    assert "no compose.yaml" in run("stop", 2)
+
+
+def test_up_changes_only_the_named_services(client: Client) -> None:
+    def read_versions() -> list[int]:
+        return [client.service(name)["version"] for name in ("shop_web", "shop_db")]
+
+    run("up --no-wait --force-recreate web")
+    assert read_versions() == [2, 1]
+    Path("compose.yaml").write_text(SHOP.replace("nginx", "nginx:2").replace("redis", "redis:2"))
+    run("up --no-wait --no-deps web")
+    assert read_versions() == [3, 1]
+    run("up --no-wait --remove-orphans web")
+    assert read_versions() == [3, 2]
+    assert "there is no service wbe" in run("up wbe", 2)
+    assert "expected SERVICE=N" in run("up --scale web", 2)
+
+
+def test_run_says_how_to_use_a_service_whose_profile_is_off(client: Client) -> None:
+    run(run("run --rm tool env", 4).rpartition("run: raftyard ")[2])
+    assert replicas(client) == {"shop_web": 2, "shop_db": 1, "shop_tool": 0}
+    run("run --rm tool env")
+
+
+NAMELESS = "services: {web: {image: nginx}}\n"
+
+
+@pytest.mark.skipif(reference_loader() is None, reason="needs Docker Compose")
+@pytest.mark.parametrize(
+    ("files", "here", "sources"),
+    [
+        ({}, "My Shop.2/sub", Sources()),
+        ({}, "current", Sources()),
+        ({"sub/other.yml": NAMELESS}, "current", Sources(files=("sub/other.yml",))),
+        ({"compose.yaml": SHOP, ".env": "COMPOSE_PROJECT_NAME=live"}, "current", Sources()),
+        ({"compose.yaml": SHOP, "compose.override.yaml": "name: a-${STAGE}", ".env": "STAGE=b"}, "current", Sources()),
+        ({"sub/compose.yaml": SHOP}, "current", Sources(project_directory="sub")),
+        ({"x.yml": SHOP, "x.env": "COMPOSE_FILE=x.yml"}, "current", Sources(env_files=("x.env",))),
+    ],
+)
+def test_a_project_has_the_name_that_compose_gives_it(files, here, sources, tmp_path: Path, monkeypatch) -> None:
+    (tmp_path / "My Shop.2/sub").mkdir(parents=True)
+    (tmp_path / "current").symlink_to("My Shop.2")
+    for name, text in ({"compose.yaml": NAMELESS} | files).items():
+        (tmp_path / "current" / name).write_text(text)
+    monkeypatch.chdir(tmp_path / here)
+    monkeypatch.setenv("PWD", str(tmp_path / here))
+    config = subprocess.check_output([*reference_loader(), *sources.file_options(), "config", "--format", "json"])
+    assert find_project_name(sources) == json.loads(config)["name"]

@@ -1,0 +1,153 @@
+"""`raftyard up` takes a project over from the real Docker Compose, and `raftyard down` gives it back."""
+
+from __future__ import annotations
+
+import re
+import signal
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from campaign_slices import only_in_full
+from conftest import Raftyard
+from moving_project import MovingProject
+
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(600)]
+
+COMPOSE = """
+services:
+  db:
+    image: redis:7
+    command: redis-server --appendonly yes
+    container_name: notes-db
+    restart: always
+  app:
+    image: busybox:1
+    command: sleep 600
+    stop_signal: SIGKILL
+    depends_on: [db]
+  tool: {image: busybox:1, command: sleep 600, stop_signal: SIGKILL, profiles: [tools]}
+"""
+COUNT = "docker exec notes-db redis-cli incr visits"
+
+
+@pytest.fixture
+def notes(raftyard: Raftyard, tmp_path: Path) -> Iterator[MovingProject]:
+    with closing(MovingProject(tmp_path / "notes", raftyard.environment)) as project:
+        project.write(COMPOSE)
+        yield project
+
+
+def test_a_failed_takeover_starts_the_same_containers_again(notes: MovingProject) -> None:
+    notes.run("docker compose up -d")
+    before = notes.compose_containers()
+    assert notes.run(COUNT) == "1"
+    notes.write(COMPOSE.replace("sleep 600", "'false'", 1))
+
+    assert "running again" in notes.run("raftyard up --yes", code=1)
+
+    assert notes.compose_containers() == before
+    assert notes.run(COUNT) == "2"
+    notes.run("docker compose exec app ping -c 1 db")
+
+
+@only_in_full
+@pytest.mark.parametrize("commands", [["raftyard up"], ["raftyard down", "docker compose up -d"]], ids=["on", "back"])
+def test_an_interrupted_takeover_is_undone_and_a_killed_one_can_be_ended(notes: MovingProject, commands) -> None:
+    notes.run("docker compose up -d")
+    before = notes.compose_containers()
+    assert notes.run(COUNT) == "1"
+    for number in (signal.SIGINT, signal.SIGKILL):
+        assert notes.compose_containers() == before
+        with notes.start("raftyard up --yes") as up:
+            assert any("deployed" in line for line in up.stdout)
+            up.send_signal(number)
+            up.communicate()
+    for command in commands:
+        notes.run(command)
+    assert notes.run(COUNT) == "2"
+    assert "handover" not in str(notes.compose_containers())
+
+
+@only_in_full
+def test_refusals_leave_compose_running_and_their_advice_helps(notes: MovingProject, tmp_path: Path) -> None:
+    notes.write("services: {app: {environment: {MODE: live}}}", "live.yaml")
+    notes.run("docker compose -f compose.yaml -f live.yaml --profile tools up -d")
+    assert notes.run(COUNT) == "1"
+    namesake = MovingProject(tmp_path / "other", notes.environment)
+    namesake.write(COMPOSE)
+    assert "another project called notes" in namesake.run("raftyard up -p notes --yes", code=1)
+    up = "raftyard up " + notes.run("raftyard up --yes", code=1).rpartition("with: ")[2]
+    notes.run(notes.run(f"{up} --yes", code=1).rpartition("run: ")[2])
+    before = notes.compose_containers()
+    assert "--yes" in notes.run(up, code=1)
+    for mistake, message in (
+        ("image: 127.0.0.1:1/missing", "cannot be pulled"),
+        ("deploy: {placement: {constraints: [node.labels.zone == moon]}}", "would not start"),
+    ):
+        notes.write(f"services: {{app: {{{mistake}}}}}", "mistake.yaml")
+        assert message in notes.run(f"{up} -f mistake.yaml --yes", code=1)
+    assert notes.compose_containers() == before
+
+    notes.run(f"{up} --yes")
+    assert notes.run(COUNT) == "2"
+
+
+@only_in_full
+def test_anonymous_data_follows_the_project_through_every_command(notes: MovingProject) -> None:
+    steps = (
+        ["raftyard up"],
+        ["raftyard down", "docker compose up -d"],
+        ["docker compose stop", "raftyard up"],
+        ["docker volume prune -f", "raftyard restart --wait"],
+        ["raftyard stop", "raftyard start app --wait"],
+        ["raftyard down", "raftyard stack deploy notes --wait"],
+    )
+    for count, commands in enumerate(steps, 1):
+        for command in commands:
+            notes.run(command)
+        assert notes.run(COUNT) == str(count)
+    assert notes.compose_containers() == []
+
+
+@only_in_full
+def test_a_stack_that_was_deployed_beside_compose_gets_its_data(notes: MovingProject) -> None:
+    notes.run("docker compose up -d")
+    assert notes.run(COUNT) == "1"
+    notes.run("raftyard stack deploy notes --wait")
+    notes.run("raftyard up --yes")
+    assert notes.run(COUNT) == "2"
+    notes.run("docker volume prune -f")
+    notes.run("raftyard restart db --wait")
+    assert notes.run(COUNT) == "3"
+
+
+@only_in_full
+def test_compose_that_was_started_by_habit_does_not_replace_the_data(notes: MovingProject) -> None:
+    notes.write("services: {db: {image: 'redis:7', network_mode: none}}")
+    notes.run("raftyard stack deploy notes --wait")
+    notes.run("raftyard exec db redis-cli incr visits")
+    notes.run("docker compose up -d")
+    notes.run(re.search("docker rm .*", notes.run("raftyard up --yes", code=1))[0])
+    notes.run("raftyard up")
+    assert notes.run("raftyard exec db redis-cli incr visits") == "2"
+
+
+@only_in_full
+def test_data_under_another_name_is_mentioned_and_only_deleted_on_request(notes: MovingProject) -> None:
+    before = set(notes.run("docker volume ls -q").split())
+    notes.write(COMPOSE.replace("restart: always", "volumes: [db:/data, /cache]") + "volumes: {db: }")
+    notes.run("docker compose up -d")
+    assert notes.run(COUNT) == "1"
+    notes.run("docker compose stop")
+    warning = notes.run("raftyard up -p renamed")
+    assert "has data in notes_db, the anonymous volumes of notes-db" in warning
+    notes.run("raftyard down -p renamed --volumes --yes")
+    notes.run(re.search("raftyard up -p .*", warning)[0])
+    assert "notes_db.1 | " in notes.run("raftyard logs")
+
+    assert "Permanently delete notes_db" in notes.run("raftyard down --volumes", code=1)
+    assert notes.run(COUNT) == "2"
+    notes.run("raftyard down --volumes --yes")
+    assert set(notes.run("docker volume ls -q").split()) <= before
