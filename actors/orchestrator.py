@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from .cluster import Cluster, ClusterSettings
 from .errors import (
@@ -29,6 +30,7 @@ from .frontdoor.clusters.nested_first_nodes import is_founding
 from .frontdoor.clusters.ports import ClusterPorts
 from .frontdoor.clusters.settings import OrchestratorSettings, find_homes, first_cluster, new_home
 from .frontdoor.history.recorder import forward_events
+from .host.data_lock import DataLock
 from .host.home import Home
 from .host.host import DestroyData, Host
 from .messages import (
@@ -75,6 +77,9 @@ def start_orchestrator(
     `homes` is the result of `find_homes`, for callers that need to inspect it first.
     """
     settings = settings or OrchestratorSettings()
+    if (folder := settings.folder) is not None and folder is not settings.data:
+        system.spawn(DataLock, "data-lock", folder)
+        settings = replace(settings, data=folder)
     homes = homes or find_homes(settings)
     shared = settings.engines, settings.proxy, settings.node_engines, settings.websites, settings.sender
     if settings.keeps_history:
@@ -331,7 +336,7 @@ class Orchestrator(Actor):
 
     def _fail(self, spec: ClusterSpec, reason: str) -> None:
         """A cluster cannot start. Report this without affecting the others."""
-        cluster, data = spec.cluster, self._settings.data
+        cluster, data = spec.cluster, self._settings.folder
         self._homes[cluster] = Home.failed(spec, None if data is None else data.cluster(cluster), reason)
         self._ports.close(list(spec.nodes))
         self.context.log.error("cluster not started cluster=%s reason=%s", cluster, reason)
@@ -339,7 +344,7 @@ class Orchestrator(Actor):
 
     def _is_kept(self, cluster: str) -> bool:
         """Whether the data directory contains files of a cluster, readable or not."""
-        return self._settings.data is not None and self._settings.data.cluster(cluster).exists()
+        return self._settings.folder is not None and self._settings.folder.cluster(cluster).exists()
 
     def destroy(self, home: Home) -> None:
         """Delete the data of a cluster, and report what cannot be deleted."""

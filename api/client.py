@@ -11,7 +11,6 @@ request or does not answer.
 
 from __future__ import annotations
 
-import time
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
@@ -215,7 +214,7 @@ class Client(HttpClient):
         if within is None or not changed:
             return changed
         reader = RolloutReader(self, versions_in(changed))
-        [rollout] = deque(poll_rollout(reader.read, time.monotonic, time.sleep, _seconds(within)), maxlen=1)
+        [rollout] = deque(poll_rollout(reader.read, self._now_s, self._sleep, _seconds(within)), maxlen=1)
         if rollout["state"] == "failed":
             raise rollout_error(rollout)
         if rollout["state"] != "succeeded":
@@ -225,11 +224,11 @@ class Client(HttpClient):
     def _wait_for(self, verb: str, within: Within, is_done: Callable[[], bool]) -> None:
         if within is None:
             return
-        end = time.monotonic() + _seconds(within)
+        end = self._now_s() + _seconds(within)
         while not is_done():
-            if time.monotonic() >= end:
+            if self._now_s() >= end:
                 raise TimedOut(f"{verb}: not done within {_seconds(within):g} s", hint="it continues")
-            time.sleep(POLL_S)
+            self._sleep(POLL_S)
 
 
 def _listed(names: str | Iterable[str]) -> list[str]:

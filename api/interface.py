@@ -1,6 +1,6 @@
 """What HTTP needs from the actors: a Protocol to implement, and its arguments. Its errors are in errors.py.
 
-The api package does not import any actor. `raftyard.cli` connects the two: it implements `Clusters` with the actors
+The api package does not import any actor. `raftyard.server` connects the two: it implements `Clusters` with the actors
 and passes it to `create_app`. Every method may be called from several threads at once, and blocks until it has the
 answer. An answer is a plain dict that can be written as JSON, as declared in schemas.py; an error is a `Problem`.
 Arguments have already been validated: bodies have the right type, a port is an int, and an address is canonical

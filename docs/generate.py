@@ -197,7 +197,7 @@ def field_rows(document: Json, meanings: dict[str, str]) -> list[Row]:
     rows = []
     for path, schema, is_required in _fields(spec, "", document, set()):
         name = f"`{path}` †" if path in TEMPLATE else f"`{path}`"
-        default = "required" if is_required else _default(schema.get("default"))
+        default = "required" if is_required else _default(schema.get("x-default"))
         cells = (name, "0 or 2" if path == "standbys" else _type(schema, document), default, meanings.get(path, ""))
         rows.append(Row(re.split(r"\W", path)[0], cells))
     return rows

@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from raftyard.actors.system import Actor, Live, Promise, Restart, System, Terminated, Virtual
+from raftyard.actors import Actor, Live, Promise, Restart, System, Terminated, Virtual
 
 
 class Order(msgspec.Struct, frozen=True, kw_only=True):

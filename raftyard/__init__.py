@@ -1,12 +1,20 @@
-"""Raftyard, a container orchestrator built as an actor system. To embed it in a program, see `raftyard.actors`."""
+"""Raftyard, a container orchestrator built as an actor system. To embed it in a program, see `raftyard.Yard`."""
 
+import importlib
 import typing
 
+__all__ = ["CannotStart", "Yard"]
+
 if typing.TYPE_CHECKING:
+    from .embedded.yard import Yard
+    from .server.errors import CannotStart
+
     __version__: str
 else:
 
-    def __getattr__(name):  # reading the installed version takes milliseconds, which most programs need not spend
+    def __getattr__(name):  # loading these takes time, which most commands need not spend
+        if module := {"CannotStart": ".server.errors", "Yard": ".embedded.yard"}.get(name):
+            return getattr(importlib.import_module(module, __name__), name)
         if name != "__version__":
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         from importlib.metadata import version

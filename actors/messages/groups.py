@@ -87,3 +87,5 @@ class GroupStatus(Message, frozen=True, kw_only=True, gc=False):
     term: int = 0
     lacks_data: bool = False
     """Whether it waits to be added to a group that others have founded, because it is new or has lost its data."""
+    version: int = 1
+    """The version of the state machine that the members have agreed on."""

@@ -69,6 +69,8 @@ class GroupHosts:
         self.me = next(iter(home.nodes))
         self.names = names
         self.transport = transport
+        self.version = 1
+        """The version of the state machine that the members have agreed on."""
         self._front = front
         self._home = home
         self._claims = claims
@@ -180,6 +182,7 @@ class GroupHosts:
             leader=None if claim is None else claim.node,
             term=0 if claim is None else claim.term,
             lacks_data=self._lacks_data,
+            version=self.version,
         )
         self._front.context.send(question.reply_to, answer)
 

@@ -9,15 +9,17 @@ Its actors are in group.py and machine_member.py.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+import logging
+import os
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Self
 
-from ..errors import Conflict, InvalidRequest, NoLeader, QueueFull, TimedOut, Unavailable
+from ..errors import Conflict, InvalidRequest, NoLeader, PortInUse, TimedOut, Unavailable
 from ..host.home import Home
 from ..member.member import Observer
-from ..member.state_machine import MOST_MEMBERS, ReplicatedMachine, answered, change_members, check_maker
+from ..member.state_machine import MOST_MEMBERS, ReplicatedMachine, change_members, check_maker
 from ..messages import (
     ClusterSpec,
     CutLink,
@@ -34,10 +36,8 @@ from ..storage.base import MEND_MEMBER, StorageBroken
 from ..storage.folder import DataFolder, FolderInUse, new_life
 from ..storage.simulated import DiskFaults
 from ..system import (
-    ActorCrashed,
     ActorError,
     AskTimeout,
-    MailboxFull,
     NameTaken,
     NoSuchActor,
     System,
@@ -47,29 +47,20 @@ from ..system import (
 from ..transport import Transport, connect, split
 from ..units import ns_from_s, s_from_ns
 from .change_reports import Change, ChangeReports
-from .group import ApplyCommand, ControlLink, Group, ReadState, WhoFailed, WhoLeads
+from .group import ControlLink, Group, WhoFailed
+from .group_calls import SLACK_S, GroupCalls, check_timeout, leases_actor
+from .group_door import ApplyCommand, ReadState
 from .group_end import end_actors
 from .group_hosts import MemberLocations, PeerLost
 from .group_members import AwaitRemoval, ReplaceMember
 from .machine_member import SaveState, ShowState
 
+FOR_WORKERS = "to share a group between workers, run it in a process of its own, and give them a ReplicatedClient"
 COMPARISONS = 20
 """The interval at which members are asked for their states until all have applied the same number of commands."""
-SLACK_S = 1.0
-"""The group itself reports timeouts and knows the reasons, so `ask` waits slightly longer."""
 
 
-def leases_actor(group: str) -> str:
-    """The actor that renews the leases of this process, beside that of the group."""
-    return f"{group}/leases"
-
-
-def _check_timeout(timeout_s: float) -> None:
-    if not timeout_s >= 0:  # also NaN
-        raise InvalidRequest(f"a timeout of {timeout_s:g} s is not possible", hint="use 0 s or more")
-
-
-class Replicated:
+class Replicated(GroupCalls):
     """A state machine of which several members keep identical copies, in one process or in several.
 
         class Counter:
@@ -105,7 +96,7 @@ class Replicated:
 
     By default, all `members` run in this process. With `me`, each runs in a process of its own, on one or several
     machines: `me` is the address of this process (HOST:PORT), `peers` are those of the others, and all have the same
-    `secret`. See docs/state-machines.md.
+    `secret`. Behind NAT, `listen` is the address to listen on instead of `me`. See docs/state-machines.md.
 
     `on_change` is called with each Change that takes effect in this process, once and in the order of the log, on a
     thread of its own, so it may be slow. When the program restarts, changes after the last stored snapshot are
@@ -133,6 +124,7 @@ class Replicated:
         me: str | None = None,
         peers: Sequence[str] = (),
         secret: str = "",
+        listen: str | None = None,
         on_change: Callable[[Change], object] | None = None,
     ) -> None:
         if isinstance(peers, str):
@@ -146,13 +138,17 @@ class Replicated:
             raise InvalidRequest("members in several processes need real time", hint="use Live()")
         if me is None and (peers or secret):
             raise InvalidRequest("`peers` and `secret` need `me`, the address of this process")
+        if me is None and listen is not None:
+            raise InvalidRequest("`listen` needs `me`, the address at which other processes reach this one")
+        if me is None and data is None and os.environ.get("SERVER_SOFTWARE", "").startswith("gunicorn"):
+            logging.getLogger("raftyard").warning("each worker of gunicorn has its own %s; %s", name, FOR_WORKERS)
         check_maker(machine)
         self.machine = machine
         self.system = system
         self.name = name
         self.actor = cluster_actor(name)
         """The actor that receives ApplyCommand and ReadState from other actors."""
-        self._names = names
+        self._names, self._own_member = names, me
         self.here = names if me is None else (me,)
         """The members that run in this process."""
         self._transport: Transport | None = None
@@ -170,7 +166,7 @@ class Replicated:
                     hint=f'to let it join again, delete {data} and call add("{me}") in another process',
                 )
             if me is not None:
-                self._transport = self._connect(me, secret)
+                self._transport = self._connect(me, secret, listen)
             if on_change is not None:
                 self._changes = ChangeReports(name, on_change, has_thread=not isinstance(system, Virtual))
             policies = raft or RaftConfig(), link or LinkPolicy()
@@ -180,6 +176,9 @@ class Replicated:
             self._end_reports(0.0)
             self._disconnect()
             self._unlock()
+            if isinstance(error, PortInUse):
+                hint = f"give each member its own address; {FOR_WORKERS}"
+                raise PortInUse(error.host, error.port, hint=hint) from None
             if isinstance(error, NameTaken):
                 hint = "close the other group, or choose another name"
                 raise Conflict(f"the name {name} is already in use", hint=hint) from None
@@ -190,13 +189,14 @@ class Replicated:
         """The names of all members, as far as this process knows."""
         return (self._kept.members if self._kept is not None else ()) or self._names
 
-    def _connect(self, me: str, secret: str) -> Transport:
+    def _connect(self, me: str, secret: str, listen: str | None) -> Transport:
         """Connects to the processes of the other members, so that messages can be sent to their actors."""
         system, actor = self.system, self.actor
         transport = connect(
             me,
             tuple(member for member in self.members if member != me),
             secret,
+            listen=listen,
             places=MemberLocations(self.name, me),
             deliver=system.send,
             disconnected=lambda peer: system.send(actor, PeerLost(member=peer)),
@@ -229,11 +229,12 @@ class Replicated:
             home = Home.found(folder) if folder.exists() else Home(spec, folder, id=id)
         except FolderInUse as error:
             raise Conflict(
-                f"the data folder cannot be used: {error}",
-                hint="open each folder in one process only, and stop the other one first: the data is in this folder",
+                f"the data folder cannot be used: {error.reason}",
+                hint=f"open each folder in one process only, and stop the other one first; {FOR_WORKERS}",
             ) from error
         except StorageBroken as error:
-            raise Conflict(f"the data folder cannot be used: {error}", hint="use another folder") from error
+            reason = error.reason if "--ephemeral" in str(error) else error
+            raise Conflict(f"the data folder cannot be used: {reason}", hint="use another folder") from error
         there = ", ".join(home.nodes)
         if home.id and there != me:
             raise Conflict(
@@ -287,76 +288,7 @@ class Replicated:
         if self._folder is not None:
             self._folder.unlock()
 
-    # -- commands and reads
-
-    def call(self, command: Any, timeout_s: float = 5.0, *, version: int = 1) -> Any:
-        """Apply a command once on every member, and return the result.
-
-        If members run in several processes, which are upgraded one by one, the command waits until all have this
-        `version` of the state machine.
-
-        Raises MachineRaised (raised by `apply`), NoLeader and QueueFull (the command was not accepted), Conflict (the
-        same, because of its `version`), TimedOut (it may have been applied; with a `session`, you can find out), and
-        InvalidRequest.
-        """
-        return self._ask(ApplyCommand.of(command, timeout_s, version=version))
-
-    async def call_async(self, command: Any, timeout_s: float = 5.0, *, version: int = 1) -> Any:
-        """Like `call`, for asyncio."""
-        return await self._ask_async(ApplyCommand.of(command, timeout_s, version=version))
-
-    def read(self, query: Any = None, timeout_s: float = 5.0, member: str | None = None) -> Any:
-        """Query the state machine. The answer reflects everything that was acknowledged before.
-
-        By default, the leader answers. Another `member` first asks the leader up to which entry it has to be current.
-        Raises MachineRaised, NoLeader, TimedOut, QueueFull, InvalidRequest.
-        """
-        return self._ask(ReadState.of(query, timeout_s, member=member))
-
-    async def read_async(self, query: Any = None, timeout_s: float = 5.0, member: str | None = None) -> Any:
-        """Like `read`, for asyncio."""
-        return await self._ask_async(ReadState.of(query, timeout_s, member=member))
-
-    def wait(self, query: Any, known: Any, timeout_s: float = 5.0) -> Any:
-        """Wait until the answer to a query differs from `known`, and return it. Raises the same errors as `read`."""
-        member = None if self._transport is None else self.here[0]
-        return self._ask(ReadState.of(query, timeout_s, member=member, unless=answered(known)))
-
-    def _ask(self, message: ApplyCommand | ReadState) -> Any:
-        with self._user_errors(message.within_s):
-            return self.system.ask(self.actor, message, message.within_s + SLACK_S)
-
-    async def _ask_async(self, message: ApplyCommand | ReadState) -> Any:
-        with self._user_errors(message.within_s):
-            return await self.system.ask_async(self.actor, message, message.within_s + SLACK_S)
-
-    @contextmanager
-    def _user_errors(self, within_s: float) -> Iterator[None]:
-        """Convert errors about the group's actor to those that callers expect."""
-        _check_timeout(within_s)
-        try:
-            yield
-        except AskTimeout:
-            raise TimedOut(
-                f"{self.name} did not answer in {within_s:g} s; it is unknown whether the command was applied",
-                hint="if an actor of this program blocks, give it `dedicated_thread = True`; "
-                "a command in a session can be retried",
-            ) from None
-        except MailboxFull:
-            raise QueueFull(f"{self.name} has too many waiting messages; the command was not accepted") from None
-        except ActorCrashed as crash:
-            raise TimedOut(f"{self.name} has restarted; it is unknown whether the command was applied") from crash
-
-    def session(self, name: str, answered: int = 0) -> Session:
-        """A client whose commands can be retried safely: see Session."""
-        return Session(self, name, answered)
-
     # -- inspecting it, and simulating failures
-
-    def leader(self) -> str | None:
-        """The name of the leader."""
-        leader: str | None = self.system.ask(self.actor, WhoLeads())
-        return leader
 
     def failed(self) -> dict[str, str]:
         """The members that do not take part because their storage failed, with the reasons. A member with a full disk
@@ -406,7 +338,7 @@ class Replicated:
 
     def _ask_members(self, question: SaveState | ShowState, timeout_s: float) -> dict[str, Any]:
         """The answers of the members that take part, by name."""
-        _check_timeout(timeout_s)
+        check_timeout(timeout_s)
         failed, until_ns = self.failed(), self.system.now_ns + ns_from_s(timeout_s)
         answers = {}
         for member in self.here:
@@ -433,7 +365,7 @@ class Replicated:
         the others would not be a majority, or another member is being replaced; NoLeader; InvalidRequest; and
         TimedOut, after which the replacement continues.
         """
-        _check_timeout(timeout_s)
+        check_timeout(timeout_s)
         self.system.ask(self.actor, ReplaceMember(member=member, within_s=timeout_s), timeout_s + SLACK_S)
 
     def add(self, address: str, timeout_s: float = 5.0) -> None:
@@ -504,57 +436,3 @@ class Replicated:
             for target in self.members:
                 if source != target:
                     self.restore(source, target)
-
-
-class Session:
-    """A client with a permanent name. If it repeats a command with the same number, the command is applied only once.
-
-    A session sends one command at a time. After TimedOut or NoLeader, call `retry`. After TimedOut, you can also
-    continue with the next command: the group keeps trying, and commands take effect in the order of their numbers.
-    After a restart, a program opens the session by its name, with the number of commands that were `answered`. If the
-    next command may have been sent before, repeat it with its number. A session is valid for ten minutes after its
-    last command. After that, it is forgotten when there are more than 10,000 newer ones, or after a million other
-    commands. If there are more than 100,000 sessions, the oldest are forgotten earlier.
-    """
-
-    def __init__(self, group: Replicated, name: str, answered: int = 0) -> None:
-        if not name or name.startswith(f"{group.name}/"):
-            raise InvalidRequest(f"a session's name must not be empty or start with {group.name}/")
-        self.name = name
-        self.sequence = answered
-        """The number of the last accepted command."""
-        self._group = group
-        self._last: tuple[Any, int] = (None, 0)
-
-    def call(self, command: Any, timeout_s: float = 5.0, sequence: int | None = None) -> Any:
-        """Like Replicated.call. With `sequence`, repeat a command that may have been sent before. Also raises
-        SessionExpired, and Conflict if another command of this session is in progress."""
-        with self._numbered(command, timeout_s, sequence) as message:
-            return self._group._ask(message)
-
-    async def call_async(self, command: Any, timeout_s: float = 5.0, sequence: int | None = None) -> Any:
-        """Like `call`, for asyncio."""
-        with self._numbered(command, timeout_s, sequence) as message:
-            return await self._group._ask_async(message)
-
-    def retry(self, timeout_s: float = 5.0) -> Any:
-        """Send the last command again, with the same number."""
-        command, number = self._last
-        return self.call(command, timeout_s, number)
-
-    async def retry_async(self, timeout_s: float = 5.0) -> Any:
-        """Like `retry`, for asyncio."""
-        command, number = self._last
-        return await self.call_async(command, timeout_s, number)
-
-    @contextmanager
-    def _numbered(self, command: Any, timeout_s: float, sequence: int | None) -> Iterator[ApplyCommand]:
-        """The message to send. If it is not accepted, the next command gets its number."""
-        number = self.sequence + 1 if sequence is None else sequence
-        message = ApplyCommand.of(command, timeout_s, session=self.name, sequence=number)
-        before, self.sequence, self._last = self.sequence, max(self.sequence, number), (command, number)
-        try:
-            yield message
-        except (NoLeader, QueueFull, Conflict, InvalidRequest):
-            self.sequence = before
-            raise

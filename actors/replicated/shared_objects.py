@@ -11,10 +11,11 @@ import msgspec
 
 from ..errors import Conflict, InvalidRequest, MachineRaised, NoLeader, TimedOut
 from ..messages import Message
+from ..storage.typed_values import load_value, store_value
 from ..system import Actor, Answered, NameTaken, Terminated, Timer
 from ..units import ns_from_s, s_from_ns
-from .group import ApplyCommand
-from .program_api import Replicated, leases_actor
+from .group_calls import GroupCalls, leases_actor
+from .group_door import ApplyCommand
 from .shared_state import SharedState
 
 CALL_S = 10.0
@@ -30,27 +31,27 @@ _MISSING: Any = object()
 class SharedDict(MutableMapping[str, Any]):
     """A dictionary with text as keys. Every method is one atomic step for all processes."""
 
-    def __init__(self, group: Replicated, name: str) -> None:
+    def __init__(self, group: GroupCalls, name: str) -> None:
         _check_group(group)
         self.name = name
         self._group = group
 
     def _call(self, verb: str, *arguments: Any) -> Any:
-        return self._group.call([verb, self.name, *arguments], CALL_S)
+        return load_value(self._group.call([verb, self.name, *arguments], CALL_S))
 
     def copy(self) -> dict[str, Any]:
         """All items, as they were at a single moment."""
-        items: dict[str, Any] = self._group.read(["items", self.name], CALL_S)
+        items: dict[str, Any] = load_value(self._group.read(["items", self.name], CALL_S))
         return items
 
     def __getitem__(self, key: str) -> Any:
         found = self._group.read(["get", self.name, key], CALL_S)
         if not found:
             raise KeyError(key)
-        return found[0]
+        return load_value(found[0])
 
     def __setitem__(self, key: str, value: Any) -> None:
-        self._call("set", _text(key), value)
+        self._call("set", _text(key), store_value(value))
 
     def __delitem__(self, key: str) -> None:
         self.pop(key)
@@ -93,12 +94,12 @@ class SharedDict(MutableMapping[str, Any]):
 
     def setdefault(self, key: str, default: Any = None) -> Any:
         """Return the value of a key, after storing `default` if there is none."""
-        return self._call("default", _text(key), default)
+        return self._call("default", _text(key), store_value(default))
 
     def update(self, other: Any = (), /, **more: Any) -> None:
         """Set several items at once."""
         items = dict(other, **more)
-        self._call("update", {_text(key): value for key, value in items.items()})
+        self._call("update", {_text(key): store_value(value) for key, value in items.items()})
 
     def clear(self) -> None:
         """Remove all items."""
@@ -106,11 +107,11 @@ class SharedDict(MutableMapping[str, Any]):
 
     def replace(self, key: str, old: Any, new: Any) -> bool:
         """Set `new` only if the current value is `old`. Returns whether it was."""
-        is_replaced: bool = self._call("replace", key, old, new)
+        is_replaced: bool = self._call("replace", key, store_value(old), store_value(new))
         return is_replaced
 
 
-def _check_group(group: Replicated) -> None:
+def _check_group(group: GroupCalls) -> None:
     """Raises InvalidRequest if the group runs another state machine, which would take part in none of this."""
     machine = group.machine
     if isinstance(machine, type) and not issubclass(machine, SharedState):
@@ -191,7 +192,7 @@ class Leases(Actor):
 class _Holder:
     """The common part of locks and queues: whatever is held has a lease, which is renewed until it is released."""
 
-    def __init__(self, group: Replicated, name: str, lease_s: float = 10.0) -> None:
+    def __init__(self, group: GroupCalls, name: str, lease_s: float = 10.0) -> None:
         if lease_s < SHORTEST_LEASE_S:
             raise InvalidRequest(f"a lease lasts at least {SHORTEST_LEASE_S:g} s, not {lease_s:g}")
         _check_group(group)
@@ -327,7 +328,7 @@ class SharedQueue(_Holder):
 
     def put(self, item: Any) -> None:
         """Add a job at the end."""
-        self._group.call(["put", self.name, item], CALL_S)
+        self._group.call(["put", self.name, store_value(item)], CALL_S)
 
     def get(self, timeout_s: float | None = None) -> Job | None:
         """Take the first job. Returns None if there was none within `timeout_s` (None = no limit)."""
@@ -339,7 +340,7 @@ class SharedQueue(_Holder):
             if found:
                 token, item, attempt = found
                 self._hold(token)
-                return Job(item, token, attempt)
+                return Job(load_value(item), token, attempt)
             if not self._wait("waiting", 0, until_ns, self.lease_s):
                 return None
 

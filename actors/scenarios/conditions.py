@@ -37,7 +37,7 @@ def _ended(service: ServiceView) -> str:
 class ConditionVerbs(Stage):
     """A condition is an expression as in a scenario file or, in Python, a function of the view."""
 
-    def expect(self, wanted: Wanted | None = None, **expected: Any) -> None:
+    def expect(self, /, wanted: Wanted | None = None, **expected: Any) -> None:
         """The condition must be true now: `expect("leader is not None")`, `expect(replicas={"web": 10})`. Raises
         StepFailed."""
         self.need_cluster()
@@ -47,7 +47,7 @@ class ConditionVerbs(Stage):
             raise StepFailed(f"expect: {why}", _seen(condition, self.view))
 
     def eventually(
-        self, wanted: Wanted | None = None, *, within: str | float = EVENTUALLY, **expected: Any
+        self, /, wanted: Wanted | None = None, *, within: str | float = EVENTUALLY, **expected: Any
     ) -> None:
         """Wait until the condition is true. Raises StepFailed if this does not happen in time."""
         condition, within_ns = _condition(wanted, expected), ns_of(within)
@@ -72,7 +72,7 @@ class ConditionVerbs(Stage):
                 )
 
     def never(
-        self, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any
+        self, /, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any
     ) -> Fault:
         """From now on, the condition must not become true, for some time or until the result is undone."""
         condition = _condition(wanted, expected)
@@ -101,7 +101,7 @@ class ConditionVerbs(Stage):
             self.later(ns_of(for_), held.undo)
         return held
 
-    def always(self, wanted: Wanted | None = None, **expected: Any) -> Fault:
+    def always(self, /, wanted: Wanted | None = None, **expected: Any) -> Fault:
         """From now on, the condition must be true until the result is undone."""
         condition = _condition(wanted, expected)
         cluster = self.cluster

@@ -28,14 +28,16 @@ MOST_NODES = 1000
 class Recorder:
     """All events of a run, and the SHA-256 of their lines. Equal seeds give equal digests."""
 
-    def __init__(self, system: System) -> None:
+    def __init__(self, system: System, *, keeps_events: bool = True) -> None:
+        self._keeps_events = keeps_events
         self.events: list[Event] = []
         self.kinds: dict[str, int] = {}
         self._sha = sha256()
         system.events.observe(self._on_event)
 
     def _on_event(self, event: Event) -> None:
-        self.events.append(event)
+        if self._keeps_events:
+            self.events.append(event)
         self.kinds[event.kind] = self.kinds.get(event.kind, 0) + 1
         self._sha.update(event.line() + b"\n")
 
@@ -60,9 +62,9 @@ class Environment(Protocol):
 class VirtualEnvironment:
     """One thread and one seed: things only happen while `run` is called."""
 
-    def __init__(self, seed: int, alarm: Callable[[], bool], **options: Any) -> None:
+    def __init__(self, seed: int, alarm: Callable[[], bool], *, raise_crashes: bool = True, **options: Any) -> None:
         self.system: System = (
-            virtual := Virtual(seed=seed, raise_crashes=True, with_digest=False, events=EVENTS, **options)
+            virtual := Virtual(seed=seed, raise_crashes=raise_crashes, with_digest=False, events=EVENTS, **options)
         )
         self._virtual = virtual
         self.recorder = Recorder(virtual)
@@ -97,9 +99,10 @@ class VirtualEnvironment:
 class LiveEnvironment:
     """Real time. The cluster is inspected through its front door."""
 
-    def __init__(self, seed: int, alarm: Callable[[], bool]) -> None:
-        self.system: System = Live(seed=seed, events=EVENTS)
-        self.recorder = Recorder(self.system)
+    def __init__(self, seed: int, alarm: Callable[[], bool], system: Live | None = None) -> None:
+        """An existing `system` may run for months, so its events are only counted."""
+        self.system: System = system or Live(seed=seed, events=EVENTS)
+        self.recorder = Recorder(self.system, keeps_events=system is None)
         self._alarm = alarm
         self._changed = threading.Event()
         self.system.events.observe(lambda _: self._changed.set())
@@ -110,9 +113,12 @@ class LiveEnvironment:
             if stop is not None and stop():
                 return True
             left_s = (until_ns - self.system.now_ns) / 1e9
-            self._changed.clear()
-            self._changed.wait(max(0.0, min(POLL_S, left_s)))
+            self._pause(max(0.0, min(POLL_S, left_s)))
         return stop is not None and stop()
+
+    def _pause(self, for_s: float) -> None:
+        self._changed.clear()
+        self._changed.wait(for_s)
 
     def view(self, cluster: str = "0") -> View:
         """The answer of the front door or, if it does not respond, a cluster in which no node does."""

@@ -266,6 +266,9 @@ class LinkVerbs(Stage):
             return list(dict.fromkeys(pair for node in self.nodes_of(links) for pair in self._around(node)))
         one_way = "->" in links
         left, _, right = links.partition("->" if one_way else "-")
+        for name in () if one_way else names:  # Names can contain hyphens, too.
+            if links.startswith(f"{name}-") and links[len(name) + 1 :] in names:
+                left, right = name, links[len(name) + 1 :]
         source, target = left.strip(), right.strip()
         if source == target and source in ("leader", *names):
             raise StepFailed(f"a link joins two nodes, and {links!r} names one; for all links of it write {source}")

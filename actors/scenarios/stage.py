@@ -95,7 +95,8 @@ def released(held: dict[_Key, dict[int, Any]], keys: Iterable[_Key], number: int
 
 class Stage:
     """A new cluster or, with a `door`, an existing one: the door is called with the system and the name of the
-    cluster in it. Times are texts with units ("5s") or seconds."""
+    cluster in it. Times are texts with units ("5s") or seconds. `environment` creates one in place of the usual
+    one, from the function that says whether a property is violated."""
 
     def __init__(
         self,
@@ -108,6 +109,7 @@ class Stage:
         cluster: ClusterShape | None = None,
         shuffle_seed: int | None = None,
         door: Door | None = None,
+        environment: Callable[[Callable[[], bool]], Environment] | None = None,
     ) -> None:
         shape = cluster or ClusterShape()
         if clock not in ("virtual", "live"):
@@ -123,21 +125,22 @@ class Stage:
         self.random = Random(f"scenario/{seed}")
         """Makes all random choices, such as which node is `one`, or which halves."""
         self.watch: Watch
-        environment: Environment
-        if clock == "live":
-            environment = LiveEnvironment(seed, self._alarm)
+        self._has_started = False
+        if environment is not None:
+            self.environment = environment(self._alarm)
+        elif clock == "live":
+            self.environment = LiveEnvironment(seed, self._alarm)
         else:
             epoch_ns = epoch_ns_of(shape.wall_clock)
-            environment = VirtualEnvironment(seed, self._alarm, shuffle_seed=shuffle_seed, epoch_ns=epoch_ns)
-        self.environment = environment
-        self.system = environment.system
+            self.environment = VirtualEnvironment(seed, self._alarm, shuffle_seed=shuffle_seed, epoch_ns=epoch_ns)
+        self.system = self.environment.system
         self.cluster = CLUSTER
         """The cluster to which verbs and conditions currently apply: see `acting_in`."""
         self._insides = {CLUSTER: Inside(self.system, CLUSTER)}
         self.watch = Watch(
             always,
             self.inside,
-            environment.recorder,
+            self.environment.recorder,
             self.history_of,
             is_live=self.is_live,
             is_outside=door is not None,
@@ -153,13 +156,17 @@ class Stage:
 
     def __enter__(self) -> Self:
         try:
-            self._begin()
+            self.start()
         except BaseException:
             self.system.close()
             raise
         return self
 
-    def _begin(self) -> None:
+    def start(self) -> None:
+        """Start the cluster. Without `with`, the first verb does this. Further calls have no effect."""
+        if self._has_started:
+            return
+        self._has_started = True
         if self.door is not None:
             self.door(self.system, CLUSTER)
         else:
@@ -181,11 +188,15 @@ class Stage:
                 self.end()
         finally:
             if self.door is not None:
-                self._leave()
+                self.undo_faults()
             self.watch._has_ended = True
             self.system.close()
 
-    def _leave(self) -> None:
+    def close(self) -> None:
+        """End the simulation like the end of a `with` block."""
+        self.__exit__(None, None, None)
+
+    def undo_faults(self) -> None:
         """Undo the faults in an existing cluster, however the scenario ended."""
         broken, self.watch.broken = self.watch.broken, None
         self.watch._has_ended = True
@@ -236,6 +247,7 @@ class Stage:
     def pass_until(self, until_ns: int, stop: Callable[[], bool] | None = None) -> bool:
         """Let time pass until a certain time or until `stop()` is true, and end the faults that are due. Returns
         whether `stop` ended it."""
+        self.start()
         while True:
             self.watch.passed(self.now_ns)
             self.check()
@@ -317,6 +329,7 @@ class Stage:
 
     def need_cluster(self) -> None:
         """Raises StepFailed if the current cluster does not exist."""
+        self.start()
         there = self.watch.clusters
         if self.cluster not in there:
             raise StepFailed(f"no cluster {self.cluster!r} now{nearest(self.cluster, there)}")
@@ -333,6 +346,7 @@ class Stage:
 
     def clusters(self) -> list[str]:
         """Cluster 0 and those nested in it that currently exist."""
+        self.start()
         if self.door is not None:
             return [CLUSTER]
         found: tuple[str, ...] = self.system.ask(ORCHESTRATOR, ListClusters(), ANSWER_S)
@@ -359,6 +373,7 @@ class Stage:
     @property
     def view(self) -> View:
         """The current state of the cluster, for conditions."""
+        self.start()
         return self.environment.view(self.cluster)
 
     @property
@@ -380,6 +395,7 @@ class Stage:
 
     def names(self) -> list[str]:
         """The nodes, in order of joining."""
+        self.start()
         if not self.is_live:
             return list(self.inside.names())
         return [node.name for node in self.view.nodes]

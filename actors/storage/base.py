@@ -62,6 +62,11 @@ class Storage(Protocol):
 class StorageBroken(Exception):
     """Data could not be saved. The member must stop, because it must not acknowledge anything that is not durable."""
 
+    @property
+    def reason(self) -> str:
+        """The message without its last part, which advises users of the command line."""
+        return str(self).rsplit("; ", 1)[0]
+
 
 class StorageDamaged(StorageBroken):
     """The stored data differs from what was written. The member must not take part, because it may have forgotten

@@ -75,11 +75,12 @@ class SystemClosed(ActorError):
     which this one was forked."""
 
     def __init__(self, *, is_forked: bool = False) -> None:
+        self.is_forked = is_forked
         if is_forked:
             super().__init__(
                 "this process was forked from the one in which the actor system runs, and has none of its threads",
                 hint="start the system, and open groups and clusters, after the fork and in one process only; or let "
-                "the workers send their requests to the process that has them",
+                "the workers connect to the process that has them, with Yard.connect or ReplicatedClient",
             )
         else:
             super().__init__("this actor system has been closed; start another one")

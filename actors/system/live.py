@@ -154,7 +154,7 @@ class Live(System):
     # -- from outside
 
     def ask(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:
-        self._refuse_inside("ask()")
+        self.refuse_in_handler("ask()")
         promise = self._post_ask(name, message)
         answered = Lock()
         answered.acquire()
@@ -209,7 +209,7 @@ class Live(System):
         """See System.ask_async."""
         import asyncio  # The caller has loaded it; other programs start without it.
 
-        self._refuse_inside("ask_async()")
+        self.refuse_in_handler("ask_async()")
         promise = self._post_ask(name, message)
         loop = asyncio.get_running_loop()
         answered = asyncio.Event()
@@ -228,7 +228,7 @@ class Live(System):
         """See System.close. Running handlers finish first. One that does not end in time is logged."""
         if self.is_forked:
             return
-        self._refuse_inside("close()")
+        self.refuse_in_handler("close()")
         with self._lock:
             if self._is_closed:
                 return
@@ -276,9 +276,9 @@ class Live(System):
     def await_promise(self, promise: Promise, timeout_s: float | None) -> None:
         """See System.await_promise. Outside of handlers, the future itself waits."""
         if not promise.kept:
-            self._refuse_inside("get()")
+            self.refuse_in_handler("get()")
 
-    def _refuse_inside(self, doing: str) -> None:
+    def refuse_in_handler(self, doing: str) -> None:
         if get_ident() in self._own_threads:
             raise AskInHandler(doing)
 

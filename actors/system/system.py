@@ -95,6 +95,10 @@ class System(Supervision):
         """Return when `promise` is resolved, or raise pykka.Timeout, or AskInHandler inside a handler."""
 
     @abstractmethod
+    def refuse_in_handler(self, doing: str) -> None:
+        """Raise AskInHandler if an actor calls this, because it is about to wait."""
+
+    @abstractmethod
     def ask(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:
         """Send a message from outside of actors, and wait for the answer for at most `timeout_s` seconds on the
         system's clock.

@@ -186,8 +186,7 @@ class Virtual(System):
 
     def ask(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:
         """See System.ask. Runs the system until there is an answer."""
-        if self._is_running:
-            raise AskInHandler("ask()")
+        self.refuse_in_handler("ask()")
         promise = self._post_ask(name, message)
         if not self._run_to_promise(promise, timeout_s):
             detail = f"within {timeout_s:g} s of virtual time"
@@ -195,6 +194,10 @@ class Virtual(System):
                 detail = "and nothing is left to happen: a deadlock"
             raise AskTimeout(f"{name!r} did not answer {type(message).__name__} {detail}")
         return promise.result()
+
+    def refuse_in_handler(self, doing: str) -> None:
+        if self._is_running:
+            raise AskInHandler(doing)
 
     async def ask_async(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:
         """Like `ask`, because virtual time does not block."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from ..errors import InvalidRequest
@@ -17,8 +18,9 @@ def connect(
     places: ActorLocations,
     deliver: Callable[[str, Any], None],
     disconnected: Callable[[str], None],
+    listen: str | None = None,
 ) -> Transport:
-    """Listen on `me`, and connect to each of `peers`. All addresses are HOST:PORT.
+    """Listen on `listen` or `me`, and connect to each of `peers`. All addresses are HOST:PORT.
 
     `places` are the processes of all actors that can receive messages. `deliver` receives the messages for actors in
     this process, and `disconnected` the name of a peer whose connection was closed. Both are called on threads of the
@@ -26,8 +28,16 @@ def connect(
 
     Raises InvalidRequest, and PortInUse.
     """
-    try:
+    with needing_pyzmq():
         from .secret_transport import SecretTransport
+    return SecretTransport(me, peers, secret, places, deliver, disconnected, listen)
+
+
+@contextmanager
+def needing_pyzmq() -> Iterator[None]:
+    """Raise InvalidRequest if an import in this block lacks pyzmq."""
+    try:
+        yield
     except ModuleNotFoundError as error:
         if error.name != "zmq":
             raise
@@ -35,4 +45,3 @@ def connect(
             "members in several processes need pyzmq, which is not installed",
             hint="install it with pip install 'raftyard[hosts]'",
         ) from None
-    return SecretTransport(me, peers, secret, places, deliver, disconnected)

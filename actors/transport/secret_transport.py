@@ -6,10 +6,12 @@ from collections.abc import Callable, Mapping
 from importlib.metadata import version
 from typing import Any
 
+from ..messages import Submit
+from ..messages.groups import DescribeGroup, QueryMachine
 from .hello import Hello
 from .interface import ActorLocations
 from .keys import Keys
-from .zeromq import Peer, ZeroMQ
+from .zeromq import CLIENT, Peer, ZeroMQ
 
 
 class SecretTransport(ZeroMQ):
@@ -23,13 +25,20 @@ class SecretTransport(ZeroMQ):
         places: ActorLocations,
         deliver: Callable[[str, Any], None],
         disconnected: Callable[[str], None],
+        listen: str | None = None,
     ) -> None:
         self._name, self._keys = me, Keys(secret)
         key, hello = self._keys.private(me), Hello(version("raftyard"))
-        super().__init__(me, me, key, self._peers_at(peers), places, deliver, disconnected, hello)
+        others, client_key = self._peers_at(peers), self._keys.public(CLIENT)
+        super().__init__(me, listen or me, key, others, places, deliver, disconnected, hello, client_key=client_key)
 
     def _peers_at(self, peers: tuple[str, ...]) -> Mapping[str, Peer]:
         return {peer: Peer(peer, self._keys.public(peer)) for peer in peers if peer != self._name}
 
     def follow(self, peers: tuple[str, ...]) -> None:
         self.connect_to(self._peers_at(peers))
+
+    def refusal(self, sender: str, to: str, message: Any) -> str:
+        """Clients may only send commands and questions."""
+        is_allowed = not sender.startswith(CLIENT) or isinstance(message, Submit | QueryMachine | DescribeGroup)
+        return "" if is_allowed else "clients may not send this"

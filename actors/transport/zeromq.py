@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import errno
 import logging
+import secrets
 import socket as sockets
 from collections.abc import Callable, Mapping, Sequence
 from threading import Lock, Thread
@@ -36,6 +37,8 @@ GUEST = "?"
 """The names of processes that may only ask to join begin with this. The rest is their key."""
 FORMER = "!"
 """The names of this process's own former addresses begin with this. Only a copy of it can answer there."""
+CLIENT = "~"
+"""The names of processes that use a group without being members begin with this. The rest names their connection."""
 RECONNECT_MS = 100
 REDIAL_MS = 1_000
 FORMER_MS = 3_000
@@ -47,7 +50,7 @@ GUEST_FRAME = 4_096
 SENDERS, REASONS = 10_000, 1_000
 """The number of connections and logged reasons to remember."""
 _REFUSED = zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL | zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL
-_CHANGES = zmq.EVENT_DISCONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_HANDSHAKE_FAILED_AUTH | _REFUSED
+CHANGES = zmq.EVENT_DISCONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_HANDSHAKE_FAILED_AUTH | _REFUSED
 _RAFT = frozenset(RAFT_MESSAGES)
 _logger = logging.getLogger("raftyard")
 
@@ -69,7 +72,7 @@ class Guests(NamedTuple):
 class ZeroMQ:
     """Listens on `address` as the process called `me`; `private` is its key. Each connection begins with `hello`, and
     messages of incompatible versions are ignored. `advice` is sent to rejected processes. Rejections are logged
-    once there were more than `tolerated`.
+    once there were more than `tolerated`. Processes with the public `client_key` get answers on their own connections.
 
     For the other arguments, see `transport.connect`.
     """
@@ -86,6 +89,7 @@ class ZeroMQ:
         hello: Hello,
         advice: str = SAME_SECRET,
         tolerated: int = 0,
+        client_key: bytes | None = None,
     ) -> None:
         for one in (address, *[peer.address for peer in peers.values()]):
             split(one)
@@ -94,6 +98,8 @@ class ZeroMQ:
         """Where another process with the key of this one runs, so that the others cannot distinguish them."""
         self._public = zmq.curve_public(private)
         self._me = me
+        self._client_key = client_key
+        self._client_prefix = f"{CLIENT}{secrets.token_hex(4)}-"  # Other groups in this process have their own clients.
         self._address = address
         self._private = private
         self._places = places
@@ -124,6 +130,12 @@ class ZeroMQ:
         self._change = self._context.socket(zmq.PUSH), Lock()
         self._change[0].connect("inproc://changes")
         self._router = self._socket(zmq.ROUTER)
+        # Only the receiving thread may use the router, so answers for clients reach it as messages, too.
+        self._answers_id = secrets.token_hex(16).encode()
+        self._answers = self._context.socket(zmq.DEALER), Lock()
+        self._answers[0].routing_id = self._answers_id
+        self._router.bind("inproc://answers")
+        self._answers[0].connect("inproc://answers")
         try:
             self._listen()
         except BaseException:
@@ -187,7 +199,7 @@ class ZeroMQ:
         dealer.connect_timeout = CONNECT_MS
         if name.startswith(FORMER):
             dealer.reconnect_ivl = FORMER_MS
-        self._watch(dealer, _CHANGES, name)
+        self._watch(dealer, CHANGES, name)
         dealer.connect(f"tcp://{peer.address}")
         return dealer
 
@@ -233,8 +245,11 @@ class ZeroMQ:
         if place is None:
             to, _, place = to.rpartition("@")  # An answer: see codec.decode.
         link = self._links.get(place)
+        label = b""
         if link is None:
-            return False
+            if not place.startswith(self._client_prefix):
+                return False
+            link, label = self._answers, place.removeprefix(self._client_prefix).encode() + b" "
         try:
             frame = encode(to, message)
         except (Unreadable, msgspec.MsgspecError, TypeError, OverflowError, RecursionError) as error:
@@ -249,7 +264,7 @@ class ZeroMQ:
         try:
             with lock:
                 if not self._is_closed:
-                    socket.send(frame, zmq.NOBLOCK)
+                    socket.send(label + frame, zmq.NOBLOCK)
         except zmq.Again:
             is_away = place in self._problems
             self._count("not-connected" if is_away else "queue-full")
@@ -259,7 +274,7 @@ class ZeroMQ:
 
     def problems(self) -> dict[str, str]:
         problems = self._incompatible | self._problems
-        return {peer: problem for peer, problem in problems.items() if not peer.startswith(FORMER)}
+        return {peer: problem for peer, problem in problems.items() if not peer.startswith((FORMER, CLIENT))}
 
     # -- receiving -------------------------------------------------------------------------------------------
 
@@ -270,10 +285,16 @@ class ZeroMQ:
             connection = receive()
             sender = senders.get(connection)
             if sender is None:
+                if connection == self._answers_id:
+                    client, _, answer = receive().partition(b" ")
+                    router.send_multipart([bytes.fromhex(client.decode()), answer], zmq.NOBLOCK)
+                    continue
                 if len(senders) >= SENDERS:
                     senders.clear()
                 first = receive(copy=False)
                 sender, frame = self._sender(first), first.bytes
+                if sender == CLIENT:
+                    sender = self._client_prefix + connection.hex()
                 senders[connection] = sender
             else:
                 frame = receive()
@@ -285,7 +306,7 @@ class ZeroMQ:
                 self._count("incompatible")
             elif sender.startswith(GUEST):
                 self._answer_guest(connection, sender, frame)
-            elif sender not in self._peers:
+            elif sender not in self._peers and not sender.startswith(CLIENT):
                 self._count("unauthorized", f"refused a message from={sender}: it has been removed")
             elif not is_whole:
                 self._count("unreadable", f"refused a message of several frames from={sender}")
@@ -357,7 +378,7 @@ class ZeroMQ:
         version, number, _, origin, _, mechanism, *credentials = request
         key = z85.encode(credentials[0]) if mechanism == b"CURVE" and credentials else b""
         guest = GUEST + key.decode()
-        known = guest if guest in self._guests else self._known.get(key)
+        known = guest if guest in self._guests else CLIENT if key == self._client_key else self._known.get(key)
         if known is not None:
             return [version, number, b"200", b"", known.encode(), b""]
         if key == self._public:
@@ -452,7 +473,7 @@ class ZeroMQ:
         ending.start()
         for thread in self._threads:
             thread.join(1.0)
-        for socket, lock in (*self._links.values(), self._change):
+        for socket, lock in (*self._links.values(), self._change, self._answers):
             with lock:
                 socket.close(0)
         for socket in (self._router, self._authenticator, self._changes, *self._monitors):

@@ -78,17 +78,27 @@ class RemoteCluster(Actor):
         """Add the events of the server to this system, with the time at which they arrive."""
         if self._with_events:
             arguments = (self.context.system, self._api.last_seq())
-            Thread(target=self._listen, args=arguments, name="raftyard-remote-events", daemon=True).start()
+            self._listener = Thread(target=self._listen, args=arguments, name="raftyard-remote-events", daemon=True)
+            self._listener.start()
 
     def on_stop(self) -> None:
         """Requests in progress are not waited for."""
         self._ended.set()
         self._pool.shutdown(wait=False, cancel_futures=True)
 
+    def join_threads(self) -> None:
+        """Wait for the requests that were in progress when this actor stopped."""
+        self._pool.shutdown()
+        if self._with_events:
+            self._listener.join()
+
     def on_receive(self, message: Any) -> Promise:
         """Handle every message as a request."""
         promise = self.context.promise()
-        self._pool.submit(self._carry_out, message, promise)
+        try:
+            self._pool.submit(self._carry_out, message, promise)
+        except RuntimeError:  # Python is exiting and has closed the pool, but faults still have to be undone.
+            self._carry_out(message, promise)
         return promise
 
     def _carry_out(self, message: Any, promise: Promise) -> None:

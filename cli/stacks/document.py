@@ -29,14 +29,14 @@ def compose_document(
 ) -> tuple[dict[str, Any], Mapping[str, str]]:
     """The content of the Compose files as one document for this stack, and for an import the directories that its
     volumes need, by volume. With `build`, images are built if necessary. Raises Failed."""
-    url = click.get_current_context().params.get("url") or ""
-    sources = msgspec.structs.replace(sources, url=url)
+    if not sources.url and (context := click.get_current_context(silent=True)):  # A Yard has none.
+        sources = msgspec.structs.replace(sources, url=context.params.get("url") or "")
     try:
         loaded = load_chosen(sources, name, choice)
     except WrongFile as error:
         raise Invalid(str(error)) from None
     for warning in loaded.warnings:
-        click.echo(f"raftyard: {sources.label}: {warning}", err=True)
+        access.tell(f"{sources.label}: {warning}")
     imports = prepare_access(client, sources, name, loaded, access)
     prepare_images(client, sources, loaded.document, name, build=build)
     return loaded.document, imports

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
@@ -41,6 +41,7 @@ class AccessOptions(NamedTuple):
     is_preview: bool = False
     import_data: bool = False
     send: tuple[str, ...] = ()
+    tell: Callable[[str], None] = lambda note: click.echo(f"raftyard: {note}", err=True)
 
 
 def prepare_access(
@@ -69,7 +70,7 @@ def prepare_access(
     except WrongFile as error:
         raise Invalid(f"{sources.label}: {error}") from None
     if replaced.note:
-        click.echo(f"raftyard: {sources.label}: {replaced.note}", err=True)
+        options.tell(f"{sources.label}: {replaced.note}")
     ties = {name: nodes for name, service in deployed.items() if (nodes := tied_nodes(service))}
     if is_on_server or ties:
         specs = _read_specs(stack, document)
@@ -164,4 +165,5 @@ def _repeated_command(sources: Sources, stack: str, options: AccessOptions) -> s
 
 
 def _command(*words: str) -> str:
-    return command_line(*words, cluster=click.get_current_context().params.get("cluster") or "0")
+    context = click.get_current_context(silent=True)  # A Yard has none.
+    return command_line(*words, cluster=(context and context.params.get("cluster")) or "0")

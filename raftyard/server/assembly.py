@@ -121,6 +121,7 @@ class Assembly:
             token, self.token_file = stored_token(self.settings.data_dir, self.settings.port)
             self.settings = replace(self.settings, token=token)
         self.runtimes = self._cleanup.enter_context(open_runtimes(self.settings, self._tell))
+        self._cleanup.callback(self.runtimes.close)
         self._plain = plain_http(self.settings.plain_http, self._data)
         self.system = system = self._simulated or Live()
         self._cleanup.callback(self._stop_actors)

@@ -284,6 +284,8 @@ def _problem(error: BaseException, within_s: float) -> Problem:
         case TimeoutError():
             hint = "it may still take effect; check before you repeat it"
             return TimedOut(f"no answer within {within_s:g} s", hint)
+        case SystemClosed(is_forked=True):
+            return Unavailable(str(error), error.hint, retry_after_s=60)
         case SystemClosed():
             hint = "restart it, and check whether the request took effect"
             return Unavailable("the program is stopping", hint, retry_after_s=5)

@@ -19,7 +19,8 @@ from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from shlex import quote
-from tempfile import TemporaryDirectory
+from shutil import rmtree
+from tempfile import mkdtemp
 from threading import Thread
 from typing import TYPE_CHECKING
 
@@ -65,6 +66,15 @@ class Runtimes(msgspec.Struct, frozen=True, kw_only=True):
     proxy: ProxyProcess | None = None
     websites: Websites | None = None
 
+    def close(self) -> None:
+        """End the threads of the runtimes."""
+        if "container" in self.engines:
+            from raftyard.actors.runtimes.containers.runtime import DockerRuntime
+
+            for runtime in _all(self):
+                if isinstance(runtime, DockerRuntime):
+                    runtime.close()
+
     def connect(self, system: Live, table: HostTable, settings: Settings) -> None:
         """Give services addresses, and let the networks of stacks span all hosts and engines."""
         if "container" in self.engines:
@@ -98,18 +108,31 @@ def open_runtimes(settings: Settings, tell: Tell = log_notice) -> Iterator[Runti
                 f"to stop {them}: raftyard replicas remove {quote(str(settings.data_dir))}"
             )
     else:
-        with TemporaryDirectory(prefix="raftyard-") as folder:
+        with _temporary_folder() as folder:
             # Otherwise `raftyard replicas remove` would assume that the server has ended.
             data_folder = DataFolder(Path(folder))
             data_folder.lock()
             runtimes = _opened(settings, Path(folder), ProxyProcess(None, published_at(settings)))
             websites = _websites(settings, Path(folder), owner=os.getpid())
             runtimes = msgspec.structs.replace(runtimes, websites=websites)
+            process = os.getpid()
             try:
                 yield runtimes
             finally:
-                _end_for_good(runtimes)
-                data_folder.unlock()
+                if os.getpid() == process:  # A forked process gets here, too, when it exits.
+                    _end_for_good(runtimes)
+                    data_folder.unlock()
+
+
+@contextmanager
+def _temporary_folder() -> Iterator[str]:
+    """Create a folder that only this process removes. TemporaryDirectory would also do so in forked ones."""
+    folder, process = mkdtemp(prefix="raftyard-"), os.getpid()
+    try:
+        yield folder
+    finally:
+        if os.getpid() == process:
+            rmtree(folder, ignore_errors=True)
 
 
 def _opened(settings: Settings, folder: Path, proxy: ProxyProcess) -> Runtimes:
@@ -248,9 +271,12 @@ def _run_together(calls: list[Callable[[], None]], within_s: float) -> None:
     """Make calls that may block, and do not wait longer than this for them."""
     threads = [Thread(target=call, daemon=True) for call in calls]
     for thread in threads:
-        thread.start()
+        try:
+            thread.start()
+        except RuntimeError:  # Python 3.12 starts no threads while it exits.
+            thread.run()
     until = time.monotonic() + within_s
-    for thread in threads:
+    for thread in filter(Thread.is_alive, threads):
         thread.join(max(until - time.monotonic(), 0.0))
 
 

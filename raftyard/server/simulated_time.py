@@ -86,6 +86,11 @@ class SimulatedTime:
             raise TimeoutError
         return promise.result()
 
+    def refuse_in_handler(self, doing: str) -> None:
+        """See System.refuse_in_handler."""
+        with self._lock:
+            self._system.refuse_in_handler(doing)
+
     def close(self, timeout_s: float = 5.0) -> None:
         self._is_over.set()
         if self._thread.is_alive():

@@ -53,7 +53,7 @@ def findable_token(token: str, data: Path | None, port: int) -> Iterator[None]:
 
     Only the server that listens on the port may enter it: otherwise, clients of that server would lose its token.
     """
-    known = _by_port(os.environ, port)
+    known, process = _by_port(os.environ, port), os.getpid()
     try:
         _written(known, token)
     except TokenNotStored:
@@ -63,7 +63,7 @@ def findable_token(token: str, data: Path | None, port: int) -> Iterator[None]:
         yield
     finally:
         # Another server may have the same port, in another container or network namespace with this home directory.
-        if _read(known) == token:
+        if os.getpid() == process and _read(known) == token:
             with suppress(OSError):
                 known.unlink()
 

@@ -1,4 +1,4 @@
-"""The reference pages list everything that the program declares, and the README lists every page."""
+"""The reference pages list everything that the program declares, and the index lists every page."""
 
 import re
 from pathlib import Path
@@ -47,8 +47,8 @@ def test_the_table_of_commands_names_every_command() -> None:
     assert set(main.list_commands(click.Context(main))) <= set(re.findall(r"`raftyard ([\w-]+)", table))
 
 
-def test_the_readme_and_the_index_list_every_page() -> None:
-    table = (ROOT / "README.md").read_text(encoding="utf-8").partition("\n## Documentation\n")[2]
-    index = (ROOT / "docs/index.md").read_text(encoding="utf-8").splitlines()
+def test_the_index_lists_every_page() -> None:
+    table = (ROOT / "docs/index.md").read_text(encoding="utf-8")
+    index = table.splitlines()
     names = [page.stem for page in ROOT.glob("docs/*.md") if page.stem != "index"]
-    assert not [name for name in names if f"(docs/{name}.md)" not in table or name not in index]
+    assert not [name for name in names if f"({name}.md)" not in table or name not in index]

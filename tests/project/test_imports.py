@@ -62,6 +62,8 @@ BAD = {
     "actors/node.py": ("import threading", "import pykka", "from ..api import ports", "import falcon"),
     "api/app.py": ("from raftyard.actors import cluster", "from ..cli import main", "import waitress"),
     "cli/server/serve.py": ("import waitress", "import raftyard.cli.rest_to_actors", "import api"),
+    "raftyard/server/assembly.py": ("from ..cli import main", "import signal"),
+    "api/server.py": ("from raftyard.server import settings",),
     "tests/test_x.py": ("from actors.raft import core", "import api.app"),
 }
 GOOD = {
@@ -80,7 +82,7 @@ GOOD = {
 
 def imports(path: str, source: str) -> Iterator[tuple[str, bool]]:
     """Every module that a file names (`raftyard.actors.raft.core`), and whether it does so relatively."""
-    package = ["raftyard", *Path(path).parts[:-1]]
+    package = ["raftyard", *Path(path.removeprefix("raftyard/")).parts[:-1]]
     if "np.random" in source or "numpy.random" in source:
         yield "numpy.random", False
     for node in statements(ast.parse(source)):
@@ -111,6 +113,10 @@ def breaches(path: str, source: str) -> list[str]:
 
 def breach(path: str, module: str, relative: bool) -> str | None:
     top, *rest = Path(path).parts
+    if top in ("actors", "api") and is_in(module, ("raftyard.server", "raftyard.embedded", "raftyard.Yard")):
+        return "a server is assembled from these parts, not the other way round"
+    if path.startswith("raftyard/server/") and is_in(module, ("raftyard.cli", "raftyard.embedded", "click", "signal")):
+        return "a server also runs inside other programs"
     if top not in ("actors", "api", "cli"):
         return "write raftyard.…" if is_in(module, ("actors", "api", "cli")) else None
     if is_in(module, (f"raftyard.{top}", "actors", "api", "cli")) and not relative:
@@ -139,7 +145,7 @@ def breach_in_actors(part: str, module: str) -> str | None:
 
 @pytest.mark.slow
 def test_every_file_imports_only_what_is_below_it() -> None:
-    folders = ("actors", "api", "cli", "tests", "examples", "benchmarks", "docs")
+    folders = ("actors", "api", "cli", "raftyard", "tests", "examples", "benchmarks", "docs")
     files = [ROOT / "run.py", *(file for folder in folders for file in sorted((ROOT / folder).rglob("*.py")))]
     texts = {str(file.relative_to(ROOT)): file.read_text(encoding="utf-8") for file in files}
     assert not [text for path, source in texts.items() for text in breaches(path, source)]

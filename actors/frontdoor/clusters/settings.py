@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from os import PathLike
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -51,8 +53,8 @@ class OrchestratorSettings(msgspec.Struct, frozen=True, kw_only=True):
     link: LinkPolicy = LinkPolicy()
     observe: Any = None
     queue_limit: int = 1000
-    data: DataFolder | None = None
-    """The data directory, which the caller has locked. None: in memory."""
+    data: DataFolder | str | PathLike[str] | None = None
+    """The data directory: a path, or a DataFolder that the caller has locked. None: in memory."""
     disks: DiskFaults | None = None
     """Simulated disks with this behaviour, instead of `data`."""
     engines: Mapping[Kind, Runtime | SimulatedEngine] = {}
@@ -81,6 +83,11 @@ class OrchestratorSettings(msgspec.Struct, frozen=True, kw_only=True):
     """Whether this server accepts requests of other machines without encryption, although nobody has decided that."""
     keeps_history: bool = False
     """Whether clusters record their changes, problems and decisions. This takes log entries of its own."""
+
+    @property
+    def folder(self) -> DataFolder | None:
+        """`data` as a DataFolder."""
+        return DataFolder(Path(self.data).absolute()) if isinstance(self.data, str | PathLike) else self.data
 
     def __post_init__(self) -> None:
         for name in ("nodes", "capacity", "queue_limit"):
@@ -116,7 +123,7 @@ def find_homes(settings: OrchestratorSettings) -> dict[str, Home]:
     A cluster with damaged files is omitted, and fails once the log of cluster 0 shows that it should exist. Raises
     StorageBroken or StorageDamaged if that is cluster 0 itself.
     """
-    folders = () if settings.data is None else settings.data.clusters()
+    folders = () if settings.folder is None else settings.folder.clusters()
     homes = {}
     for folder in folders:
         try:
@@ -129,7 +136,7 @@ def find_homes(settings: OrchestratorSettings) -> dict[str, Home]:
     if "0" not in homes:
         if folders:
             raise StorageBroken(
-                f"{settings.data.path if settings.data else ''} has clusters "
+                f"{settings.folder.path if settings.folder else ''} has clusters "
                 f"{', '.join(homes) or ', '.join(folder.path.name for folder in folders)}, but not cluster 0, "
                 "which records the others; restore a backup into an empty directory with raftyard restore"
             )
@@ -139,7 +146,7 @@ def find_homes(settings: OrchestratorSettings) -> dict[str, Home]:
 
 def new_home(settings: OrchestratorSettings, spec: ClusterSpec) -> Home:
     """Raises StorageBroken."""
-    folder = None if settings.data is None else settings.data.cluster(spec.cluster)
+    folder = None if settings.folder is None else settings.folder.cluster(spec.cluster)
     if folder is not None and folder.exists():
         # It could not be read at the start, or belonged to an earlier cluster with this ID.
         home = Home.found(folder, settings.host, settings.port)

@@ -150,6 +150,10 @@ class EngineWatcher(Actor):
             else:
                 self._wait(self._runtime)
 
+    def on_stop(self) -> None:
+        """Release the generator, which closes its connection and ends its thread."""
+        self._events = None
+
     def _wait(self, runtime: Runtime) -> None:
         try:
             if self._events is None:

@@ -68,7 +68,8 @@ class ContainerList:
             self._event_s = math.inf
             news.put(False)
 
-        Thread(target=listen, name="raftyard-engine-events", daemon=True).start()
+        listener = Thread(target=listen, name="raftyard-engine-events", daemon=True)
+        listener.start()
         wait_s = _POLL_S
         try:
             while True:
@@ -81,3 +82,4 @@ class ContainerList:
                 yield
         finally:
             stream.close()
+            listener.join(_POLL_S)

@@ -266,6 +266,10 @@ class DockerRuntime:
             joined.sort(key=lambda name: self._shared.is_on_lan(networks, name))
         return networks[joined[0]]["IPAddress"] if joined else "", ports
 
+    def close(self) -> None:
+        """Stop watching log files. Replicas keep running."""
+        self._podman_logs.close()
+
     def events(self) -> Iterator[None]:
         return self._list.events()
 

@@ -112,7 +112,7 @@ class Hosts:
         for module in ("replicated.program_api", "host.home"):
             monkeypatch.setattr(f"raftyard.actors.{module}.new_life", lambda: f"{next(lives):08x}")
 
-    def _connect(self, me: str, peers: tuple[str, ...], secret: str, **rest: Any) -> Wire:
+    def _connect(self, me: str, peers: tuple[str, ...], secret: str, listen: None, **rest: Any) -> Wire:
         wire = self.wires[me] = Wire(self, me, peers, **rest)
         return wire
 

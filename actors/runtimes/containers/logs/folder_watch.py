@@ -23,6 +23,7 @@ class FolderWatch:
         self._lock = Lock()
         self._file = -1
         self._is_supported = True
+        self._thread: Thread | None = None
 
     def add(self, folder: Path, call: Callable[[], None]) -> None:
         """Call this from another thread whenever a file gets its name in this folder, until the folder is removed."""
@@ -37,13 +38,22 @@ class FolderWatch:
             if watch >= 0:
                 self._calls[watch] = call
 
+    def close(self) -> None:
+        """Remove all watches, which ends the thread."""
+        with self._lock:
+            for watch in self._calls:
+                self._system.inotify_rm_watch(self._file, watch)
+        if self._thread is not None:
+            self._thread.join(1.0)
+
     def _start(self) -> None:
         self._system = ctypes.CDLL(None, use_errno=True)
         self._is_supported = hasattr(self._system, "inotify_init1")
         if self._is_supported:
             self._file = self._system.inotify_init1(os.O_CLOEXEC)
         if self._file >= 0:
-            Thread(target=self._listen, args=(self._file,), name="folder-watch", daemon=True).start()
+            self._thread = Thread(target=self._listen, args=(self._file,), name="folder-watch", daemon=True)
+            self._thread.start()
 
     def _listen(self, file: int) -> None:
         while True:

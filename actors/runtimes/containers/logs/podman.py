@@ -34,6 +34,9 @@ class PodmanLogs:
         self._watch = FolderWatch()
         self._lock = Lock()
 
+    def close(self) -> None:
+        self._watch.close()
+
     def forget(self, id: str) -> None:
         self._files.pop(id, None)
 

@@ -1,0 +1,519 @@
+"""GroupDoor: the front door of a user's own replicated state machine.
+
+A command is sent to the leader repeatedly, always with the same session and number, until its result arrives. It is
+therefore applied once, however many answers and leaders are lost. A query is read from one member, which first makes
+sure that it has applied everything that was committed when the query was sent.
+
+    ApplyCommand ──> Group ── Submit ──> leading member ── Raft ──> apply on every member ── Outcome ──> Group
+    ReadState    ──> Group ── QueryMachine ──> any member ── ReadIndex ──> read there ── MachineAnswer ──> Group
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Callable
+from typing import Any
+
+from ..errors import (
+    Conflict,
+    InvalidRequest,
+    MachineRaised,
+    NoLeader,
+    OutcomeUnknown,
+    QueueFull,
+    RaftyardError,
+    SessionExpired,
+    TimedOut,
+)
+from ..member.state_machine import opened, packed
+from ..messages import (
+    Message,
+    Outcome,
+    Submit,
+    node_actor,
+)
+from ..messages.groups import MachineAnswer, QueryMachine
+from ..raft.sessions import MAX_RESULTS
+from ..system import Actor, Answered, Promise, Timer
+
+MAX_COMMAND = 16 << 20
+"""The maximum size of a command in bytes, if members run in several processes."""
+RETRY_S = 0.25
+"""The interval at which commands without a result are repeated. A new leader receives them immediately."""
+MAX_RETRY_S = 2.0
+"""The interval grows up to this for other processes, which are slow because they are busy."""
+READ_AGAIN_S = 1.0
+"""A read without an answer is repeated after this time. Repeating it is harmless."""
+OWN_SPAN = MAX_RESULTS // 2
+"""The maximum number of open commands in the group's own session, so that no answer is forgotten before it has
+arrived."""
+QUEUE_LIMIT = 10_000
+"""The maximum number of commands without a result, and of reads without an answer."""
+
+
+# -- messages ------------------------------------------------------------------------------------------------
+
+
+class ApplyCommand(Message, frozen=True, kw_only=True, gc=False):
+    """To a Group: apply a command once. Created by `ApplyCommand.of`.
+
+    `ask` returns the result of the state machine. Actors specify their name in `reply_to` and receive an `Answered`.
+    With a `session` of the caller and a `sequence` starting at 1, the same command can safely be sent again. Members in
+    several processes only receive the command once they have agreed on this `version` of the state machine.
+    """
+
+    command: bytes
+    within_s: float
+    session: str = ""
+    sequence: int = 0
+    reply_to: str | None = None
+    ref: int = 0
+    version: int = 1
+
+    @classmethod
+    def of(cls, command: Any, within_s: float = 5.0, **rest: Any) -> ApplyCommand:
+        """Raises InvalidRequest if msgpack cannot encode the command."""
+        return cls(command=packed(command, "command"), within_s=within_s, **rest)
+
+
+class ReadState(Message, frozen=True, kw_only=True, gc=False):
+    """To a Group: query the state machine, linearizably. Created by `ReadState.of`. `member` None is the leader."""
+
+    query: bytes
+    within_s: float
+    member: str | None = None
+    reply_to: str | None = None
+    ref: int = 0
+    unless: bytes | None = None
+    """An answer that is already known. The group waits until the answer differs from it."""
+
+    @classmethod
+    def of(cls, query: Any, within_s: float = 5.0, **rest: Any) -> ReadState:
+        """Raises InvalidRequest if msgpack cannot encode the query."""
+        return cls(query=packed(query, "query"), within_s=within_s, **rest)
+
+
+class WhoLeads(Message, frozen=True, kw_only=True, gc=False):
+    """To a Group: which member leads. The answer is its name, or None."""
+
+
+class _Late(Message, frozen=True, kw_only=True, gc=False):
+    """To the group itself: the timeout of a caller has expired."""
+
+    caller: int
+
+
+class _Retry(Message, frozen=True, kw_only=True, gc=False):
+    """To the group itself, every RETRY_S: repeat commands and reads without an answer."""
+
+
+# -- the front door ------------------------------------------------------------------------------------------
+
+
+class _Caller:
+    """A caller that waits for an answer until a timer expires. `withdraw` then returns the error, and cancels what
+    can still be cancelled."""
+
+    __slots__ = ("promise", "timer", "withdraw", "within_s")
+
+    def __init__(self, promise: Promise, timer: Timer, within_s: float) -> None:
+        self.promise = promise
+        self.timer = timer
+        self.within_s = within_s
+        self.withdraw: Callable[[float], RaftyardError]
+
+
+class _Entry:
+    """A command without a result."""
+
+    __slots__ = ("callers", "command", "due_s", "sends", "version")
+
+    def __init__(self, command: bytes, version: int) -> None:
+        self.command = command
+        self.version = version
+        self.callers: list[int] = []
+        self.sends = 0
+        self.due_s = 0.0
+        """When it is sent again, if members run in several processes."""
+
+
+class _Line:
+    """The commands of one session, which take effect in the order of their numbers.
+
+    A command that was sent once is repeated until it has a result, even if nobody waits for it any more. If a number
+    were left out, it would never be certain whether that command can still take effect.
+
+    A cluster's CommandSender has other rules: it gives up commands that are late, and sends all others again under a
+    new name if its session was forgotten. That is not safe for the commands of a user's state machine.
+    """
+
+    __slots__ = ("name", "sequence", "unsent", "waiting")
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.sequence = 0
+        """The last assigned number."""
+        self.unsent: dict[int, _Entry] = {}
+        """Commands by number. A caller's own session specifies the numbers; the group assigns those of its own
+        session when it sends."""
+        self.waiting: dict[int, _Entry] = {}
+
+
+class _Reading:
+    __slots__ = ("caller", "due_s", "member", "query", "reason", "tries", "unless")
+
+    def __init__(self, query: bytes, member: str | None, unless: bytes | None) -> None:
+        self.query = query
+        self.unless = unless
+        self.member = member
+        self.caller = 0
+        self.tries = 0
+        self.due_s = 0.0
+        self.reason = "no answer"
+
+
+class GroupDoor(Actor):
+    """Accepts commands and reads. Subclasses know the members. is_spread: some of them run in other processes."""
+
+    mailbox_capacity = 20_000
+
+    def __init__(self, name: str, *, is_spread: bool) -> None:
+        super().__init__()
+        self.id = name
+        self._is_spread = is_spread
+        self._own_member: str | None = None
+        """The only member in this process, if the others run elsewhere."""
+        self._callers: dict[int, _Caller] = {}
+        self._entries = 0
+        self._lines: dict[str, _Line] = {}
+        self._readings: dict[int, _Reading] = {}
+        self._next = 0
+        self._version = 1
+        """The version of the state machine that members in several processes have agreed on, as far as known here."""
+        self._own: _Line
+        self._handlers: dict[type, Callable[[Any], Any]] = {
+            ApplyCommand: lambda message: self._accept(message, self._take_command),
+            ReadState: lambda message: self._accept(message, self._take_query),
+            Outcome: self._outcome,
+            MachineAnswer: self._looked,
+            WhoLeads: lambda _: self._leader(),
+            _Late: self._late,
+            _Retry: self._again,
+        }
+
+    def on_start(self) -> None:
+        self._own = self._new_line()
+        self.context.after(RETRY_S, _Retry())
+
+    @abstractmethod
+    def _leader(self) -> str | None:
+        """Return the member that is believed to lead."""
+
+    @abstractmethod
+    def _member_names(self) -> tuple[str, ...]:
+        """Return all members, as far as they are known."""
+
+    @abstractmethod
+    def _session_origin(self) -> str:
+        """Return what distinguishes the sessions of this process from those of all others."""
+
+    @abstractmethod
+    def _trouble(self) -> str:
+        """Say which members do not take part, and why."""
+
+    # -- messages --------------------------------------------------------------------------------------------
+
+    def on_receive(self, message: Any) -> Any:
+        """Handle a message according to its class."""
+        handler = self._handlers.get(type(message))
+        return super().on_receive(message) if handler is None else handler(message)
+
+    # -- waiting callers --------------------------------------------------------------------------------------
+
+    def number(self) -> int:
+        """A unique number for a caller, a command or a question."""
+        self._next += 1
+        return self._next
+
+    def _accept(self, message: ApplyCommand | ReadState, take: Callable[[Any, Promise], None]) -> Promise | None:
+        """Returns the promise that `ask` waits for. Other actors receive an Answered instead."""
+        promise, context = self.context.promise(), self.context
+        reply_to, ref = message.reply_to, message.ref
+        if reply_to is not None:
+            promise.on_settled(
+                lambda done: context.send(reply_to, Answered(ref=ref, result=done.value, error=done.error))
+            )
+        try:
+            take(message, promise)
+        except RaftyardError as error:
+            promise.fail(error)
+        return promise if reply_to is None else None
+
+    def wait(self, promise: Promise, within_s: float, withdraw: Callable[[float], RaftyardError]) -> int:
+        """The number of the caller. After `within_s`, its promise fails with the error that `withdraw` returns."""
+        number = self.number()
+        timer = self.context.after(within_s, _Late(caller=number))
+        caller = self._callers[number] = _Caller(promise, timer, within_s)
+        caller.withdraw = withdraw
+        return number
+
+    def _late(self, message: _Late) -> None:
+        caller = self._callers.pop(message.caller, None)
+        if caller is not None:
+            caller.promise.fail(caller.withdraw(caller.within_s))
+
+    def end_waiting(self, caller: int) -> Promise | None:
+        """The promise that an answer resolves, or None if nobody waits any more."""
+        found = self._callers.pop(caller, None)
+        if found is None:
+            return None
+        found.timer.cancel()
+        return found.promise
+
+    def _settle(self, number: int, answer: bytes | RaftyardError) -> None:
+        promise = self.end_waiting(number)
+        if promise is None:
+            return
+        if isinstance(answer, RaftyardError):
+            promise.fail(answer)
+            return
+        try:
+            promise.keep(opened(answer))
+        except MachineRaised as error:
+            promise.fail(error)
+
+    # -- commands --------------------------------------------------------------------------------------------
+
+    def _new_line(self) -> _Line:
+        # A new incarnation is a new client. Commands of the old one may still be applied, once, under its own name.
+        context = self.context
+        name = f"{self.id}/{self._session_origin()}.{context.incarnation}/{context.random.getrandbits(48):012x}"
+        line = self._lines[name] = _Line(name)
+        return line
+
+    def _take_command(self, message: ApplyCommand, promise: Promise) -> None:
+        if self._is_spread and len(message.command) > MAX_COMMAND:
+            raise InvalidRequest(
+                f"a command of {len(message.command)} bytes is too long for members in several processes; "
+                f"the maximum is {MAX_COMMAND}"
+            )
+        if self._entries >= QUEUE_LIMIT:
+            raise QueueFull(f"{QUEUE_LIMIT} commands are waiting for a leader of {self.id}, which is the maximum")
+        if not message.session:
+            line = self._own
+            number = self.number()
+            entry = self._enter(line, number, message.command, message.version)
+        else:
+            line = self._lines.get(message.session) or _Line(message.session)
+            number, entry = message.sequence, self._entry(line, message)
+            self._lines[line.name] = line
+        caller = self.wait(promise, message.within_s, lambda within_s: self._give_up(line, number, within_s))
+        entry.callers.append(caller)
+        self._send_new(line)
+
+    def _enter(self, line: _Line, number: int, command: bytes, version: int) -> _Entry:
+        entry = line.unsent[number] = _Entry(command, version)
+        self._entries += 1
+        return entry
+
+    def _entry(self, line: _Line, message: ApplyCommand) -> _Entry:
+        """The command with this number, or a new one. Raises InvalidRequest, Conflict."""
+        number = message.sequence
+        if number < 1:
+            raise InvalidRequest(f"a session's commands are numbered from 1, not {number}")
+        open_entries = line.unsent | line.waiting
+        entry = open_entries.get(number)
+        if entry is None:
+            is_busy = any(self._callers.keys() & other.callers for other in open_entries.values())
+            if is_busy or number < max(open_entries, default=0):
+                raise Conflict(
+                    f"session {line.name} already has a command in progress",
+                    hint="send one at a time, or use several sessions",
+                )
+            entry = self._enter(line, number, message.command, message.version)
+        elif entry.command != message.command:
+            raise Conflict(
+                f"number {number} of session {line.name} is another command",
+                hint="a retry must contain the same command",
+            )
+        return entry
+
+    def _give_up(self, line: _Line, number: int, within_s: float) -> RaftyardError:
+        entry = line.unsent.pop(number, None)
+        if entry is not None:
+            self._entries -= 1
+            self._drop_if_done(line)
+            if self._is_too_new(entry):
+                return Conflict(
+                    f"the members of {self.id} have agreed on version {self._version} of the state machine, not "
+                    f"{entry.version}; the command was not accepted",
+                    hint="start the new program in all processes; members that are permanently lost must be removed",
+                )
+            return NoLeader(
+                f"{self.id} had no leader in {within_s:g} s; the command was not accepted this time",
+                hint=self._trouble(),
+            )
+        again = "send it again with the same session and sequence; it is applied once"
+        return TimedOut(
+            f"{self.id} did not confirm the command in {within_s:g} s; it is unknown whether it was applied",
+            hint="; ".join(filter(None, (again, self._trouble()))),
+        )
+
+    def _send_new(self, line: _Line) -> None:
+        """Send the commands that were never sent, if there is a leader."""
+        leader = self._leader()
+        if leader is None:
+            return
+        for number in tuple(line.unsent):
+            if line is self._own and line.waiting and line.sequence - next(iter(line.waiting)) >= OWN_SPAN:
+                break
+            if self._is_too_new(line.unsent[number]):
+                continue
+            entry = line.unsent.pop(number)
+            line.sequence = line.sequence + 1 if line is self._own else number
+            line.waiting[line.sequence] = entry
+            self._send_to(leader, line, line.sequence, entry)
+
+    def _is_too_new(self, entry: _Entry) -> bool:
+        return self._is_spread and entry.version > self._version
+
+    def _send_all(self, due_s: float | None = None) -> None:
+        """Repeat commands without a result. If a time is given, only those that are due by then."""
+        leader = self._leader()
+        for line in tuple(self._lines.values()):
+            if leader is not None:
+                for number, entry in line.waiting.items():
+                    if due_s is None or entry.due_s <= due_s:
+                        self._send_to(leader, line, number, entry)
+            self._send_new(line)
+
+    def _send_to(self, leader: str, line: _Line, number: int, entry: _Entry) -> None:
+        entry.sends += 1
+        if self._is_spread:
+            entry.due_s = self.context.now() + min(RETRY_S * 2 ** min(entry.sends - 1, 10), MAX_RETRY_S)
+        self.context.send(
+            node_actor(self.id, leader),
+            Submit(
+                session=line.name,
+                sequence=number,
+                acknowledged=next(iter(line.waiting)) - 1,
+                command=entry.command,
+                reply_to=self.context.name,
+            ),
+        )
+
+    def _again(self, _: _Retry) -> None:
+        self.context.after(RETRY_S, _Retry())
+        now = self.context.now()
+        self._send_all(now)
+        for ref, reading in self._readings.items():
+            if now >= reading.due_s:
+                self._ask_member(ref, reading)
+
+    def _outcome(self, outcome: Outcome) -> None:
+        line = self._lines.get(outcome.session)
+        entry = line.waiting.get(outcome.sequence) if line is not None else None
+        if line is None or entry is None:
+            return
+        if outcome.refused is not None and not outcome.index:
+            return  # Rejected. The next retry or leader sends it again.
+        del line.waiting[outcome.sequence]
+        self._entries -= 1
+        if outcome.refused is None:
+            for number in entry.callers:
+                self._settle(number, outcome.result)
+        else:
+            self._forgotten(line, outcome, entry)
+        self._drop_if_done(line)
+
+    def _forgotten(self, line: _Line, outcome: Outcome, entry: _Entry) -> None:
+        """The members no longer know this session or its answer. The command was not applied this time."""
+        if outcome.refused == "another command":
+            taken = Conflict(
+                f"number {outcome.sequence} of session {line.name} was another command; this one was not applied",
+                hint="after a restart, specify how many commands were `answered`, or use a new session name",
+            )
+            for caller in entry.callers:
+                self._settle(caller, taken)
+            return
+        is_ours = line.name.startswith(f"{self.id}/")
+        if is_ours and entry.sends == 1:
+            # It was never applied before either, because there is no other copy of it. The group continues under a
+            # new name.
+            if line is self._own:
+                self._own = self._new_line()
+            self._enter_again(self._own, entry)
+            return
+        # Whoever has not chosen a session does not know it, so an error about it would not help.
+        error = (OutcomeUnknown if is_ours else SessionExpired)(
+            f"session {line.name}: {outcome.refused}; number {outcome.sequence} was not applied now, and it is unknown "
+            "whether it was applied before"
+        )
+        for caller in entry.callers:
+            self._settle(caller, error)
+
+    def _enter_again(self, line: _Line, entry: _Entry) -> None:
+        number = self.number()
+        self._enter(line, number, entry.command, entry.version).callers = entry.callers
+        for caller in entry.callers:
+            if caller in self._callers:
+                self._callers[caller].withdraw = lambda within_s: self._give_up(line, number, within_s)
+        self._send_new(line)
+
+    def _drop_if_done(self, line: _Line) -> None:
+        if line is not self._own and not line.unsent and not line.waiting:
+            self._lines.pop(line.name, None)
+
+    # -- reads -----------------------------------------------------------------------------------------------
+
+    def _take_query(self, message: ReadState, promise: Promise) -> None:
+        if message.member is not None and message.member not in self._member_names():
+            names = ", ".join(self._member_names())
+            raise InvalidRequest(f"{self.id} has no member {message.member}; it has {names}")
+        if len(self._readings) >= QUEUE_LIMIT:
+            raise QueueFull(f"{QUEUE_LIMIT} reads are waiting for {self.id}, which is the maximum")
+        ref = self.number()
+        reading = self._readings[ref] = _Reading(message.query, message.member, message.unless)
+        reading.caller = self.wait(promise, message.within_s, lambda within_s: self._unread(ref, within_s))
+        self._ask_member(ref, reading)
+
+    def _unread(self, ref: int, within_s: float) -> RaftyardError:
+        reading = self._readings.pop(ref)
+        reason = reading.reason if reading.unless is None else "the answer did not change"
+        hint = self._trouble()
+        if self._leader() is None:
+            return NoLeader(f"{self.id} has no leader that could confirm a read; asked for {within_s:g} s", hint=hint)
+        return TimedOut(f"{self.id} could not answer in {within_s:g} s: {reason}; a read changes nothing", hint=hint)
+
+    def _ask_member(self, ref: int, reading: _Reading) -> None:
+        leader = self._leader() or self._member_names()[reading.tries % len(self._member_names())]
+        reading.tries += 1
+        reading.due_s = self.context.now() + READ_AGAIN_S
+        look = QueryMachine(ref=ref, query=reading.query, reply_to=self.context.name, unless=reading.unless)
+        self.context.send(node_actor(self.id, reading.member or leader), look)
+
+    def _looked(self, message: MachineAnswer) -> None:
+        reading = self._readings.get(message.ref)
+        if reading is None:
+            return
+        if message.too_long and self._is_spread:
+            self._read_here(message, reading)
+            return
+        if message.refused is not None:
+            reading.reason, reading.due_s = message.refused, 0.0
+            return
+        del self._readings[message.ref]
+        self._settle(reading.caller, message.answer)
+
+    def _read_here(self, message: MachineAnswer, reading: _Reading) -> None:
+        """The member in this process answers what is too long for a message, unless the caller wants another one."""
+        if reading.member is None and self._own_member is not None:
+            reading.member = self._own_member
+            self._ask_member(message.ref, reading)
+            return
+        del self._readings[message.ref]
+        error = InvalidRequest(
+            f"the answer has {message.too_long} bytes, which is too long for another process",
+            hint="ask for less, or read in the process of a member, and omit `member`",
+        )
+        self._settle(reading.caller, error)

@@ -1,0 +1,133 @@
+"""Applies the faults and conditions of scenarios to the cluster of a Yard, on either clock and from any thread."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from contextlib import suppress
+from threading import Condition, Event, RLock, Thread
+from typing import Any
+
+from msgspec.structs import replace
+
+from raftyard.actors.messages import LinkPolicy
+from raftyard.actors.orchestrator import OrchestratorSettings
+from raftyard.actors.scenarios import ScenarioFailed, Simulation
+from raftyard.actors.scenarios.environment import LiveEnvironment, VirtualEnvironment
+from raftyard.actors.scenarios.format import ClusterShape
+from raftyard.actors.scenarios.quantities import epoch_ns_of
+from raftyard.actors.scenarios.stage import Door
+from raftyard.actors.system import AskTimeout, Live, Promise, Virtual
+from raftyard.actors.units import ns_from_s
+from raftyard.api.errors import Conflict
+
+from ..server.simulated_time import SimulatedTime
+
+TURN_S = 0.1
+"""In real time: the interval at which timed faults and lasting conditions are checked."""
+MAX_ANSWER_S = 60.0
+"""In virtual time: how long a request to a port may advance the clock."""
+
+
+class LiveStage:
+    """A Simulation of a cluster that exists already. A thread ends timed faults while the program does other things."""
+
+    def __init__(self, system: Live, seed: int, door: Door) -> None:
+        self.lock = RLock()
+        self.simulation = simulation = Simulation(
+            seed=seed,
+            clock="live",
+            always=(),
+            door=door,
+            environment=lambda alarm: _SharedEnvironment(system, alarm, Condition(self.lock)),
+        )
+        simulation.orchestrator_settings = replace(simulation.orchestrator_settings, link=LinkPolicy())
+        simulation.start()
+        self._is_closed = Event()
+        self._thread = Thread(target=self._end_due_faults, name="raftyard-faults", daemon=True)
+        self._thread.start()
+
+    def _end_due_faults(self) -> None:
+        while not self._is_closed.wait(TURN_S):
+            with self.lock:
+                try:
+                    self.simulation.wait(0)
+                except ScenarioFailed as error:
+                    logging.getLogger("raftyard").error("%s", error)
+                if self.simulation.watch.broken is not None:
+                    self.simulation.undo_faults()
+                    return
+
+    def close(self) -> None:
+        """Undo all faults."""
+        self._is_closed.set()
+        self._thread.join()
+        with self.lock:
+            self.simulation.undo_faults()
+
+
+class _SharedEnvironment(LiveEnvironment):
+    """Releases the lock while a verb waits, so that other threads can use theirs."""
+
+    def __init__(self, system: Live, alarm: Callable[[], bool], turn: Condition) -> None:
+        super().__init__(system.seed, alarm, system)
+        self._turn = turn
+
+    def _pause(self, for_s: float) -> None:
+        with self._turn:
+            self._turn.wait(for_s)
+
+
+class VirtualStage(SimulatedTime):
+    """A Simulation that is served over REST. Its time only passes while a verb or a request waits."""
+
+    def __init__(self, shape: ClusterShape, seed: int) -> None:
+        epoch_ns = epoch_ns_of(shape.wall_clock)
+        self.simulation = Simulation(
+            seed=seed,
+            cluster=shape,
+            environment=lambda alarm: VirtualEnvironment(seed, alarm, raise_crashes=False, epoch_ns=epoch_ns),
+        )
+        super().__init__(seed)
+        self.lock = self._lock
+        self._speed = 0.0
+
+    def _new(self) -> Virtual:
+        system = self.simulation.system
+        assert isinstance(system, Virtual)
+        self.events.follow(system)
+        return system
+
+    def start_clusters(self, settings: OrchestratorSettings) -> None:
+        """Start the cluster of the simulation. It takes nothing from this machine, so that runs are reproducible."""
+        names = "host", "port", "first_port", "ports", "tokens", "keeps_history"
+        served = {name: getattr(settings, name) for name in names}
+        self.simulation.orchestrator_settings = replace(self.simulation.orchestrator_settings, **served)
+        self.simulation.start()
+
+    def ask(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:
+        """Advance the clock until there is an answer."""
+        return self._run_request(name, message, timeout_s).result()
+
+    def ask_later(self, name: str, message: Any, *, is_waiting: bool = False) -> Promise:
+        """Advance the clock until there is an answer, because nobody else would."""
+        return self._run_request(name, message, MAX_ANSWER_S)
+
+    def _run_request(self, name: str, message: Any, timeout_s: float) -> Promise:
+        with self.lock:
+            promise = self._system.ask_later(name, message)
+            with suppress(ScenarioFailed):  # The Yard raises it, outside of the request.
+                self.simulation.pass_until(self.now_ns + ns_from_s(timeout_s), lambda: promise.kept)
+            promise.fail(AskTimeout(f"{name!r} did not answer within {timeout_s:g} s"))
+            return promise
+
+    def set_speed(self, speed: float) -> None:
+        if speed:
+            raise _clock_is_taken()
+
+    def rewind(self, to_ns: int) -> None:
+        raise _clock_is_taken()
+
+
+def _clock_is_taken() -> Conflict:
+    return Conflict("a program controls this clock", "call yard.wait there, or use raftyard serve --clock virtual")

@@ -1,0 +1,90 @@
+"""Uses the REST API without its own web server: mounted in another one, or called directly."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Iterable
+from io import BufferedReader, BytesIO, RawIOBase
+from threading import Lock
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote, unquote, urlsplit
+from weakref import WeakSet
+from wsgiref.util import setup_testing_defaults
+
+from raftyard.api.calling.exchange import HttpRequest
+from raftyard.api.listening.streams import Stream
+
+if TYPE_CHECKING:
+    from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
+
+
+class MountedApp:
+    """A WSGI application that can end its streams, each of which occupies a thread of the other web server."""
+
+    def __init__(self, app: WSGIApplication) -> None:
+        self._app = app
+        self._streams: WeakSet[Stream] = WeakSet()
+        self._lock = Lock()
+
+    def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
+        if environ.get("SCRIPT_NAME") and not environ.get("PATH_INFO"):
+            # The dashboard finds its files relative to its own address.
+            place = quote(environ["SCRIPT_NAME"].rpartition("/")[2], encoding="latin-1")
+            if place:
+                start_response("307 Temporary Redirect", [("Location", f"./{place}/"), ("Content-Length", "0")])
+                return ()
+        body = self._app(environ, start_response)
+        if isinstance(body, Stream):
+            with self._lock:
+                self._streams.add(body)
+        return body
+
+    def end_streams(self) -> None:
+        """End the responses that follow events or logs."""
+        with self._lock:
+            streams = tuple(self._streams)
+        for stream in streams:
+            stream.stop()
+
+
+class DirectResponse(BufferedReader):
+    """Calls a WSGI application, and offers its answer like an HTTPResponse."""
+
+    status: int
+
+    def __init__(self, app: WSGIApplication, request: HttpRequest) -> None:
+        url, data = urlsplit(request.url), request.data or b""
+        environ: dict[str, Any] = {
+            "REQUEST_METHOD": request.method,
+            "PATH_INFO": unquote(url.path, "latin-1"),
+            "REQUEST_URI": url.path,
+            "QUERY_STRING": url.query,
+            "REMOTE_ADDR": "127.0.0.1",
+            "CONTENT_LENGTH": str(len(data)),
+            "CONTENT_TYPE": request.headers["Content-Type"],
+            "wsgi.input": BytesIO(data),
+            **{f"HTTP_{name.upper().replace('-', '_')}": value for name, value in request.headers.items()},
+        }
+        setup_testing_defaults(environ)
+        super().__init__(_Body(app(environ, self._start_response)))
+
+    def _start_response(self, status: str, *_: Any) -> Any:
+        self.status = int(status.split()[0])
+
+
+class _Body(RawIOBase):
+    def __init__(self, chunks: Iterable[bytes]) -> None:
+        self._chunks = iter(chunks)
+        self._unread = BytesIO()
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        while not (size := self._unread.readinto(buffer)) and (chunk := next(self._chunks, None)) is not None:
+            self._unread = BytesIO(chunk)
+        return size
+
+    def close(self) -> None:
+        if isinstance(self._chunks, Generator):
+            self._chunks.close()
+        super().close()

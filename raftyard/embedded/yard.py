@@ -1,0 +1,227 @@
+"""Yard: opens, connects to and closes a cluster. Its verbs are in verbs.py."""
+
+from __future__ import annotations
+
+import atexit
+import os
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack, suppress
+from http.client import HTTPResponse
+from threading import Lock
+from typing import TYPE_CHECKING, Any, Literal, Self, cast
+
+import msgspec
+
+from raftyard.actors.errors import InvalidRequest, NoLeader, Unavailable
+from raftyard.actors.scenarios.format import ClusterShape
+from raftyard.actors.system import Live, System, SystemClosed
+from raftyard.actors.units import s_from_ns
+from raftyard.api.calling.exchange import HttpRequest
+from raftyard.api.calling.http_client import TIMEOUT_S, Answer
+from raftyard.api.client import POLL_S
+from raftyard.api.formats.addresses import in_url
+from raftyard.cli.client.remote_cluster import Api, RemoteCluster, RemoteDoor
+
+from ..server.assembly import Assembly
+from ..server.errors import CannotStart
+from ..server.setting_values import ALL_ADDRESSES
+from ..server.tokens import find_token
+from .arguments import ADVICE, StrPath, name_arguments, read_arguments
+from .stages import LiveStage, VirtualStage
+from .verbs import Verbs
+from .wsgi import DirectResponse, MountedApp
+
+if TYPE_CHECKING:
+    from _typeshed.wsgi import WSGIApplication
+
+ELECTION_S = 5.0
+"""How long the start, and each request, waits for a leader."""
+
+
+class Yard(Verbs):
+    """A cluster in this program or, with `Yard.connect`, on a server. Any thread may use it.
+
+        with Yard(nodes=3, runtime="process", data="state") as yard:
+            yard.deploy("compose.yaml", name="shop", within="30s")
+            app = yard.wsgi_app
+
+    `runtime` is "simulated", "container", "process", or the last two. With `data`, the cluster is stored in that
+    directory, and real replicas keep running after `close`. `port` serves REST and the dashboard; 0 selects a free
+    one. With the virtual `clock`, time only passes while a verb waits, `seed` determines everything, and `shape` is the
+    `cluster` of a scenario file. Further arguments are the settings of `raftyard serve` in lower case.
+
+    Raises TypeError and ValueError for invalid arguments, and CannotStart.
+    """
+
+    _cleanup: ExitStack
+    _server: Assembly | None = None
+    _stage: LiveStage | VirtualStage | None = None
+
+    def __init__(
+        self,
+        nodes: int | None = None,
+        *,
+        runtime: str | Sequence[str] = "simulated",
+        data: StrPath | None = None,
+        port: int | None = None,
+        clock: Literal["live", "virtual"] = "live",
+        seed: int = 1,
+        shape: Mapping[str, Any] | None = None,
+        **settings: object,
+    ) -> None:
+        checked = read_arguments(data, {"nodes": nodes, "runtime": runtime, "port": port, "clock": clock, **settings})
+        self._prepare(seed)
+        virtual = None
+        if checked.clock == "virtual":
+            sizes = {"nodes": checked.nodes, "capacity": checked.capacity}
+            cluster = msgspec.convert(sizes | dict(shape or {}), ClusterShape)
+            checked = msgspec.structs.replace(checked, nodes=cluster.nodes)
+            self._stage = virtual = VirtualStage(cluster, seed)
+        elif shape is not None:
+            raise ValueError('shape describes a simulation; add clock="virtual"')
+        try:
+            self._server = server = Assembly(checked, ADVICE, has_ports=port is not None, simulated=virtual)
+        except CannotStart as error:
+            raise CannotStart(name_arguments(error)) from None
+        with self._cleanup as cleanup:
+            cleanup.callback(server.close)
+            self._app = MountedApp(server.server.app)
+            cleanup.callback(self._app.end_streams)
+            super().__init__(token=server.settings.token)
+            host = "localhost" if checked.default_host in ALL_ADDRESSES else in_url(checked.default_host)
+            scheme = "https" if server.is_reachable and host != "localhost" else "http"
+            self.url = "" if port is None else f"{scheme}://{host}:{server.settings.port}"
+            with suppress(Unavailable):  # As one of several hosts, it may have to wait for the others.
+                self.ask("GET", "services", limit=1)
+            self._cleanup = cleanup.pop_all()
+        atexit.register(self.close)
+
+    @classmethod
+    def connect(
+        cls,
+        url: str = "http://localhost:8000",
+        *,
+        cluster: str | None = None,
+        token: str | None = None,
+        timeout_s: float = TIMEOUT_S,
+        seed: int = 1,
+    ) -> Self:
+        """Control the cluster of a running server. The generated token of the same user's server on this machine is
+        found automatically."""
+        yard = cls.__new__(cls)
+        yard._prepare(seed)
+        Verbs.__init__(yard, url, cluster=cluster, timeout_s=timeout_s)
+        yard.token = token or find_token(yard.url)
+        return yard
+
+    def _prepare(self, seed: int) -> None:
+        self._seed = seed
+        self._cleanup = ExitStack()
+        self._lock = Lock()
+        self._process = os.getpid()
+        self._is_closed = False
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self.close()
+        if kind is None:
+            self._check_conditions()
+
+    def close(self) -> None:
+        """Undo all faults, and stop a cluster that runs in this program. Further calls have no effect."""
+        if os.getpid() != self._process:
+            return  # The replicas and the data belong to the process from which this one was forked.
+        with self._lock:
+            self._is_closed = True
+            cleanup = self._cleanup.pop_all()
+        atexit.unregister(self.close)
+        cleanup.close()
+
+    @property
+    def wsgi_app(self) -> WSGIApplication:
+        """The REST API and the dashboard, for any web server and under any prefix."""
+        self._need_process("wsgi_app")
+        return self._app
+
+    @property
+    def system(self) -> System:
+        """The actor system, for events, typed requests and your own actors."""
+        system = self._need_process("system").system
+        return system.simulation.system if isinstance(system, VirtualStage) else cast("Live", system)
+
+    # -- how the verbs reach the cluster
+
+    def ask_server(self, method: str, path: str, body: Any = None, **options: Any) -> Answer:
+        """Send a request, and return the answer. Those that can be repeated sit out an election."""
+        may_repeat = method in ("GET", "PUT", "PATCH") and options.get("version") is None
+        until_s = self._now_s() + ELECTION_S
+        while True:
+            try:
+                return super().ask_server(method, path, body, **options)
+            except NoLeader:
+                if not may_repeat or self._now_s() >= until_s:
+                    raise
+            self._sleep(POLL_S)
+
+    def _sent(self, request: HttpRequest, timeout_s: float | None) -> HTTPResponse:
+        self._check_is_open()
+        if self._server is None:
+            return super()._sent(request, timeout_s)
+        response = DirectResponse(self._app, request)
+        if isinstance(self._stage, VirtualStage):
+            self._check_conditions()
+        return cast("HTTPResponse", response)
+
+    def _now_s(self) -> float:
+        return s_from_ns(self._stage.now_ns) if isinstance(self._stage, VirtualStage) else super()._now_s()
+
+    def _sleep(self, for_s: float) -> None:
+        if self._stage is None:
+            super()._sleep(for_s)
+        else:
+            # A remainder below the resolution of the virtual clock would never pass.
+            self._on_stage(lambda simulation: simulation.wait(max(for_s, 1e-9)))
+
+    def _open_stage(self) -> LiveStage | VirtualStage:
+        self._check_is_open()
+        with self._lock:
+            if self._stage is None:
+                self._stage = self._start_live_stage()
+                self._cleanup.callback(self._stage.close)
+            return self._stage
+
+    def _start_live_stage(self) -> LiveStage:
+        if self._server is not None:
+            assert isinstance(self._server.system, Live)
+            return LiveStage(self._server.system, self._seed, lambda *_: None)
+        api = Api(f"{self.url}/clusters/{self.cluster}", self.token)
+        api.last_seq()  # Raises here if the server refuses, and not inside an actor.
+        self._process = os.getpid()
+        atexit.register(self.close)
+        after_system = self._cleanup.enter_context(ExitStack())
+        system = self._cleanup.enter_context(Live())
+        stage = LiveStage(system, self._seed, RemoteDoor(api))
+        for actor in map(system.peek, system.names()):
+            if isinstance(actor, RemoteCluster):
+                after_system.callback(actor.join_threads)
+        return stage
+
+    def _need_process(self, what: str) -> Assembly:
+        if self._server is None:
+            hint = "start one with Yard() instead of Yard.connect()"
+            raise InvalidRequest(f"{what} needs a cluster that runs in this program", hint=hint)
+        return self._server
+
+    def _check_is_open(self) -> None:
+        if self._is_closed:
+            raise SystemClosed
+        if self._server is not None:
+            if os.getpid() != self._process:
+                raise SystemClosed(is_forked=True)
+            self._server.system.refuse_in_handler("a verb of Yard")
+
+    def _check_conditions(self) -> None:
+        if self._stage is not None:
+            self._stage.simulation.check()

@@ -1,0 +1,19 @@
+"""Opens a Yard and then forks, as `gunicorn --preload` does, and never closes it."""
+
+import os
+import sys
+
+from falcon.testing import simulate_get
+
+from raftyard import Yard
+
+yard = Yard(1, runtime="process")
+yard.update({"web": {"command": ["sh", "-c", "echo $$; exec sleep 100"]}})
+process = next(yard.follow("services/web/logs", follow="true"))["text"]
+if not (child := os.fork()):
+    headers = {"Authorization": f"Bearer {yard.token}"}
+    print(simulate_get(yard.wsgi_app, "/clusters", host="localhost", headers=headers).json["hint"])
+    sys.exit()
+os.waitpid(child, 0)
+os.kill(int(process), 0)
+print(len(yard.ask("GET", "services/web/logs")["results"]), process, sep="\n")
