@@ -12,6 +12,7 @@ from ..state.specs.volumes import Owner, located, starts_first
 from .allowing import divided, with_joint_setting
 from .kinds import problem
 from .loopback import is_loopback
+from .visitors import checks_client_addresses
 from .words import some
 
 Service = tuple[str, ServiceSpec]
@@ -43,7 +44,25 @@ def notes_on(
         ]
         if answers:
             found.append(problem("answers-here" if is_local else "answers-others", ports=", ".join(answers)))
-    return found
+    return found + [note for name, spec in real if (note := _hidden_clients_note(name, spec, published_at))]
+
+
+def _hidden_clients_note(name: str, spec: ServiceSpec, published_at: str) -> ProblemView | None:
+    """Warn if a proxy or mail server gets its clients through the proxy for published ports."""
+    ports = [
+        port
+        for port in spec.ports
+        if port.published and port.mode == "ingress" and not port.proxy_protocol
+        if not is_loopback(port.host_ip or published_at)
+    ]
+    numbers = [(port.published, port.target or port.published) for port in ports]
+    targets = [mount.target for mount in spec.volumes] + [file.target for file in spec.configs]
+    if not ports or not checks_client_addresses((name, spec.image.rpartition("/")[2], *targets), numbers):
+        return None
+    protocol = "" if ports[0].protocol == "tcp" else f", protocol: {ports[0].protocol}"
+    address = f', host_ip: "{ports[0].host_ip}"' if ports[0].host_ip else ""
+    example = f"{{published: {numbers[0][0]}, target: {numbers[0][1]}{protocol}{address}, mode: host}}"
+    return problem("clients-hidden", service=name, example=example)
 
 
 def refused(service: str, why: str, age_s: float | None = None) -> ProblemView:

@@ -528,6 +528,12 @@ KINDS: Mapping[str, Kind] = {
         "containers.",
     ),
     "answers-others": Kind(severity="notice", sentence="{ports}, also from other machines."),
+    "clients-hidden": Kind(
+        severity="notice",
+        sentence="{service} sees a private address instead of each client's address.",
+        reason="Rules that trust private networks let everyone in. To keep the address, write its ports as {example}, "
+        "with one replica per host and without start-first.",
+    ),
     "stops-first": Kind(
         severity="notice",
         sentence="{services} before the next one starts, although start-first is set.",

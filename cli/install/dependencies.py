@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from pathlib import Path
 from typing import Literal, NamedTuple
 
@@ -160,7 +161,12 @@ def install_packages(packages: Sequence[str]) -> None:
             environment = os.environ | {"DEBIAN_FRONTEND": "noninteractive", "PATH": SEARCHED}
             succeeds(apt, "update", env=environment)  # One broken source does not keep the others from working.
             # A new machine often installs its security updates at this moment.
-            run(apt, "install", "--yes", "--no-remove", "-o", "DPkg::Lock::Timeout=600", *packages, env=environment)
+            options = ("--yes", "--no-remove", "-o", "DPkg::Lock::Timeout=600")
+            # Docker needs the packages that it recommends, whereas wireguard-tools may recommend a whole kernel.
+            for is_docker, group in groupby(packages, lambda package: package.startswith("docker")):
+                recommends = "--install-recommends" if is_docker else "--no-install-recommends"
+                # With a terminal as its input, apt would swallow commands that were pasted after this one.
+                run(apt, "install", *options, recommends, *group, env=environment, input="")
         else:
             run(_path("dnf") or "dnf", "install", "--assumeyes", *packages)
     except Failed as error:

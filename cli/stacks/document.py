@@ -14,6 +14,7 @@ from ..compose.build import prepare_images
 from ..compose.file import WrongFile
 from ..compose.sources import Sources
 from ..errors import Invalid
+from .direct_ports import publish_directly
 from .host_access import AccessOptions, prepare_access
 from .service_choice import ALL_SERVICES, ServiceChoice, load_chosen
 
@@ -39,4 +40,6 @@ def compose_document(
         access.tell(f"{sources.label}: {warning}")
     imports = prepare_access(client, sources, name, loaded, access)
     prepare_images(client, sources, loaded.document, name, build=build)
+    for note in publish_directly(client, name, loaded.document, is_up=access.is_up):
+        click.echo(f"raftyard: {sources.label}: {note}", err=True)
     return loaded.document, imports

@@ -4,6 +4,7 @@ DATA/.runtimes/   no cluster's folder begins with a dot
   id              marks the replicas of this installation, which may share an engine with others
   id-is-empty     see installation_id.py
   network.key     from which the keys of encrypted networks are derived
+  web-ports-taken exists while another proxy owns the ports for domains
   output.sqlite   the output of ended replicas
   replicas volumes images.json   the runtimes' own
 """
@@ -32,6 +33,7 @@ from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.haproxy_config import WebAddresses
 from raftyard.actors.ingress.domains.issuer import LocalIssuer
 from raftyard.actors.ingress.domains.publisher import Websites
+from raftyard.actors.ingress.domains.taken_ports import TakenPorts
 from raftyard.actors.ingress.ports.proxy_process import OTHER_FAMILY, ProxyProcess
 from raftyard.actors.portable.machine import IS_WINDOWS
 from raftyard.actors.problems.words import counted
@@ -65,6 +67,8 @@ class Runtimes(msgspec.Struct, frozen=True, kw_only=True):
     folder: Path = Path()
     proxy: ProxyProcess | None = None
     websites: Websites | None = None
+    replica_ports: Callable[[], set[int]] = set
+    """Returns the ports that the container engine publishes for replicas."""
 
     def close(self) -> None:
         """End the threads of the runtimes."""
@@ -98,7 +102,7 @@ def open_runtimes(settings: Settings, tell: Tell = log_notice) -> Iterator[Runti
     elif data is not None:
         _make_private(data)
         runtimes = _opened(settings, data / FOLDER, ProxyProcess(data, published_at(settings)))
-        runtimes = msgspec.structs.replace(runtimes, websites=_websites(settings, data))
+        runtimes = msgspec.structs.replace(runtimes, websites=_websites(settings, runtimes, data))
         yield runtimes
         count = _running(runtimes)
         if count:
@@ -113,7 +117,7 @@ def open_runtimes(settings: Settings, tell: Tell = log_notice) -> Iterator[Runti
             data_folder = DataFolder(Path(folder))
             data_folder.lock()
             runtimes = _opened(settings, Path(folder), ProxyProcess(None, published_at(settings)))
-            websites = _websites(settings, Path(folder), owner=os.getpid())
+            websites = _websites(settings, runtimes, Path(folder), owner=os.getpid())
             runtimes = msgspec.structs.replace(runtimes, websites=websites)
             process = os.getpid()
             try:
@@ -147,18 +151,22 @@ def _opened(settings: Settings, folder: Path, proxy: ProxyProcess) -> Runtimes:
     output = OutputStore(folder / OUTPUT, limits)
     engines: dict[Kind, Runtime] = {}
     node_engines: dict[str, Runtime] = {}
+    replica_ports: Callable[[], set[int]] = set
     if "container" in settings.runtime:
         containers, node_engines = _container_engines(settings, folder, home, output)
         engines["container"], proxy.gateway = containers, containers.gateway
+        replica_ports = containers.published_ports
     if "process" in settings.runtime:
         from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 
         at = published_at(settings)
         engines["process"] = ProcessRuntime(folder, home, "127.0.0.1" if at in ALL_ADDRESSES else at, output)
-    return Runtimes(engines=engines, node_engines=node_engines, home=home, folder=folder, proxy=proxy)
+    return Runtimes(
+        engines=engines, node_engines=node_engines, home=home, folder=folder, proxy=proxy, replica_ports=replica_ports
+    )
 
 
-def _websites(settings: Settings, data: Path, owner: int | None = None) -> Websites:
+def _websites(settings: Settings, runtimes: Runtimes, data: Path, owner: int | None = None) -> Websites:
     """The web server for domains, which only starts once there is one."""
     host = settings.web_host or published_at(settings)
     # Browsers may resolve names below localhost to either address.
@@ -176,6 +184,7 @@ def _websites(settings: Settings, data: Path, owner: int | None = None) -> Websi
         address=host,
         http_port=http_port,
         https_port=https_port,
+        taken_ports=TakenPorts(runtimes.folder / "web-ports-taken", addresses, runtimes.replica_ports),
     )
 
 

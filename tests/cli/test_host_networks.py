@@ -7,9 +7,13 @@ from typing import Any
 
 import pytest
 
+from raftyard.actors.runtimes.containers.networks.connector_request import connector
+from raftyard.actors.runtimes.containers.networks.network_places import NetworkPlaces
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
+from raftyard.actors.state.specs.containers import Network, Subnet
 from raftyard.actors.state.values.commands import RULES, ClaimAddresses
 from raftyard.actors.transport.host_table import HostTable
+from raftyard.server import host_networks
 from raftyard.server.host_networks import HostNetworks
 from raftyard.server.settings import Settings
 
@@ -108,3 +112,29 @@ def test_an_engine_that_is_no_longer_in_the_settings_gives_back_its_number(agree
     agreed.commit()
     networks = agreed.table.hosts.networks
     assert (networks.names, [share.engine for share in networks.shares]) == (("shop_default",), [""])
+
+
+@pytest.fixture
+def standalone(agreed: Agreed) -> Agreed:
+    agreed.table = HostTable()
+    agreed.host = agreed.engine("", "")
+    return agreed
+
+
+def test_a_standalone_server_opens_no_port_and_does_not_divide_given_subnets(standalone: Agreed) -> None:
+    assert "PortBindings" not in connector("home", None, standalone.host)["HostConfig"]
+    network = Network(subnets=(Subnet(subnet="172.22.1.0/24"),), ipv4_address="172.22.1.253")
+    assert NetworkPlaces(is_remote=True).find("mail", network, {}, standalone.host) == ("mail", None)
+
+
+def test_a_standalone_server_avoids_the_routes_of_its_machine_and_continues_when_its_range_is_full(
+    standalone: Agreed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(host_networks, "read_routes", lambda: "Iface\neth1 0000000A 0 1 0 0 0 000000FF")  # 10.0.0.0/8
+    for number in range(16):
+        standalone.host.place_of(f"n{number}")
+    standalone.commit()
+    places = NetworkPlaces(is_remote=True)
+    assert str(places.find("n15", Network(), {}, standalone.host)[1].subnet) == "172.31.128.0/17"
+    assert places.find("n16", Network(), {}, standalone.host) == ("n16", None)
+    assert "Set STACK_ADDRESSES" in places.local["n16"]

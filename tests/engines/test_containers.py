@@ -181,6 +181,39 @@ def test_commands_run_after_the_start_and_a_failed_one_is_reported(containers: D
     assert seen(containers, id).state == "running"
 
 
+def test_the_stop_signal_follows_the_commands_even_if_one_fails(containers: DockerRuntime):
+    commands = (StartCommand(command=("sh", "-c", "echo saved >/tmp/state")), StartCommand(command=("false",)))
+    script = "trap 'cat /tmp/state' TERM; echo ready; while :; do sleep 1000 & wait; done"
+    options = EngineOptions(pre_stop=commands)
+    id = containers.create(container(1, "sh", "-c", script, engine_options=options, stop_grace_period_s=1))
+    until(lambda: containers.logs(id, 0, None))
+
+    containers.stop(id, "")
+
+    assert ended(containers, id).exit_code == 137, "it ignores the signal, and is killed after its grace period"
+    assert [line.text for line in containers.logs(id, 0, None)] == ["ready", "saved"]
+
+
+def test_a_container_shares_the_memory_and_processes_of_another_service(containers: DockerRuntime):
+    owner = container(1, "sh", "-c", "echo shared >/dev/shm/a; echo ready; exec sleep 1234", ipc="shareable")
+    options = EngineOptions(ipc_of=f"service:{owner.service}", pid_of=f"service:{owner.service}")
+    guest = container(2, "sh", "-c", "cat /dev/shm/a; grep -c 1234 /proc/1/cmdline", engine_options=options)
+    with pytest.raises(EngineRefused, match="runs on this host"):
+        containers.create(guest)
+    owner_id = containers.create(owner)
+    until(lambda: containers.logs(owner_id, 0, None))
+    with pytest.raises(EngineRefused, match="into one stack"):
+        containers.create(msgspec.structs.replace(guest, stack="other"))
+    with pytest.raises(EngineRefused, match="with another container"):
+        containers.create(container(2, "true", engine_options=EngineOptions(pid_of=f"container:{owner_id}")))
+
+    id = containers.create(guest)
+
+    ended(containers, id)
+    assert [line.text for line in containers.logs(id, 0, None)] == ["shared", "1"]
+    containers.remove(id)  # Podman does not remove its owner first.
+
+
 def test_a_missing_image_is_gone_and_leaves_nothing(containers: DockerRuntime):
     with pytest.raises(EngineRefused, match="image nosuch:1 is not on this machine") as refused:
         containers.create(wanted(1, kind="container", image="nosuch:1"))

@@ -176,6 +176,9 @@ EXAMPLES = {
     ),
     "web answers at localhost:8080, on this machine only.": note(),
     "web answers at 10.0.0.1:8080, also from other machines.": note(published_at="10.0.0.1"),
+    "mail sees a private address instead of each client's address.": notes_on(
+        [("mail", ServiceSpec(image="mail", ports=(HostPort(published=25, mode="ingress"),)))], ("container",), "", ()
+    )[1],
     "Each replica of db ends before the next one starts, although start-first is set.": notes_on(
         [("db", WITH_DATA)], ("container",), "", ()
     )[0],

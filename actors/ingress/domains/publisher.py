@@ -28,6 +28,7 @@ from .issuer import Issuer
 from .messages import ClusterSites, HostLeft, KnownCertificates, NewCertificates, PublisherStarted
 from .selection import Selection
 from .strict_routes import beside_guards, with_strictness
+from .taken_ports import TakenPorts
 from .web_server import Route, WebServer, WebServerAway
 
 __all__ = ["DOMAIN_PUBLISHER", "DomainPublisher", "Websites"]
@@ -55,6 +56,7 @@ class Websites(msgspec.Struct, frozen=True, kw_only=True):
     address: str = "127.0.0.1"
     http_port: int = 80
     https_port: int = 443
+    taken_ports: TakenPorts | None = None
 
 
 class _Sent(NamedTuple):
@@ -77,6 +79,7 @@ class DomainPublisher(Actor):
     def __init__(self, settings: Websites) -> None:
         super().__init__()
         self._server = settings.server
+        self._taken_ports = settings.taken_ports
         self._issuer = settings.issuer
         self._selection = Selection(uses_acme=bool(settings.issuer.port))
         self._http_port = settings.http_port
@@ -161,7 +164,7 @@ class DomainPublisher(Actor):
 
     def _poll(self) -> None:
         routes, known = self._routes(), self._certificates
-        if known is None or not (routes or self._served):
+        if known is None or not (routes or self._served or self._tried):
             return
         domains = tuple(dict.fromkeys([route.domain for route in routes]))
         self._lacks = ""
@@ -184,6 +187,7 @@ class DomainPublisher(Actor):
     def _serve(self, routes: tuple[Route, ...], domains: tuple[str, ...], known: KnownCertificates) -> None:
         self._tried, self._away = routes, ""
         try:
+            self._check_ports(routes)
             proof = self._proof(known.issuer) if routes else ()
             self._serve_with_certificates((*proof, *routes), domains, known.certificates)
             self._served, self._backoff = routes, _BACKOFF
@@ -195,6 +199,15 @@ class DomainPublisher(Actor):
             self._backoff = _BACKOFF if error.lacks else self._backoff.failed(self.context.now_ns())
         except OSError as error:
             self._away = _unwritable(error)
+
+    def _check_ports(self, routes: tuple[Route, ...]) -> None:
+        """Raise WebServerAway if the web server would take the ports of another program."""
+        if self._taken_ports is None or self._served:
+            return
+        if not routes:
+            self._taken_ports.forget_owner()
+        elif not self._server.served():
+            self._taken_ports.check_free(self.context.now(), self._ports.values())
 
     def _routes(self) -> tuple[Route, ...]:
         """If two clusters have the same domain, the first of them gets it."""

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import graphlib
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -37,6 +38,7 @@ from .notes import Draft, Notes
 from .places import check_places
 from .relations import Relations, replace_container_names
 from .text import INACTIVE, ComposeText
+from .typed_values import with_field_types
 from .values import (
     boolean,
     command,
@@ -207,7 +209,7 @@ def _add_ours(ours: object, draft: Draft) -> None:
         return
     if not isinstance(ours, Mapping):
         raise InvalidCall(f"{draft.path}.{OURS}", "expected an object", "write fields of a service's spec")
-    draft.merge(ours, OURS)
+    draft.merge(with_field_types(ours), OURS)
 
 
 # Keys that a separate function converts to one or several fields.
@@ -317,11 +319,11 @@ def _environment(value: object, draft: Draft, notes: Notes) -> None:
         draft.put("engine_options.unset_env", "environment", [name for name in given if name not in env])
 
 
-def _post_start(given: object, draft: Draft, notes: Notes) -> None:
-    """Commands that run in the container after its start."""
+def _hooks(key: str, given: object, draft: Draft, notes: Notes) -> None:
+    """Read the commands of `post_start` or `pre_stop`."""
     commands = []
-    for i, one in enumerate(items(given, f"{draft.path}.post_start")):
-        at = f"{draft.path}.post_start[{i}]"
+    for i, one in enumerate(items(given, f"{draft.path}.{key}")):
+        at = f"{draft.path}.{key}[{i}]"
         wanted = notes.keys(one, at, ("command", "user", "privileged", "working_dir", "environment"))
         words = command(wanted.get("command"), f"{at}.command") if wanted.get("command") else ()
         if not words:
@@ -336,11 +338,23 @@ def _post_start(given: object, draft: Draft, notes: Notes) -> None:
             given_env = optional_pairs(wanted["environment"], f"{at}.environment", "VARIABLE=value")
             read["env"] = {name: value for name, value in given_env.items() if value is not None}
         commands.append(read)
-    draft.put("engine_options.post_start", "post_start", commands)
+    draft.put(f"engine_options.{key}", key, commands)
+
+
+def _namespace(key: str, given: object, draft: Draft, notes: Notes) -> None:
+    """Read `ipc` or `pid`, which may name another service or container."""
+    mode = text(given, f"{draft.path}.{key}")
+    kind, _, other = mode.partition(":")
+    if kind == "service":
+        draft.put(f"engine_options.{key}_of", key, f"service:{draft.stack}_{other}")
+        draft.put("placement.affinities", key, [{"service": f"{draft.stack}_{other}", "weight": 100}])
+    else:
+        draft.put(f"engine_options.{key}_of" if kind == "container" else key, key, mode)
 
 
 _SPECIAL: dict[str, Callable[[object, Draft, Notes], None]] = {
-    "post_start": _post_start,
+    **{key: partial(_hooks, key) for key in ("post_start", "pre_stop")},
+    **{key: partial(_namespace, key) for key in ("ipc", "pid")},
     "healthcheck": _healthcheck,
     "ulimits": _ulimits,
     "logging": _logging,
@@ -351,15 +365,6 @@ _SPECIAL: dict[str, Callable[[object, Draft, Notes], None]] = {
 }
 
 
-def _of_machine(value: object, path: str) -> str:
-    """`host`, `shareable` or `private`."""
-    given = text(value, path)
-    if given.partition(":")[0] in ("service", "container"):
-        hint = "remove it, or run this service with Docker Compose"
-        raise InvalidCall(path, f"sharing with {given[:100]} is not supported", hint)
-    return given
-
-
 _PLAIN: dict[str, tuple[str, Callable[[object, str], Any]]] = {
     "image": ("image", text),
     "command": ("command", command),
@@ -368,8 +373,6 @@ _PLAIN: dict[str, tuple[str, Callable[[object, str], Any]]] = {
     "user": ("user", plain),
     "working_dir": ("working_dir", text),
     "hostname": ("hostname", text),
-    "pid": ("pid", _of_machine),
-    "ipc": ("ipc", _of_machine),
     "stop_signal": ("stop_signal", text),
     "stop_grace_period": ("stop_grace_period_s", seconds),
     "init": ("init", boolean),
@@ -398,7 +401,6 @@ _REFUSED = {
     "external_links": "links to containers outside the file are not supported",
     "provider": "services that a plugin provides are not supported",
     "models": "AI models are not supported",
-    "pre_stop": "pre_stop commands are not supported",
     "credential_spec": "Windows credentials are not supported",
 }
 _KNOWN = (

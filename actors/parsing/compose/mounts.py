@@ -58,7 +58,7 @@ class Shared:
     def exact_name(self, kind: str, name: str, given: Mapping[str, Any]) -> str:
         """Its name outside of the stack, if it does not belong to the stack."""
         external, stated = given.get("external"), text(given.get("name") or "", f"$.{kind}.{name}.name")
-        if external:
+        if external and not is_off(external):
             inner = external.get("name") if isinstance(external, Mapping) else None
             return text(inner or stated or name, f"$.{kind}.{name}.external.name")
         # Compose derives default names from the project.
@@ -271,7 +271,7 @@ def _content(kind: str, name: str, path: str, given: Mapping[str, Any]) -> dict[
         ours = given.get("x-raftyard")
         is_base64 = isinstance(ours, Mapping) and ours.get("is_base64") is True
         return {"content": given["content"]} | ({"is_base64": True} if is_base64 else {})
-    if given.get("external"):
+    if given.get("external") and not is_off(given["external"]):
         hint = f"specify its source: file, environment{' or content' if kind == 'configs' else ''}"
         raise InvalidCall(f"$.{kind}.{name}", f"external {kind} are not supported", hint)
     if not given:

@@ -12,8 +12,10 @@ from typing import Any
 from ...state.specs.service import ServiceSpec
 from ..errors import InvalidCall, unknown
 from ..specs import read_spec
-from .values import kind_of
+from .values import BOOLEANS, kind_of
 
+_FLAGS = ("disable", "enable_ipv4", "enable_ipv6", "external", "internal", "read_only", "required")
+"""Boolean keys. From a variable they get a text, and "false" must not count as set."""
 _NOT_DEFAULTS = (("mem_swappiness", 0),)
 """Other keys with an empty value mean the same as without them."""
 
@@ -46,7 +48,8 @@ class Notes:
         for key, value in given.items():
             name = str(key)[:100]
             if name in known:
-                found[name] = value
+                is_flag = name in _FLAGS and isinstance(value, str)
+                found[name] = BOOLEANS.get(value.lower(), value) if is_flag else value
             elif name in ignored:
                 if ignored[name] and (value not in (None, False, "", [], {}) or (name, value) in _NOT_DEFAULTS):
                     self.ignore(f"{path}.{name}", ignored[name])

@@ -11,6 +11,7 @@ from .notes import Draft, Notes
 from .values import boolean, items, text, texts
 
 KEYS = ("depends_on", "links", "volumes_from")
+_NAMESPACES = ("network_mode", "ipc", "pid")
 _CONDITIONS = {
     "service_started": "started",
     "service_healthy": "healthy",
@@ -19,7 +20,7 @@ _CONDITIONS = {
 
 
 def replace_container_names(services: Mapping[str, dict[str, Any]], project: str) -> None:
-    """If a service uses the network or the volumes of another one's container, refer to the service instead."""
+    """If a service uses a namespace or the volumes of another one's container, refer to the service instead."""
     by_container = {f"{project}-{name}-1": name for name in services}
     by_container |= {
         str(service["container_name"]): name
@@ -27,9 +28,10 @@ def replace_container_names(services: Mapping[str, dict[str, Any]], project: str
         if service.get("container_name")
     }
     for service in services.values():
-        kind, _, container = str(service.get("network_mode") or "").partition(":")
-        if kind == "container" and container in by_container:
-            service["network_mode"] = f"service:{by_container[container]}"
+        for key in _NAMESPACES:
+            kind, _, container = str(service.get(key) or "").partition(":")
+            if kind == "container" and container in by_container:
+                service[key] = f"service:{by_container[container]}"
         volumes = service.get("volumes_from")
         if isinstance(volumes, list):
             service["volumes_from"] = [_without_container(given, by_container) for given in volumes]
@@ -76,7 +78,7 @@ class Relations:
         found = dict(
             self._stated(self._services[name].get("depends_on") or {}, f"$.services.{name}.depends_on")
         )
-        for other, _ in (*self._links(name), *self._volumes_from(name), *self._shared_network(name)):
+        for other, _ in (*self._links(name), *self._volumes_from(name), *self._shared_namespaces(name)):
             found.setdefault(f"{self._stack}_{other}", "started")
         return found
 
@@ -89,7 +91,7 @@ class Relations:
             for other, how in (given.items() if isinstance(given, Mapping) else ())
             if other in self._services and boolean((how or {}).get("restart") or False, f"{path}.{other}.restart")
         ]
-        implied = [other for other, _ in (*self._links(name), *self._shared_network(name)) if other not in given]
+        implied = [other for other, _ in (*self._links(name), *self._shared_namespaces(name)) if other not in given]
         return [f"{self._stack}_{other}" for other in dict.fromkeys([*stated, *implied])]
 
     def share_volumes(self, drafts: Mapping[str, Draft]) -> None:
@@ -181,12 +183,13 @@ class Relations:
             self._full(other, f"{path}[{i}]")
             yield other, access
 
-    def _shared_network(self, name: str) -> Iterator[tuple[str, str]]:
-        """`service:vpn`: the service whose network is shared."""
-        kind, _, other = str(self._services[name].get("network_mode") or "").partition(":")
-        if kind == "service":
-            self._full(other, f"$.services.{name}.network_mode")
-            yield other, ""
+    def _shared_namespaces(self, name: str) -> Iterator[tuple[str, str]]:
+        """`service:vpn`: the services whose network, shared memory or processes it uses."""
+        for key in _NAMESPACES:
+            kind, _, other = str(self._services[name].get(key) or "").partition(":")
+            if kind == "service":
+                self._full(other, f"$.services.{name}.{key}")
+                yield other, ""
 
     def _full(self, name: str, path: str) -> str:
         """The name of the service in the cluster. Raises InvalidCall if the document does not contain it."""

@@ -19,6 +19,8 @@ _MIB = 1 << 20
 _LONGEST = 50
 """The maximum length of a number, size or duration."""
 _LARGEST = 1e15
+BOOLEANS = dict.fromkeys(("true", "yes", "y", "on"), True) | dict.fromkeys(("false", "no", "n", "off"), False)
+"""The values of variables that Docker Compose accepts as booleans."""
 MOST_ITEMS = 5_000
 MOST_PORTS = 1_000
 _PORTS = re.compile(r"(\d{1,5})(?:-(\d{1,5}))?", re.ASCII)
@@ -65,8 +67,8 @@ def boolean(value: object, path: str) -> bool:
     """A boolean. Values from variables are texts."""
     if isinstance(value, bool):
         return value
-    if isinstance(value, str) and value.lower() in ("true", "false"):
-        return value.lower() == "true"
+    if isinstance(value, str) and value.lower() in BOOLEANS:
+        return BOOLEANS[value.lower()]
     raise InvalidCall(path, f"expected true or false, got {kind_of(value)}", "write true or false")
 
 
@@ -183,4 +185,4 @@ def port_range(value: str, path: str) -> range:
 
 def is_off(value: object) -> bool:
     """Whether a setting that is on by default is turned off."""
-    return value is False or value == "false"
+    return value is False or (isinstance(value, str) and BOOLEANS.get(value.lower()) is False)

@@ -145,7 +145,7 @@ def engine_health(
     closed: list[ClosedPort] = [
         {"service": port.service, "problem": port.problem}
         for port in ports
-        if port.cluster == cluster and port.problem
+        if port.cluster == cluster and port.problem and not _is_held_by_own_replica(port, wanted.values())
     ]
     return {
         "kind": kind,
@@ -158,6 +158,16 @@ def engine_health(
         "no_addresses": no_addresses,
         "disks": [_disk_view(disk, cluster) for disk in disks],
     }
+
+
+def _is_held_by_own_replica(status: PortStatus, replicas: Iterable[DesiredReplica]) -> bool:
+    """Check whether the port still has the mode `host` in an older replica, which serves it until it is replaced."""
+    return any(
+        (port.mode, port.published, port.protocol) == ("host", status.port.published, status.port.protocol)
+        for replica in replicas
+        if (replica.key.cluster, replica.service) == (status.cluster, status.service)
+        for port in replica.spec.ports
+    )
 
 
 def _disk_view(disk: FullDisk, cluster: str) -> DiskHealth:

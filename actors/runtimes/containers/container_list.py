@@ -32,7 +32,7 @@ class ContainerList:
     def __init__(self, api: EngineApi, label: str) -> None:
         self._api = api
         self._label = label
-        self._rows: list[Mapping[str, Any]] = []
+        self.last_rows: list[Mapping[str, Any]] = []
         self._listed_s = -math.inf
         self._event_s = math.inf
         """When the engine last reported a change. Infinite while nobody listens."""
@@ -44,11 +44,11 @@ class ContainerList:
         is_settled = self._listed_s > max(self._event_s, api.changed_s) + _SETTLED_S
         if not is_settled or now_s > self._listed_s + _KEPT_S or api.is_remote or api.is_podman:
             self._listed_s = -math.inf  # After a failure, the next call asks again.
-            self._rows = client.containers(all=True, filters={"label": [self._label]})
+            self.last_rows = client.containers(all=True, filters={"label": [self._label]})
             self._listed_s = now_s
         elif now_s > api.answered_s + _ASKED_S:
             client.containers(limit=1)
-        return self._rows
+        return self.last_rows
 
     def events(self) -> Iterator[None]:
         """See `Runtime`."""

@@ -21,6 +21,11 @@ def privileges_of(spec: ServiceSpec) -> Iterator[tuple[str, str]]:
         yield "privileged", "a privileged container"
     if any(command.privileged for command in options.post_start):
         yield "post_start=privileged", "a privileged command after the start"
+    if any(command.privileged for command in options.pre_stop):
+        yield "pre_stop=privileged", "a privileged command before the stop"
+    for key, owner in (("ipc", options.ipc_of), ("pid", options.pid_of)):
+        if owner.startswith("container:"):
+            yield f"{key}={owner}", f"sharing a namespace with another container ({key}: {owner})"
     namespaces = {"cgroup": options.cgroup, "userns_mode": options.userns_mode, "uts": options.uts}
     for key, mode in ({"pid": spec.pid, "ipc": spec.ipc} | namespaces).items():
         if mode == "host":

@@ -248,8 +248,8 @@ def _host_config(wanted: DesiredReplica, *, publish_at: str, host_ip: str) -> di
         ],
         "Devices": [_device(device) for device in spec.devices],
         "DeviceRequests": _gpus(wanted.devices),
-        "PidMode": spec.pid,
-        "IpcMode": spec.ipc,
+        "PidMode": options.pid_of or spec.pid,
+        "IpcMode": options.ipc_of or spec.ipc,
         "PortBindings": _bindings(spec, publish_at=publish_at, host_ip=host_ip),
         "Tmpfs": {
             mount.target: ",".join(

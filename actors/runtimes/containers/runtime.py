@@ -13,6 +13,7 @@ import re
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from ipaddress import ip_network
 from pathlib import Path
 from typing import Any, Literal
@@ -46,8 +47,8 @@ from ..reasons import why_ended
 from .access_checks import AccessChecks
 from .client.api import EngineApi, EngineFailure, Identity, refusing
 from .commands.health import ContainerChecks
+from .commands.hooks import POST_START, ContainerHooks, hook_labels, time_to_stop_s
 from .commands.interactive import ContainerCommand
-from .commands.post_start import StartCommands, as_label
 from .container_list import ContainerList
 from .disk_usage import EngineDisk
 from .engine_stops import ended_with_engine
@@ -69,6 +70,7 @@ from .request_body import (
     image_of,
     networks_of,
 )
+from .shared_namespaces import resolve_namespaces
 from .stack_resources import StackResources
 from .usage import ContainerUsage
 from .volumes.store import ContainerVolumes
@@ -113,7 +115,7 @@ class DockerRuntime:
         self.volumes = ContainerVolumes(self._api, home, self._folder, self._access.permit_spec)
         self._checks = ContainerChecks(self._api)
         self._usage = ContainerUsage(self._api)
-        self._start_commands = StartCommands(self._api)
+        self._hooks = ContainerHooks(self._api)
         self._podman_logs = PodmanLogs(self._api)
         self._meter = MachineMeter(self._folder)
         self._disk = EngineDisk(self._api)
@@ -150,6 +152,10 @@ class DockerRuntime:
         machine's own bridges."""
         return self._gateway or ""
 
+    def published_ports(self) -> set[int]:
+        """Return the ports that the engine published for replicas when it was last asked."""
+        return {port.get("PublicPort", 0) for row in self._list.last_rows for port in row.get("Ports") or ()}
+
     def _gateway_of(self, client: Any) -> str:
         if self._api.is_podman or self._api.publishes_at:
             return ""
@@ -183,7 +189,7 @@ class DockerRuntime:
         return (
             rows is known
             and all(row["State"] != "created" for row in rows)
-            and all(one.start_problem == self._start_commands.problem(one.id) for one in replicas)
+            and all(one.start_problem == self._hooks.problem(one.id) for one in replicas)
         )
 
     def _resume_removals(self, rows: list[Mapping[str, Any]]) -> None:
@@ -227,8 +233,8 @@ class DockerRuntime:
             address=address,
             ports=ports,
             healthcheck=msgspec.json.decode(check, type=Healthcheck) if check else None,
-            grace_s=float(labels.get("grace", 10)),
-            start_problem=self._start_commands.problem(id),
+            grace_s=time_to_stop_s(row["Labels"]),
+            start_problem=self._hooks.problem(id),
             outdated_volumes=tuple(labels.get("outdated-volumes", "").split()),
             networks=self.networks.problems_of(row, labels["stack"]),
             no_addresses=self.networks.without_addresses(row),
@@ -290,7 +296,7 @@ class DockerRuntime:
     def create(self, wanted: DesiredReplica) -> str:
         spec = self._access.permit_spec(wanted.spec, wanted.key.cluster, wanted.stack)
         wanted = msgspec.structs.replace(wanted, spec=spec)
-        wanted = self._sharing(wanted)
+        wanted = resolve_namespaces(wanted, self.list_replicas)
         with refusing(self._api) as client:
             if wanted.spec.standbys:
                 wanted = as_member(wanted, self.images.config(image_of(wanted)))
@@ -308,8 +314,7 @@ class DockerRuntime:
                     aliased=aliased,
                 )
                 body["Labels"][f"{LABEL}folder"] = str(self._folder)
-                if wanted.spec.engine_options.post_start:
-                    body["Labels"][f"{LABEL}post-start"] = as_label(wanted.spec.engine_options.post_start)
+                body["Labels"] |= hook_labels(wanted.spec.engine_options)
                 body["Labels"] |= self.networks.labels(wanted)
                 if outdated:
                     body["Labels"][f"{LABEL}outdated-volumes"] = " ".join(outdated)
@@ -331,27 +336,8 @@ class DockerRuntime:
                     if isinstance(error, EngineFailure):  # The image is there, whatever the engine does not find.
                         raise EngineRefused(str(error)) from error
                     raise
-        self._start(id, body["Labels"].get(f"{LABEL}post-start", ""))
+        self._start(id, body["Labels"].get(POST_START, ""))
         return id
-
-    def _sharing(self, wanted: DesiredReplica) -> DesiredReplica:
-        """The spec with the container of the service whose network is shared."""
-        kind, _, service = wanted.spec.network_mode.partition(":")
-        if kind != "service":
-            return wanted
-        other = next(
-            (
-                seen
-                for seen in self.list_replicas()
-                if seen.state == "running"
-                and (seen.service, seen.key.cluster) == (service, wanted.key.cluster)
-            ),
-            None,
-        )
-        if other is None:
-            raise EngineRefused(f"no container of {service} runs, whose network is to be used")
-        spec = msgspec.structs.replace(wanted.spec, network_mode=f"container:{other.id}", hostname="")
-        return msgspec.structs.replace(wanted, spec=spec)
 
     def _complete(self, client: Any, id: str, wanted: DesiredReplica, networks: Mapping[str, Any]) -> None:
         """Create everything that a container needs before it may have its final name."""
@@ -428,7 +414,7 @@ class DockerRuntime:
         if details["StartedAt"].startswith(_NEVER):
             with refusing(self._api) as client:
                 labels = client.inspect_container(id)["Config"]["Labels"] or {}
-            self._start(id, labels.get(f"{LABEL}post-start", ""))
+            self._start(id, labels.get(POST_START, ""))
 
     def _start(self, id: str, commands: str) -> None:
         """`commands` are those for the time after the start."""
@@ -439,14 +425,14 @@ class DockerRuntime:
                 raise EngineConflict(f"container {id[:12]} is gone") from failure
             self._start_errors[id] = str(failure)
         else:
-            self._start_commands.begin(id, commands)
+            self._hooks.begin(id, commands)
 
     def stop(self, id: str, signal: str) -> None:
-        if not signal:
-            with refusing(self._api) as client:
-                signal = client.inspect_container(id)["Config"].get("StopSignal") or "SIGTERM"
+        with refusing(self._api) as client:
+            config = client.inspect_container(id)["Config"]
         self.networks.withdraw()
-        self._send(id, signal)
+        signal = signal or config.get("StopSignal") or "SIGTERM"
+        self._hooks.stop(id, config.get("Labels") or {}, signal, partial(self._send, id))
 
     def kill(self, id: str) -> None:
         self._send(id, "SIGKILL")
@@ -479,7 +465,7 @@ class DockerRuntime:
                 self._removing.discard(id)
         self._start_errors.pop(id, None)
         self._usage.forget(id)
-        self._start_commands.forget(id)
+        self._hooks.forget(id)
         self._podman_logs.forget(id)
 
     def why_ended(self, id: str) -> str:

@@ -173,7 +173,13 @@ def _engine_options(spec: ServiceSpec, _: Stack) -> Parts:
     options = spec.engine_options
     if any(one.privileged for one in options.post_start):
         yield AdminPart("runs a privileged command after its start", controls_machine=True)
-    allowed = ("platform", "cpuset", "domainname", "dns_search", "dns_opt", "unset_env", "post_start", "endpoint_mode")
+    if any(hook.privileged for hook in options.pre_stop):
+        yield AdminPart("runs a privileged command before its stop", controls_machine=True)
+    for key, owner in (("ipc", options.ipc_of), ("pid", options.pid_of)):
+        if owner:  # The processes of the other container may be privileged.
+            yield AdminPart(f"has {key}: {owner}", controls_machine=key == "pid")
+    judged = ("post_start", "pre_stop", "ipc_of", "pid_of")
+    allowed = ("platform", "cpuset", "domainname", "dns_search", "dns_opt", "unset_env", "endpoint_mode", *judged)
     usual = EngineOptions(cgroup=options.cgroup if options.cgroup == "private" else "")
     for name in EngineOptions.__struct_fields__:
         if name not in allowed and getattr(options, name) != getattr(usual, name):

@@ -77,5 +77,5 @@ def _spec_beside(name: str, spec: ServiceSpec) -> ServiceSpec:
         networks=networks,
         healthcheck=Healthcheck(disable=True),
         stop_signal="SIGKILL",
-        engine_options=msgspec.structs.replace(spec.engine_options, post_start=()),
+        engine_options=msgspec.structs.replace(spec.engine_options, post_start=(), pre_stop=()),
     )

@@ -141,7 +141,7 @@ class Ulimit(_Part, frozen=True, kw_only=True):
 
 
 class StartCommand(_Part, frozen=True, kw_only=True):
-    """A command that runs in the container after its start. Empty fields are those of the container."""
+    """A command that runs in the container after its start or before its stop. Empty fields are the container's."""
 
     command: tuple[str, ...]
     user: str = ""
@@ -157,7 +157,8 @@ class EngineOptions(_Part, frozen=True, kw_only=True):
     such as `nvidia`. cpuset: the processors that it may use, such as `0-3`. cgroup, userns_mode and uts: `host`
     shares that namespace with the machine. unset_env: variables of the image that are removed. post_start: commands
     that run in the container after its start, one after the other. endpoint_mode: whether the name of the service
-    leads to an address of the service (`vip`), or to those of all its replicas (`dnsrr`).
+    leads to an address of the service (`vip`), or to those of all its replicas (`dnsrr`). pre_stop: commands that run
+    before the stop signal. ipc_of, pid_of: `service:NAME` or `container:NAME`, whose namespace the container shares.
     """
 
     platform: str = ""
@@ -173,6 +174,9 @@ class EngineOptions(_Part, frozen=True, kw_only=True):
     unset_env: tuple[str, ...] = ()
     post_start: tuple[StartCommand, ...] = ()
     endpoint_mode: Literal["vip", "dnsrr"] = "vip"
+    pre_stop: tuple[StartCommand, ...] = ()
+    ipc_of: str = ""
+    pid_of: str = ""
 
 
 class Logging(_Part, frozen=True, kw_only=True):

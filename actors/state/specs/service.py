@@ -407,6 +407,7 @@ NEWER_IN_SPECS = {
     "EngineOptions.unset_env": 7,
     "EngineOptions.post_start": 7,
     "StartCommand": 7,
+    **dict.fromkeys(("EngineOptions.pre_stop", "EngineOptions.ipc_of", "EngineOptions.pid_of"), 11),
     "ServiceSpec.backups": 8,
     "VolumeBackup": 8,
     "Keep": 8,

@@ -86,9 +86,11 @@ def with_texts(spec: ServiceSpec, change: Change) -> ServiceSpec:
             parts[field] = _words(change, field, (), words)
     if check := spec.healthcheck:
         parts["healthcheck"] = replace(check, test=_words(change, "healthcheck.test", (), check.test))
-    if commands := spec.engine_options.post_start:
-        changed = [_start_command(change, str(number), one) for number, one in enumerate(commands)]
-        parts["engine_options"] = replace(spec.engine_options, post_start=tuple(changed))
+    options = spec.engine_options
+    for field in ("post_start", "pre_stop"):
+        if hooks := getattr(options, field):
+            changed = [_hook(change, f"engine_options.{field}", str(number), hook) for number, hook in enumerate(hooks)]
+            parts["engine_options"] = options = replace(options, **{field: tuple(changed)})
     if spec.configs:
         parts["configs"] = tuple([_config(change, file) for file in spec.configs])
     if any(mount.driver_opts for mount in spec.volumes):
@@ -110,8 +112,7 @@ def _values(change: Change, field: str, owner: str, values: Mapping[str, str]) -
     return {name: change(Text(field, (owner, name), value, "variable")) for name, value in values.items()}
 
 
-def _start_command(change: Change, number: str, one: StartCommand) -> StartCommand:
-    field = "engine_options.post_start"
+def _hook(change: Change, field: str, number: str, one: StartCommand) -> StartCommand:
     command = _words(change, field, (number,), one.command)
     return replace(one, command=command, env=_values(change, field, number, one.env))
 

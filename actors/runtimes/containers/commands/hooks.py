@@ -1,0 +1,130 @@
+"""Runs the commands of a container after its start and before its stop (`post_start` and `pre_stop` in Compose).
+
+They run one after the other, in a thread of their own, because they often wait for the container's program. One that
+fails is reported, and the container keeps running or is stopped all the same.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from threading import Event, Thread
+
+import msgspec
+
+from ....state.specs.containers import EngineOptions, StartCommand
+from ...interface import EngineAway, EngineRefused
+from ..client.api import EngineApi
+from ..request_body import LABEL
+
+POST_START, PRE_STOP = f"{LABEL}post-start", f"{LABEL}pre-stop"
+MAX_PRE_STOP_S = 300.0
+MOST_OUTPUT = 300
+"""The number of characters to report, from the end."""
+_logger = logging.getLogger("raftyard")
+_encoded = msgspec.json.Encoder().encode
+_decoded = msgspec.json.Decoder(tuple[StartCommand, ...]).decode
+
+
+def hook_labels(options: EngineOptions) -> dict[str, str]:
+    """Record the commands in the container, so that they also run after a restart of this program. Empty labels
+    override those of the image, which must not bring privileged commands."""
+    hooks = {POST_START: options.post_start, PRE_STOP: options.pre_stop}
+    return {label: _encoded(commands).decode() if commands else "" for label, commands in hooks.items()}
+
+
+def time_to_stop_s(labels: Mapping[str, str]) -> float:
+    """Return how long a container may take to end, including its commands."""
+    return _grace_s(labels) + (MAX_PRE_STOP_S if labels.get(PRE_STOP) else 0.0)
+
+
+def _grace_s(labels: Mapping[str, str]) -> float:
+    return float(labels.get(f"{LABEL}grace", 10))
+
+
+class ContainerHooks:
+    """The commands of all containers of an engine."""
+
+    def __init__(self, api: EngineApi) -> None:
+        self._api = api
+        self._problems: dict[str, str] = {}
+        self._removed: dict[str, Event] = {}
+        """For containers whose `pre_stop` commands have begun: set once they have been removed."""
+
+    def begin(self, container: str, label: str) -> Thread | None:
+        """Run the commands in the label of a container that has just started."""
+        if not label:
+            return None
+        thread = Thread(
+            target=self._run, args=(container, _decoded(label)), name="raftyard-post-start", daemon=True
+        )
+        thread.start()
+        return thread
+
+    def problem(self, container: str) -> str:
+        """Why a command has failed. Empty if none has."""
+        return self._problems.get(container, "")
+
+    def stop(self, container: str, labels: Mapping[str, str], signal: str, send: Callable[[str], None]) -> None:
+        """Send the signal, after the container's `pre_stop` commands if it has any. This does not wait for them."""
+        if not labels.get(PRE_STOP):
+            send(signal)
+        elif container not in self._removed:
+            self._removed[container] = removed = Event()
+            arguments = container, labels, signal, send, removed
+            Thread(target=self._stop_after_commands, args=arguments, name="raftyard-stop", daemon=True).start()
+
+    def _stop_after_commands(
+        self, container: str, labels: Mapping[str, str], signal: str, send: Callable[[str], None], removed: Event
+    ) -> None:
+        """As in Compose, the grace period begins with the signal."""
+        problem = f"it did not finish within {MAX_PRE_STOP_S:g} s"
+
+        def run_commands() -> None:
+            nonlocal problem
+            problem = self._first_problem(container, _decoded(labels[PRE_STOP]))
+
+        commands = Thread(target=run_commands, name="raftyard-pre-stop", daemon=True)
+        commands.start()
+        commands.join(MAX_PRE_STOP_S)
+        if problem:
+            reason = ": ".join(problem.split(": ")[:2])  # The output may contain secrets.
+            _logger.warning("pre_stop failed service=%s reason=%r", labels[f"{LABEL}service"], reason)
+        with suppress(EngineAway, EngineRefused):  # The Engine kills what is left after `time_to_stop_s`.
+            send(signal)
+            if not removed.wait(_grace_s(labels)):
+                send("SIGKILL")
+
+    def forget(self, container: str) -> None:
+        self._problems.pop(container, None)
+        if (removed := self._removed.pop(container, None)) is not None:
+            removed.set()
+
+    def _run(self, container: str, commands: tuple[StartCommand, ...]) -> None:
+        if problem := self._first_problem(container, commands):
+            self._problems[container] = problem
+
+    def _first_problem(self, container: str, commands: tuple[StartCommand, ...]) -> str:
+        """Run the commands until one fails, and return why it has."""
+        for hook in commands:
+            if problem := self._problem_of(container, hook):
+                return f"{hook.command[0]}: {problem}"
+        return ""
+
+    def _problem_of(self, container: str, one: StartCommand) -> str:
+        try:
+            with self._api.client() as client:
+                id: str = client.exec_create(
+                    container,
+                    list(one.command),
+                    user=one.user,
+                    workdir=one.working_dir or None,
+                    privileged=one.privileged,
+                    environment=[f"{name}={value}" for name, value in one.env.items()],
+                )["Id"]
+                output = bytes(client.exec_start(id)).decode(errors="replace").strip()
+                code = client.exec_inspect(id)["ExitCode"]
+        except Exception as error:  # Whatever it is, nobody else reports it.
+            return str(error)
+        return f"exit code {code}{f': {output[-MOST_OUTPUT:]}' if output else ''}" if code else ""
