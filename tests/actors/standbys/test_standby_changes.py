@@ -15,6 +15,8 @@ from raftyard.actors.requests import (
     MoveVolume,
     RemoveStack,
     RollBackService,
+    StartService,
+    StopService,
 )
 
 pytestmark = pytest.mark.slow
@@ -75,6 +77,16 @@ def test_a_stack_that_is_deployed_again_continues_with_the_last_primary(standbys
         hosts.deploy(standbys)
         hosts.until_written()
         assert (hosts.until_complete() if standbys else next(iter(hosts.running()))) == second
+
+
+def test_a_stopped_database_starts_again_with_all_writes() -> None:
+    with DatabaseHosts() as hosts:
+        hosts.protect()
+        hosts.request(StopService(service=SERVICE))
+        hosts.soon(lambda: not hosts.running())
+        hosts.request(StartService(service=SERVICE))
+        hosts.until_written()
+        assert hosts.until_complete() in hosts.running()
 
 
 def test_a_database_that_is_scaled_to_zero_returns_without_copies() -> None:
