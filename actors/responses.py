@@ -597,10 +597,21 @@ class StackWarning(TypedDict):
     message: str
 
 
+class Danger(TypedDict):
+    """Something that a deployment destroys or exposes."""
+
+    kind: str
+    """`service-removed`, `data-left`, `starts-empty`, `other-data`, `backups-removed`, `domain-removed` or
+    `guard-removed`. `more` counts those after the first 100. New versions can add kinds."""
+    service: str
+    sentence: str
+
+
 class StackDetail(StackSummary):
     """Also the services themselves."""
 
     services: list[ServiceSummary]
+    dangers: NotRequired[list[Danger]]
     warnings: NotRequired[list[StackWarning]]
     notes: NotRequired[list[ProblemView]]
     """After a deployment: what a setting of the server refuses, where ports answer, and that replicas are simulated."""
@@ -615,6 +626,8 @@ class StackRollback(TypedDict):
     restored: list[str]
     changed: list[str]
     removed: list[str]
+    dangers: NotRequired[list[Danger]]
+    """What else it would destroy."""
 
 
 class StackMounts(TypedDict):
@@ -902,6 +915,7 @@ class PlanView(TypedDict):
     """Nodes that were not checked, because too many are nearly full."""
     notes: NotRequired[list[ProblemView]]
     """What the deployment of the stack or service will say."""
+    dangers: NotRequired[list[Danger]]
     warnings: NotRequired[list[StackWarning]]
     """Only for a stack."""
 

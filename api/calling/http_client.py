@@ -80,9 +80,10 @@ class HttpClient:
         """Return the decoded response of `/clusters/{cluster}/path`. Query parameters that are None are omitted.
         Raises RaftyardError."""
         whole = f"clusters/{self.cluster}/{path.removeprefix('/')}"
-        may_repeat = method in ("GET", "PUT", "PATCH") and query.get("version") is None
+        may_repeat = (method in ("GET", "PUT", "PATCH") or path == "plan") and query.get("version") is None
         if not may_repeat and self._now_s() < self._patient_until_s:
-            self.ask("GET", "services", limit=1)  # Only a leader answers this.
+            with suppress(errors.NotPermitted):  # A token for one stack may not ask.
+                self.ask("GET", "services", limit=1)  # Only a leader answers this.
         while may_repeat and self._now_s() < self._patient_until_s:
             with suppress(errors.NoLeader, errors.TimedOut):
                 return self.ask_server(method, whole, body, timeout_s=timeout_s, **query)

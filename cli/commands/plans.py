@@ -18,6 +18,7 @@ from ..client.declaring import as_json, name_of, with_client, with_node_names
 from ..compose.sources import Sources
 from ..output.deployment_notes import finish
 from ..output.printing import echo_json
+from ..stacks.dangers import echo_dangers
 from ..stacks.document import compose_document
 from ..stacks.file_messages import echo_warnings, naming
 from ..stacks.host_access import AccessOptions
@@ -130,6 +131,7 @@ def _echo(client: Client, body: dict[str, Any], is_json: bool, label: str = "", 
         echo_warnings(planned.get("warnings", []), label)
         for line in _lines(with_node_names(client, planned, for_sentences=True)):
             click.echo(line)
+        echo_dangers(planned, err=False)
         finish(client, planned)
     if planned["summary"]["waits"] > planned["summary"]["waited"]:
         raise click.exceptions.Exit(_WAITS)

@@ -63,6 +63,8 @@ class Loaded(msgspec.Struct, frozen=True, kw_only=True):
     warnings: tuple[str, ...] = ()
     relative: dict[str, str] = {}
     """The sources of mounts that were written as relative paths, each with that path."""
+    unset: tuple[str, ...] = ()
+    """The variables that are empty because they are not set."""
 
 
 def load(sources: Sources, stack: str) -> Loaded:
@@ -76,14 +78,14 @@ def load(sources: Sources, stack: str) -> Loaded:
             loaded = _load_plain(copied, stack) if command is None else _load(command, copied, stack)
     except WrongFile as error:
         raise WrongFile("\n  ".join((str(error), *notes))) from None
-    return msgspec.structs.replace(loaded, warnings=(*notes, *loaded.warnings))
+    return msgspec.structs.replace(loaded, warnings=(*notes, *_not_set(loaded.unset), *loaded.warnings))
 
 
 def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     ran = _config(command, sources, stack)
     if ran.returncode and any(refusal in ran.stderr for refusal in _CHECKED_BY_US):
         ran = _config(command, sources, stack, "--no-consistency")
-    warnings, errors = _messages(ran.stderr)
+    warnings, errors, unset = _messages(ran.stderr)
     if ran.returncode:
         if re.search("yaml: |go-yaml|must be a mapping", errors):
             _check_yaml(sources)
@@ -99,7 +101,7 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     add_profiles(document, project_folder(sources))
     written = _with_written_paths(command, sources, stack) if binds_in(document) else None
     relative = relative_sources(document, written, project_folder(sources))
-    return Loaded(document=document, warnings=warnings, relative=relative)
+    return Loaded(document=document, warnings=warnings, relative=relative, unset=unset)
 
 
 def _services_of_all_profiles(command: tuple[str, ...], sources: Sources, stack: str) -> list[str]:
@@ -135,7 +137,7 @@ def _config(
     # As YAML, because the JSON output omits extensions of services, including x-raftyard.
     words = [*command, *sources.options(stack), "config", *more]
     try:
-        return subprocess.run(
+        ran = subprocess.run(
             words,
             env=sources.environment(),
             capture_output=True,
@@ -148,6 +150,9 @@ def _config(
         raise WrongFile(f"{sources.label}: Docker Compose did not finish within {TIMEOUT_S:g} s") from None
     except OSError as error:
         raise WrongFile(f"{sources.label}: Docker Compose cannot be started: {error}") from None
+    if not ran.stdout:
+        ran.returncode = ran.returncode or 1  # The command of the package compose-go hides the exit code.
+    return ran
 
 
 def _values(
@@ -170,8 +175,8 @@ def _values(
     return {name: value and value.replace("$$", "$") for name, value in found.items()}
 
 
-def _messages(stderr: str) -> tuple[tuple[str, ...], str]:
-    """The warnings of Compose without duplicates, and its errors."""
+def _messages(stderr: str) -> tuple[tuple[str, ...], str, tuple[str, ...]]:
+    """The warnings of Compose without duplicates, its errors, and the variables that are not set."""
     warnings: dict[str, None] = {}
     unset: dict[str, None] = {}
     errors = []
@@ -187,7 +192,7 @@ def _messages(stderr: str) -> tuple[tuple[str, ...], str]:
             else:
                 unset[variable[1]] = None
     text = "\n".join(errors).strip().removesuffix(": invalid compose project")
-    return (*_not_set(tuple(unset)), *warnings), re.sub(r"^(validating|failed to parse) [^:]*: +", "", text)
+    return tuple(warnings), re.sub(r"^(validating|failed to parse) [^:]*: +", "", text), tuple(unset)
 
 
 def _not_set(names: tuple[str, ...]) -> tuple[str, ...]:
@@ -258,7 +263,7 @@ def _load_plain(sources: Sources, stack: str) -> Loaded:
     )
     add_contents(document, variables_of(folder, env_files, environ))
     add_profiles(document, folder)
-    return Loaded(document=document, warnings=_not_set(unset), relative=relative)
+    return Loaded(document=document, relative=relative, unset=unset)
 
 
 def _only_file(sources: Sources) -> Path | None:

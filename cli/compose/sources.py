@@ -38,6 +38,8 @@ class Sources(msgspec.Struct, frozen=True, kw_only=True):
     """The directory for relative paths and `.env`. By default, that of the first file."""
     url: str = ""
     """The server's URL, if it was given in another way than by the variables in CONNECTION."""
+    variables: tuple[tuple[str, str], ...] = ()
+    """Names and values that are added to the environment."""
 
     @property
     def label(self) -> str:
@@ -59,7 +61,7 @@ class Sources(msgspec.Struct, frozen=True, kw_only=True):
     def environment(self) -> dict[str, str]:
         """The environment without the variables that are for this client only."""
         withheld = withheld_variables(os.environ, self.url)
-        return {name: value for name, value in os.environ.items() if name not in withheld}
+        return {name: value for name, value in os.environ.items() if name not in withheld} | dict(self.variables)
 
 
 def project_name(stack: str) -> str:

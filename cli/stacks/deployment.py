@@ -9,6 +9,7 @@ import click
 import msgspec
 from msgspec.structs import replace
 
+from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.parsing.compose.text import active_services
 from raftyard.api.client import Client
 
@@ -20,6 +21,7 @@ from ..output.deployment_notes import finish
 from ..output.printing import Answer, echo_json, terminal_width
 from ..output.rollout import follow
 from ..output.tables import SERVICES
+from .dangers import confirm_dangers, echo_dangers, is_attended
 from .document import compose_document
 from .file_messages import echo_warnings, naming
 from .host_access import AccessOptions
@@ -56,6 +58,7 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     timeout_s: float = 300.0
     max_monitor_s: float | None = None
     is_json: bool = False
+    has_shown_dangers: bool = False
 
 
 def deploy_stack(client: Client, deployment: Deployment) -> None:
@@ -71,6 +74,8 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
     engine = find_local_engine(client) if before is None or deployment.is_up else None
     if before is None:
         warn_of_other_names(client, engine, sources, name, document, is_agreed=deployment.is_agreed)
+    else:
+        deployment = _ask_about_dangers(client, deployment, document)
     takeover = Takeover(client, engine, sources, name, document) if engine and deployment.is_up else None
     if takeover and takeover.containers:
         if imports:
@@ -98,7 +103,8 @@ def _restart_unchanged(client: Client, before: Answer, deployed: Answer, names: 
         is_updating = service.get("update", {}).get("state") == "updating"
         if service["name"] in had_replicas and can_restart(service) and not is_updating:
             client.restart_service(service["name"])
-    return client.ask("GET", f"stacks/{deployed['name']}")
+    restarted = client.ask("GET", f"stacks/{deployed['name']}")
+    return restarted | {"log_index": restarted["version"]}
 
 
 def _take_over(client: Client, deployment: Deployment, document: dict[str, Any], takeover: Takeover) -> None:
@@ -111,6 +117,20 @@ def _take_over(client: Client, deployment: Deployment, document: dict[str, Any],
             _report_deployment(client, deployment, _put_stack(client, deployment, pinned))
         if pinned != document:
             _put_stack(client, deployment, document)
+
+
+def _ask_about_dangers(client: Client, deployment: Deployment, document: dict[str, Any]) -> Deployment:
+    """On a terminal, have the user accept what the deployment destroys. That only holds for the current version."""
+    if deployment.is_agreed or not is_attended():
+        return deployment
+    try:
+        planned = _plan_stack(client, deployment, document)
+    except InvalidRequest:
+        return deployment  # The deployment is refused, too, with the line of the mistake.
+    if not planned.get("dangers"):
+        return deployment
+    confirm_dangers(planned, deployment.name)
+    return replace(deployment, version=planned["version"], has_shown_dangers=True)
 
 
 def _plan_stack(client: Client, deployment: Deployment, document: dict[str, Any]) -> Answer:
@@ -126,6 +146,8 @@ def _put_stack(client: Client, deployment: Deployment, document: dict[str, Any])
 def _report_deployment(client: Client, deployment: Deployment, deployed: Answer) -> None:
     """Print what was deployed, and wait for it if the user asked to. Raises Exit only if it fails."""
     name, is_waiting, timeout_s = deployment.name, deployment.is_waiting, deployment.timeout_s
+    if not deployment.has_shown_dangers:
+        echo_dangers(deployed)
     wait = partial(follow, client, deployed, timeout_s, max_monitor_s=deployment.max_monitor_s)
     if deployment.is_json:
         code = wait(is_quiet=True) if is_waiting else 0

@@ -17,6 +17,7 @@ from ..errors import Invalid
 from .direct_ports import publish_directly
 from .host_access import AccessOptions, prepare_access
 from .service_choice import ALL_SERVICES, ServiceChoice, load_chosen
+from .unset_variables import check_unset_variables
 
 
 def compose_document(
@@ -39,6 +40,7 @@ def compose_document(
     for warning in loaded.warnings:
         access.tell(f"{sources.label}: {warning}")
     imports = prepare_access(client, sources, name, loaded, access)
+    check_unset_variables(client, sources, name, loaded, choice)
     prepare_images(client, sources, loaded.document, name, build=build)
     for note in publish_directly(client, name, loaded.document, is_up=access.is_up):
         click.echo(f"raftyard: {sources.label}: {note}", err=True)

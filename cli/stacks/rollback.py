@@ -9,6 +9,7 @@ from raftyard.api.client import Client
 from ..client.declaring import name_of, with_client
 from ..output.printing import Answer
 from ..output.rollout import follow, with_wait
+from .dangers import echo_dangers
 
 
 @click.command("rollback")
@@ -41,5 +42,6 @@ def _echo_changes(preview: Answer) -> None:
     kinds = [kind for kind in ("restored", "changed", "removed") if preview[kind]]
     for kind in kinds:
         click.echo(f"{kind}: {', '.join(preview[kind])}")
+    echo_dangers(preview)
     if not kinds:
         click.echo("all services are already as they were before the last deployment")

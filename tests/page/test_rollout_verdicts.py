@@ -110,10 +110,15 @@ def with_dashboard(served, document, request) -> tuple[str, str]:
     return (states | {"Deploying shop…": "in-progress"})[title], text
 
 
-@pytest.mark.parametrize("name", OUTCOMES)
-@pytest.mark.parametrize(
-    "deploy", [with_command_line, with_client, with_scenario, pytest.param(with_dashboard, marks=pytest.mark.browser)]
-)
+def list_cases():
+    """Pair every outcome with every interface. The browser is slow, so most of its cases run with the campaigns."""
+    for name in OUTCOMES:
+        yield from [(deploy, name) for deploy in (with_command_line, with_client, with_scenario)]
+        tier = [] if name in ("released", "slow", "overtaken", "errors, rolled back") else [pytest.mark.campaign]
+        yield pytest.param(with_dashboard, name, marks=[pytest.mark.browser, *tier])
+
+
+@pytest.mark.parametrize(("deploy", "name"), list(list_cases()))
 def test_all_interfaces_agree_on_the_outcome(deploy, name, request):
     outcome = OUTCOMES[name]
     with served_simulation() as served:

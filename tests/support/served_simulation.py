@@ -15,8 +15,8 @@ from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
 from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape, EngineShape
 from raftyard.actors.system import Promise
-from raftyard.api import Client, client, create_server
-from raftyard.api.calling import rollouts
+from raftyard.api import Client, create_server
+from raftyard.api.calling import http_client, rollouts
 from raftyard.cli import main
 from raftyard.cli.output import rollout
 from raftyard.server.rest_to_actors import ActorClusters
@@ -92,7 +92,7 @@ def served_simulation() -> Iterator[ServedSimulation]:
         server.start()
         served.url = f"http://localhost:{server.open(0)}"
         patch.setenv("RAFTYARD_API", served.url)
-        for module in (client, rollout, rollouts):
+        for module in (http_client, rollout, rollouts):
             patch.setattr(module, "time", served)
         try:
             yield served

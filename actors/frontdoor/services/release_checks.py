@@ -12,7 +12,8 @@ from ...system import Promise
 from ..base.part import Part, PartContext
 from ..base.questions import Answers
 
-CHECK_S = 0.5
+CHECK_S = 0.25
+ANSWER_S = 0.5
 
 
 class ReleaseChecks(Part):
@@ -76,7 +77,7 @@ class ReleaseChecks(Part):
                 number = release["number"]
                 self._judge_release(release, samples[number, release["new"]], samples[number, release["old"]])
 
-        return self._questions.ask_actors(publishers | {"": PORT_PUBLISHER}, message, CHECK_S).then(compare)
+        return self._questions.ask_actors(publishers | {"": PORT_PUBLISHER}, message, ANSWER_S).then(compare)
 
     def _judge_release(self, release: Release, new: list[Sample], old: list[Sample]) -> None:
         reason = why_release_fails([sample for sample in new if sample.age_s < release["age_s"]], old)

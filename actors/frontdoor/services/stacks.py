@@ -7,8 +7,10 @@ from typing import Any
 
 import msgspec
 
+from ...errors import NoLeader
 from ...leader import check_schedules
-from ...leader.answers.stacks import STACK, STACK_DOCUMENT, STACK_ROLLBACK, STACKS
+from ...leader.answers.stacks import DANGERS, STACK, STACK_DOCUMENT, STACK_ROLLBACK, STACKS
+from ...messages import Author
 from ...parsing.compose.document import StackSpec, read_stack
 from ...parsing.compose.text import text_and_variables
 from ...requests import (
@@ -19,6 +21,7 @@ from ...requests import (
     DescribeStacks,
     RollBackStack,
 )
+from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.rules import Rules
 from ...state.specs.credentials import hidden_values
 from ...state.specs.service import ServiceSpec
@@ -28,6 +31,10 @@ from ..access.other_clusters import OtherClusters
 from ..base.part import Part, PartContext, handles, kept
 from ..base.refusals import refusal, unknown_stack
 from .deployment_notes import DeploymentNotes
+
+ELECTION_S = 1.5
+"""If no leader can list the dangers of a deployment by then, it continues without the list."""
+ASK_AGAIN_S = 0.05
 
 
 def warnings(ignored: Iterable[tuple[str, str]]) -> list[dict[str, str]]:
@@ -86,7 +93,7 @@ class Stacks(Part):
             variables={name: value for name, value in shown.items() if name in text},
         )
         checked = self._others.check(request.stack, read.services, request.by)
-        changed = checked.then(lambda _: self._sender.change(command, request.by, about=STACK(request.stack)))
+        changed = checked.then(lambda _: self._deploy(command, request.by))
         return changed.then(
             lambda shown: self._notes.add_to(shown | {"warnings": warnings(read.ignored)}, read.services)
         )
@@ -116,6 +123,27 @@ class Stacks(Part):
             return preview
 
         return self._questions.ask_leader(STACK_ROLLBACK(stack)).then(raise_refusal)
+
+    def _deploy(self, command: commands.PutStack, by: Author) -> Promise:
+        """Ask the leader what the command destroys, and send it. The answer is the stack, with these `dangers`."""
+        self._sender.check_host(command)
+        question = DANGERS(of=StackPlanRequest(name=command.name, services=command.services, keeps=command.keeps))
+        listed, until_s = self._door.context.promise(), self._door.context.now() + ELECTION_S
+
+        def ask() -> None:
+            self._questions.ask_leader(question).on_settled(answered)
+
+        def answered(answer: Promise) -> None:
+            if isinstance(answer.error, NoLeader) and self._door.context.now() < until_s:
+                self._questions.later(ASK_AGAIN_S, ask)
+            else:
+                listed.keep({"dangers": answer.value} if answer.error is None and answer.value else {})
+
+        def send(dangers: dict[str, Any]) -> Promise:
+            return self._sender.change(command, by, about=STACK(command.name)).then(lambda stack: stack | dangers)
+
+        ask()
+        return listed.then(send)
 
     def _kept(self, stack: str, body: object, read: StackSpec, variables: Mapping[str, str]) -> str:
         """The text of a Compose file without its credentials, because everybody may read it later. Empty if it contains

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Protocol
 import msgspec
 
 from ...messages import DescribeState, Message, NodeAnswer, PlanRebalance
+from ...problems.dangers import list_dangers
 from ...scheduling.placement.measured_usage import Measured
 from ...scheduling.preview.plan_requests import LossPlanRequest, StackPlanRequest, SurvivalPlanRequest
 from ...state.forks import fork_slices
@@ -123,10 +124,12 @@ class Previews:
             survival = survival_with_standbys(survival, databases)
             return survival_view(survival, leader.address_of) | {"voters": self._voters(1)}
         known = copy.stack(plan_request.name) if isinstance(plan_request, StackPlanRequest) else None
+        dangers = list_dangers(copy, plan_request) if isinstance(plan_request, StackPlanRequest) else []
         planned = yield from plan_slices(copy, plan_request, leader.raft.term, self._now_ms(copy), self._measured())
         value = plan_view(with_standbys(planned, plan_request, databases), leader.address_of)
         if isinstance(plan_request, StackPlanRequest) and planned.refusal is None:
             value["version"] = 0 if known is None else known.version
+            value |= {"dangers": dangers} if dangers else {}
         if isinstance(plan_request, LossPlanRequest) and planned.refusal is None:
             value["voters"] = self._voters(sum(v in plan_request.nodes for v in leader.raft.membership.names.voters))
         return value

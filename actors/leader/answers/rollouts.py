@@ -92,7 +92,7 @@ def _releases(source: Source, _: Question) -> list[Release]:
             "number": service.number,
             "new": service.template,
             "old": service.previous[0],
-            "age_s": (source.now_ms - update.started_ms) / 1_000,
+            "age_s": 0.0 if update.monitors_again else (source.now_ms - update.started_ms) / 1_000,
         }
         for service in source.state.service_table().unsettled()
         if (update := service.update) is not None and service.previous is not None

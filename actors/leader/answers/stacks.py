@@ -6,6 +6,8 @@ from typing import cast
 
 from ... import responses
 from ...messages import Question
+from ...problems.dangers import list_dangers
+from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
 from ...state.values.records import Refused, StackRecord
@@ -42,7 +44,15 @@ def _rollback(source: Source, question: Question) -> Value:
     except Refused as refusal:
         return {"code": refusal.outcome.code, "reason": refusal.outcome.reason}
     specs = {name: spec_view(spec, rules=source.state.rules) for name, spec in preview.specs.items()}
-    return preview._asdict() | {"specs": specs}
+    stack = source.state.stack(question.name or "")
+    keeps = [record.name for record in stack.services if record.name not in preview.removed] if stack else []
+    deployment = StackPlanRequest(name=question.name or "", services=tuple(preview.specs.items()), keeps=tuple(keeps))
+    dangers = [danger for danger in list_dangers(source.state, deployment) if danger["kind"] != "service-removed"]
+    return preview._asdict() | {"specs": specs} | ({"dangers": dangers} if dangers else {})
+
+
+def _dangers(source: Source, question: Question) -> list[responses.Danger]:
+    return list_dangers(source.state, question.of) if isinstance(question.of, StackPlanRequest) else []
 
 
 def _summary(state: ClusterState, stack: StackRecord) -> responses.StackSummary:
@@ -57,6 +67,7 @@ def _summary(state: ClusterState, stack: StackRecord) -> responses.StackSummary:
     }
 
 
+DANGERS = QuestionKind("dangers", _dangers)
 STACKS = QuestionKind("stacks", _stacks)
 STACK = QuestionKind("stack", _stack)
 STACK_DOCUMENT = QuestionKind("stack-document", _document)

@@ -345,7 +345,7 @@ class Side:
         """No more data will arrive from here. All of it was forwarded, because otherwise this side would not have
         been read."""
         if self.other.is_http and not self.passed and not self.other.has_ended:
-            self.connection.replica.traffic.count_hang_up(self.connection.replica.address)
+            self.connection.replica.traffic.count_hang_up(self.connection.replica.address, self.loop.now)
         if self.other.question and self.connection.ask_again():
             return
         self.has_ended = True

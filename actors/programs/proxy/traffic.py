@@ -11,13 +11,15 @@ _BOUNDS_S = (0.005, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0)
 _CLASS = 9
 """Where the class of its status is in an answer: `HTTP/1.1 200 OK`"""
 _SERVER_ERROR = ord("5")
+_RETRIES_S = 0.3
+"""Web servers repeat a request after a hang-up, so all hang-ups within this time count as one."""
 
 
 class Traffic:
     """The counts of one port since it was opened for its service."""
 
     __slots__ = (
-        *("answers", "by_replica", "connections", "received", "refused"),
+        *("answers", "by_replica", "connections", "hung_up_at", "received", "refused"),
         *("sent", "took_s", "unanswered", "unserved"),
     )
 
@@ -36,20 +38,24 @@ class Traffic:
         self.took_s = 0.0
         self.by_replica: defaultdict[tuple[str, int], list[int]] = defaultdict(lambda: [0, 0])
         """The good answers and the errors of each address, since they were last taken."""
+        self.hung_up_at: dict[tuple[str, int], float] = {}
 
     def count_for_replica(self, address: tuple[str, int], head: bytearray) -> None:
         """Count an answer of a replica, also to a client of another host."""
         if len(head) > _CLASS and head[_CLASS] in self.answers:
             self.by_replica[address][head[_CLASS] == _SERVER_ERROR] += 1
 
-    def count_hang_up(self, address: tuple[str, int]) -> None:
+    def count_hang_up(self, address: tuple[str, int], now: float) -> None:
         """Count as an error that a replica has closed a new connection instead of answering its request."""
-        self.by_replica[address][1] += 1
+        if address not in self.hung_up_at or now - self.hung_up_at[address] >= _RETRIES_S:
+            self.hung_up_at[address] = now
+            self.by_replica[address][1] += 1
 
     def take_replica_counts(self) -> list[tuple[str, int, int, int]]:
         """Return the host, port, good answers and errors of each replica, and count from 0 again."""
         counts = [(*address, good, errors) for address, (good, errors) in self.by_replica.items()]
         self.by_replica.clear()
+        self.hung_up_at.clear()
         return counts
 
     def answered(self, head: bytearray, took_s: float) -> None:

@@ -59,7 +59,9 @@ def go_on(service: Service, change: Change, clock_ms: int) -> None:
     """The next change by a user ends a pause."""
     if service.update is not None and service.update.state in PAUSED.values():
         is_back = service.update.state == "rollback_paused"
+        monitors_again = service.update.monitors_again
         begin(service, change, "rollback_started" if is_back else "updating", clock_ms)
+        service.update = msgspec.structs.replace(service.update, monitors_again=monitors_again)
 
 
 def pause(service: Service, change: Change, message: str) -> None:
@@ -111,6 +113,7 @@ def fail(service: Service, change: Change, reason: str, clock_ms: int, *, may_co
     elif may_continue and policy_of(service).failure_action == "continue":
         service.update = msgspec.structs.replace(service.update, message=f"{reason}; the update continues")
     else:
+        service.update = msgspec.structs.replace(service.update, monitors_again=may_continue)
         pause(service, change, f"{reason}; paused until the service is changed")
 
 
@@ -201,6 +204,9 @@ def end_complete(tables: ClusterTables, change: Change) -> list[Service]:
     """End the updates that are complete by now, and return their services."""
     ended = []
     for service in tables.services.unsettled():
+        update = service.update
+        if update is not None and update.monitors_again and update.is_active and tables.clock_ms > update.started_ms:
+            service.update = msgspec.structs.replace(update, started_ms=tables.clock_ms, monitors_again=False)
         if service.update is not None and is_complete(service, tables, tables.clock_ms):
             state = COMPLETED[service.update.state]
             service.update = msgspec.structs.replace(service.update, state=state, completed_ms=tables.clock_ms)

@@ -75,6 +75,9 @@ class UpdateStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     completed_ms: int | None = None
     previous_ran: bool = True
     """Whether the version to which a rollback leads was running, or had completed, when it was replaced."""
+    monitors_again: bool = False
+    """Whether its replicas have failed although they run. After a resume, their monitoring begins again as soon as the
+    log has the current time."""
 
     @property
     def is_active(self) -> bool:

@@ -36,7 +36,7 @@ export const actionsOn = cluster => {
     pause: name => own({service: name}, json('POST', `${service(name)}/pause`, undefined, `The update of ${name} is paused`)),
     resume: name => own({service: name}, json('POST', `${service(name)}/resume`, undefined, `The update of ${name} continues`)),
     deployStack: (name, sent, version) => own({stack: name}, json('PUT', at(`/stacks/${encodeURIComponent(name)}?version=${version}`), sent, `Stack ${name} deployed`)),
-    rollBackStack: (name, version) => own({stack: name}, json('POST', at(`/stacks/${encodeURIComponent(name)}/rollback?version=${version}`), undefined, `Stack ${name} rolled back`)),
+    rollBackStack: (name, version) => followed(`Stack ${name} rolled back`, own({stack: name}, json('POST', at(`/stacks/${encodeURIComponent(name)}/rollback?version=${version}`), undefined, `Stack ${name} is being rolled back`))),
     removeStack: name => own({stack: name}, json('DELETE', at(`/stacks/${encodeURIComponent(name)}`), undefined, `Stack ${name} removed`)),
     labels: (node, labels, label) => json('PATCH', at(`/nodes/${node}`), {labels}, `${node} has the label ${label}`, {label: {[node]: labels}}),
     useVolume: (name, node) => json('POST', volume(name), {node}, `${name} continues with the data on ${node}`),

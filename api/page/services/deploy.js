@@ -31,6 +31,7 @@ export class Deployment {
   began = null; // once deployed: the response
   rollout = null; // the server's verdict on it
   isDraft = false; // whether somebody has written something
+  #isPreviewed = false; // whether the plan belongs to the current text
   #timer = 0;
   #turn = 0; // answers to earlier texts do not count
 
@@ -55,6 +56,8 @@ export class Deployment {
 
   write(part, isDraft = true) {
     Object.assign(this, part, {began: null, isDraft});
+    this.#isPreviewed = false;
+    this.#turn++;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#preview(), PAUSE);
     this.changed();
@@ -80,14 +83,30 @@ export class Deployment {
     }
     if (turn !== this.#turn) return;
     Object.assign(this, {plan, problem});
+    this.#isPreviewed = true;
     this.changed();
   }
 
+  /** Deploys the file, unless its last edit has dangers that were not shown yet. */
+  async submit(app) {
+    if (!this.#isPreviewed) {
+      clearTimeout(this.#timer);
+      await this.#preview();
+      if (!this.#isPreviewed || !this.plan || this.plan.dangers) return;
+    }
+    await this.#send(app);
+  }
+
   /** What was previewed is what is deployed: the server refuses it if the stack has changed meanwhile. */
-  async send({actions, run}) {
+  async #send({actions, run, set}) {
     const began = await run(actions.deployStack(this.name, this.#sent, this.plan.version ?? 0));
     Object.assign(this, {began, rollout: {state: 'in-progress', services: []}});
-    if (began) followRollout(this.cluster, began, () => this.began === began, rollout => { this.rollout = rollout; this.changed(); });
+    const show = rollout => {
+      if (rollout.state === 'failed' && this.rollout.state !== 'failed') set({isBad: true, said: rollout.message});
+      this.rollout = rollout;
+      this.changed();
+    };
+    if (began) followRollout(this.cluster, began, () => this.began === began, show);
     this.changed();
   }
 }
@@ -95,7 +114,7 @@ export class Deployment {
 export function deployView(app) {
   const {deployment} = app, {name, text, plan, problem, began, isChange, variables, values} = deployment;
   const drop = event => { event.preventDefault(); event.stopPropagation(); deployment.open(event.dataTransfer.files[0]); };
-  const submit = event => { event.preventDefault(); if (plan && name && !began) deployment.send(app); };
+  const submit = event => { event.preventDefault(); if (plan && name && !began) deployment.submit(app); };
   const edited = node => { if (node.value !== deployment.text) node.value = deployment.text; };
   return [
     h('form', {key: 'editor', id: 'editor', class: 'editor', ondrop: drop, ondragover: event => event.preventDefault(), onsubmit: submit},
@@ -113,7 +132,8 @@ export function deployView(app) {
         onmake: node => node.focus(), ondraw: edited, oninput: event => deployment.write({text: event.target.value})})),
     h('section', {key: 'plan', class: 'plan', 'aria-live': 'polite', 'aria-label': 'plan'},
       began ? progress(app) : [variablesForm(variables, values, changed => deployment.write({values: changed})), planned(deployment),
-        plan && h('div', {class: 'confirm'}, h('button', changing(app, {class: 'primary', form: 'editor'}, name), name ? `Deploy ${name}` : 'Enter a name to deploy'))]),
+        plan && h('div', {class: 'confirm'}, h('button', changing(app, {class: plan.dangers ? 'primary danger' : 'primary', form: 'editor'}, name),
+          name ? `Deploy ${name}${plan.dangers ? ' anyway' : ''}` : 'Enter a name to deploy'))]),
   ];
 }
 
@@ -127,6 +147,7 @@ function planned({plan, problem, text, own}) {
   const others = plan.services.filter(service => !own.includes(service) && (service.stops || service.moves));
   return [
     h('h2', null, inTotal(own, plan.steps ?? [])),
+    plan.dangers && h('div', {key: 'dangers', role: 'alert', class: 'dangers'}, plan.dangers.map(({sentence}) => h('p', null, sentence))),
     h('ul', null, [...own, ...others].map(service => h('li', {key: service.name, class: kindOf(service)},
       h('b', null, service.name), h('span', null, effect(service)),
       kindOf(service) === 'changed' && h('ul', null, service.changes.map(({field, before, after}) =>

@@ -60,12 +60,12 @@ export function questionsFor(app) {
         confirm: `Remove ${stack}`, isDanger: true, requests: [actions.removeStack(stack)], leads: 'services'};
     }),
     rollBackStack: opens(async stack => {
-      const {version, restored, changed, removed} = await ask(`/clusters/${cluster}/stacks/${encodeURIComponent(stack)}/rollback`);
+      const {version, restored, changed, removed, dangers = []} = await ask(`/clusters/${cluster}/stacks/${encodeURIComponent(stack)}/rollback`);
       const lines = [[restored, 'brought back'], [changed, 'changed back'], [removed, 'removed']]
         .filter(([names]) => names.length).map(([names, what]) => `${list(names)} ${is(names)} ${what}.`);
       if (!lines.length) throw new Error(`Stack ${stack} is already as it was before its last deployment.`);
       return {title: `Roll stack ${stack} back to its previous deployment?`,
-        lines: [...lines, 'The data in volumes is not rolled back. Domains keep their passwords and address lists.'],
+        lines: [...lines, ...dangers.map(({sentence}) => sentence), 'The data in volumes is not rolled back. Domains keep their passwords and address lists.'],
         confirm: `Roll back ${stack}`, requests: [actions.rollBackStack(stack, version)]};
     }),
     restart: opens(async names => {

@@ -144,6 +144,23 @@ def test_http_answers_and_bytes_are_counted_while_the_client_stays_connected(pro
     assert traffic["received"] >= 3 * len(request)
 
 
+def test_the_errors_of_each_replica_are_reported_once(proxy: ProxyProcess) -> None:
+    replica = Replica()
+    port = number(proxy, published(replica.backend))
+    for answer in (b"HTTP/1.1 404 Not Found\r\n\r\n", b"HTTP/1.1 500 Error\r\n\r\n", b""):
+        with client(port) as asking:
+            asking.sendall(b"POST / HTTP/1.1\r\n\r\n")
+            with replica.accept() as accepted:
+                accepted.recv(1000)
+                accepted.sendall(answer)
+            assert received(asking) == answer
+
+    (first,), (second,) = proxy.traffic().values(), proxy.traffic().values()
+
+    assert first["replicas"] == [[replica.backend.host, replica.backend.port, 1, 2]]
+    assert "replicas" not in second
+
+
 def test_a_service_that_takes_over_a_port_is_counted_from_its_own_first_client(proxy: ProxyProcess) -> None:
     replica = AnsweringReplica()
 

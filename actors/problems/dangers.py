@@ -1,0 +1,143 @@
+"""Lists what a deployment would destroy or expose, for plans, deployments and the dashboard."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
+
+from ..responses import Danger
+from ..scheduling.preview.plan_requests import StackPlanRequest
+from ..state.machine import ClusterState
+from ..state.specs.containers import Mount
+from ..state.specs.domains import find_route, wildcard_of
+from ..state.specs.service import Domain, ServiceSpec, is_temporary
+from ..state.specs.volumes import anonymous, is_on_one_engine, name_of, of_slot, written_mounts
+from ..state.values.records import ServiceRecord
+
+MAX_DANGERS = 100
+_GUARDS = {"password": "password", "allow": "list of allowed addresses"}
+
+Effect = tuple[str, str]
+"""The kind of a danger, and its sentence."""
+
+
+def list_dangers(state: ClusterState, deployment: StackPlanRequest) -> list[Danger]:
+    """Compare a stack with what a deployment would make of it. The list is empty for an ordinary release."""
+    stack = state.stack(deployment.name)
+    if stack is None:
+        return []
+    before = {record.name: record for record in stack.services if not is_temporary(record.spec)}
+    comparison = _Comparison(state, before, deployment)
+    dangers = (
+        Danger(kind=kind, service=name, sentence=sentence)
+        for name, record in before.items()
+        for kind, sentence in dict.fromkeys(comparison.list_effects(record))
+    )
+    listed = list(islice(dangers, MAX_DANGERS))
+    if omitted := sum(1 for _ in dangers):
+        listed.append(Danger(kind="more", service="", sentence=f"And {omitted:,} more."))
+    return listed
+
+
+class _Comparison:
+    """The stack after the deployment, indexed by what its current services have."""
+
+    def __init__(self, state: ClusterState, before: Mapping[str, ServiceRecord], deployment: StackPlanRequest) -> None:
+        self._state, self._stack = state, deployment.name
+        self._specs = {name: before[name].spec for name in deployment.keeps if name in before}
+        self._specs |= deployment.services
+        self._new_by_image = {_repository(spec): name for name, spec in deployment.services if name not in before}
+        self._mounted = {name_of(mount, self._stack) for spec in self._specs.values() for mount in spec.volumes}
+        self._backed_up = {backup.volume for spec in self._specs.values() for backup in spec.backups}
+        self._routes: dict[str, list[Domain]] = {}
+        for spec in self._specs.values():
+            for route in spec.domains:
+                self._routes.setdefault(route.name, []).append(route)
+
+    def list_effects(self, service: ServiceRecord) -> Iterator[Effect]:
+        """List what a current service loses. If it is removed, a new service with its image counts as its successor."""
+        successor = service.name
+        if service.name not in self._specs:
+            yield "service-removed", f"The service {service.name} is removed."
+            successor = self._new_by_image.get(_repository(service.spec), "") if service.spec.image else ""
+        mounts = {mount.target.rstrip("/"): mount for mount in self._specs[successor].volumes} if successor else {}
+        for mount in written_mounts(service.spec):
+            yield from self._compare_mount(service, mount, successor, mounts.get(mount.target.rstrip("/")))
+        if not service.spec.is_job:
+            yield from self._compare_anonymous_volumes(service, successor, mounts)
+        for route in service.spec.domains:
+            yield from self._compare_route(route, service, self._specs[successor].domains if successor else ())
+
+    def _compare_mount(self, service: ServiceRecord, old: Mount, successor: str, new: Mount | None) -> Iterator[Effect]:
+        volume = name_of(old, self._stack)
+        if volume not in self._mounted:
+            yield "data-left", f"The data in {self._describe(old)} is left behind: the stack no longer uses it."
+        elif old.source not in self._backed_up and any(backup.volume == old.source for backup in service.spec.backups):
+            yield "backups-removed", f"The backups of {self._describe(old)} stop."
+        if successor and (new is None or name_of(new, self._stack) != volume):
+            yield self._describe_start(successor, old.target, self._describe(old), new)
+
+    def _compare_anonymous_volumes(
+        self, service: ServiceRecord, successor: str, mounts: Mapping[str, Mount]
+    ) -> Iterator[Effect]:
+        name, targets = service.name, [mount.target for mount in service.spec.volumes if _is_anonymous(mount)]
+        if successor != name:
+            if targets or service.has_volumes:
+                yield "data-left", f"The data in the anonymous volumes of {name} is deleted after seven days."
+                if successor and not self._has_data(anonymous(successor)):
+                    yield "starts-empty", f"{successor} starts empty, without the anonymous volumes of {name}."
+            return
+        for target in targets:
+            new = mounts.get(target.rstrip("/"))
+            if new is None or not _is_anonymous(new):
+                yield self._describe_start(name, target, "its anonymous volume", new)
+        # The log knows that an image declares volumes, but not where.
+        known = {mount.target.rstrip("/") for mount in service.spec.volumes}
+        for new in written_mounts(self._specs[name]) if service.has_volumes else ():
+            if new.target.rstrip("/") not in known:
+                hides = f"if its image declares a volume there, {self._describe(new)} hides that data"
+                yield "starts-empty", f"{name} may start empty at {new.target}: {hides}."
+
+    def _describe_start(self, service: str, target: str, old: str, new: Mount | None) -> Effect:
+        """Say what a service finds where its data was."""
+        if new is None or not new.source:
+            return "starts-empty", f"{service} starts empty at {target}: {old} is no longer mounted there."
+        replaces = f"{self._describe(new)} replaces {old}"
+        if new.external or self._has_data(name_of(new, self._stack)):
+            return "other-data", f"{service} continues with other data at {target}: {replaces}."
+        starts = "starts" if new.type == "volume" and is_on_one_engine(new) else "may start"
+        return "starts-empty", f"{service} {starts} empty at {target}: {replaces}."
+
+    def _compare_route(self, old: Domain, service: ServiceRecord, routes: Sequence[Domain]) -> Iterator[Effect]:
+        """Check what serves an address from now on. If nothing does, the new `routes` of the service replace it."""
+        candidates = [*self._routes.get(old.name, ()), *self._routes.get(wildcard_of(old.name), ())]
+        address, serving = f"{old.name}{old.path}", find_route(candidates, old.name, old.path)
+        if serving is None or (serving.name, serving.path) != (old.name, old.path):
+            yield "domain-removed", f"The domain {address} of {service.name} is removed."
+        for field, guard in _GUARDS.items():
+            if not getattr(old, field):
+                continue
+            if serving is not None and not serving.redirect:
+                if not getattr(serving, field):
+                    yield "guard-removed", f"{address} loses its {guard}."
+                elif serving.match == "exact" != old.match:
+                    yield "guard-removed", f"The paths below {address} lose their {guard}."
+            elif not any(getattr(route, field) for route in routes):
+                for route in routes:
+                    if not route.redirect and route not in service.spec.domains:
+                        yield "guard-removed", f"{route.name}{route.path} lacks the {guard} that {address} had."
+
+    def _has_data(self, volume: str) -> bool:
+        return bool(self._state.volume_table().copies(of_slot((volume,), 1)[0]))
+
+    def _describe(self, mount: Mount) -> str:
+        return f"the {'directory' if mount.type == 'bind' else 'volume'} {name_of(mount, self._stack)}"
+
+
+def _is_anonymous(mount: Mount) -> bool:
+    return mount.type == "volume" and not mount.source
+
+
+def _repository(spec: ServiceSpec) -> str:
+    """Return the name of the image without its registry, tag and digest."""
+    return spec.image.partition("@")[0].rpartition("/")[2].partition(":")[0]

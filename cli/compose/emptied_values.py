@@ -1,0 +1,52 @@
+"""Finds out which variables had a value in a text, from the same text with markers in place of the variables."""
+
+from __future__ import annotations
+
+import re
+
+_MARKER = re.compile(r"raftyardunset(\d{1,6})x")
+_WORD = re.compile(r"\w+")
+_START, _END = "\x02", "\x03"
+
+
+def make_marker(number: int) -> str:
+    """Return a value for the variable with this number, which is valid in most places of a Compose file."""
+    return f"raftyardunset{number}x"
+
+
+def variables_with_values(pattern: str, text: str) -> set[int]:
+    """Return the numbers of the markers in `pattern` in whose place `text` has something. Only the nearest word on each
+    side has to match, because the rest may have been edited."""
+    parts = _MARKER.split(f"{_START}{pattern}{_END}")
+    literals, numbers = parts[::2], [int(number) for number in parts[1::2]]
+    compact, position = _without_spaces(f"{_START}{text}{_END}"), 0
+    with_values: set[int] = set()
+    left, neighbors = literals[0], []
+    for number, right in zip(numbers, literals[1:], strict=True):
+        neighbors.append(number)
+        if not right.strip():
+            continue  # Nothing separates it from the next variable.
+        for context in (_without_spaces(left), _through_first_word(left[::-1])[::-1]):
+            if (start := compact.find(context, position)) >= 0:
+                position = start + len(context)
+                if compact.find(_through_first_word(right), position) > position:
+                    with_values.update(neighbors)
+                break
+        left, neighbors = right, []
+    return with_values
+
+
+def has_only_lost_words(before: str, after: str) -> bool:
+    """Check whether `after` is `before` with some of its words left out."""
+    old, new = _WORD.findall(before), _WORD.findall(after)
+    remaining = iter(old)
+    return len(new) < len(old) and all(word in remaining for word in new)
+
+
+def _through_first_word(text: str) -> str:
+    word = _WORD.search(text)
+    return _without_spaces(text if word is None else text[: word.end()])
+
+
+def _without_spaces(text: str) -> str:
+    return "".join(text.split())

@@ -1,0 +1,30 @@
+"""Shows what a deployment destroys, and asks first if somebody is there to answer."""
+
+from __future__ import annotations
+
+import sys
+
+import click
+
+from raftyard.actors.parsing.printable import printable
+
+from ..errors import Failed
+from ..output.printing import Answer
+
+
+def is_attended() -> bool:
+    """Check whether a question would be seen, and could be answered."""
+    return sys.stdin is not None and sys.stdin.isatty() and sys.stderr.isatty()
+
+
+def echo_dangers(answer: Answer, *, err: bool = True) -> None:
+    """Print the dangers of a plan or a deployment, if it has any."""
+    for danger in answer.get("dangers", ()):
+        click.echo(f"warning: {printable(danger['sentence'])}", err=err)
+
+
+def confirm_dangers(planned: Answer, stack: str) -> None:
+    """Print the dangers of a plan. Raises Failed unless the user accepts them."""
+    echo_dangers(planned)
+    if not click.confirm(f"Deploy {stack} anyway?", err=True):
+        raise Failed("nothing was changed")

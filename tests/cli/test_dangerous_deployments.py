@@ -1,0 +1,152 @@
+"""A deployment says what it destroys, asks on a terminal, and does not empty a value because a variable is unset."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+from served_simulation import served_simulation
+
+from raftyard.cli.compose import loader
+from raftyard.cli.stacks import deployment
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def served(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with served_simulation() as served:
+        yield served
+
+
+def stack_of(services: dict) -> dict:
+    return {"services": services, "volumes": {"data": None, "other": None, "theirs": {"external": True}}}
+
+
+def deploy(served, services: dict, *options: str, answer: str | None = None):
+    Path("compose.yaml").write_text(json.dumps(stack_of(services)))
+    return served.run("stack", "deploy", "compose.yaml", "shop", *options, input=answer)
+
+
+def db(*volumes: str, name: str = "db", image: str = "db:1") -> dict:
+    return {name: {"image": image, "volumes": list(volumes)}}
+
+
+def web(*domains: dict | str, name: str = "web") -> dict:
+    return {name: {"image": "web", "x-raftyard": {"domains": list(domains)}}}
+
+
+GUARDED = {"name": "shop.test", "password": ["ann:secret"], "allow": ["10.0.0.0/8"]}
+OFFICE = {"name": "shop.test", "allow": ["10.0.0.0/8"]}
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "kinds", "words"),
+    [
+        (db("data:/data", "/cache") | web(OFFICE), db("data:/data", "/cache", image="db:2") | web(OFFICE), "", ""),
+        (db(), db("data:/data") | web(OFFICE), "", ""),
+        (db("data:/data"), web(), "service-removed data-left", "the volume shop_data is left behind"),
+        (db("data:/data"), db("data:/data", name="pg"), "service-removed", "shop_db is removed"),
+        (db("/data"), db("/data", name="pg"), "service-removed data-left starts-empty", "shop_pg starts empty"),
+        (db("data:/data"), db("other:/data"), "data-left starts-empty", "shop_other replaces the volume shop_data"),
+        (db("data:/data"), db("data:/date"), "starts-empty", "shop_db starts empty at /data"),
+        (db("data:/data"), db("theirs:/data"), "data-left other-data", "continues with other data"),
+        (db("data:/a", "other:/b"), db("data:/b", "other:/a"), "other-data other-data", "other data at /a"),
+        (db("/srv/a:/data"), db("/srv/b:/data"), "data-left starts-empty", "may start empty"),
+        (db("/data"), db("data:/data"), "starts-empty", "replaces its anonymous volume"),
+        (web("shop.test"), web(), "domain-removed", "The domain shop.test of shop_web is removed"),
+        (web(GUARDED), web(OFFICE), "guard-removed", "shop.test loses its password"),
+        (web(OFFICE), web("shop.test", name="app"), "service-removed guard-removed", "list of allowed addresses"),
+        (web(OFFICE), web("new.test"), "domain-removed guard-removed", "new.test lacks"),
+        (web("shop.test", OFFICE | {"path": "/a"}), web("shop.test"), "domain-removed guard-removed", "/a loses"),
+    ],
+)
+def test_the_plan_and_the_deployment_list_the_same_dangers(served, before, after, kinds, words):
+    assert "dangers" not in served.client.ask("PUT", "stacks/shop", stack_of(before))
+    served.sleep(3)
+
+    planned = served.client.ask("POST", "plan", {"stack": {"name": "shop", "document": stack_of(after)}})
+    dangers = served.client.ask("PUT", "stacks/shop", stack_of(after)).get("dangers", [])
+
+    assert dangers == planned.get("dangers", [])
+    assert [danger["kind"] for danger in dangers] == kinds.split()
+    assert words in " ".join(danger["sentence"] for danger in dangers)
+
+
+@pytest.mark.parametrize(
+    ("is_terminal", "options", "answer", "remaining"),
+    [
+        (True, (), "\n", "shop_db"),
+        (True, (), "y\n", "shop_web"),
+        (True, ("--yes",), "", "shop_web"),
+        (False, (), "", "shop_web"),
+    ],
+)
+def test_a_terminal_is_asked_and_a_script_is_told(served, monkeypatch, is_terminal, options, answer, remaining):
+    monkeypatch.setattr(deployment, "is_attended", lambda: is_terminal)
+    assert deploy(served, db()).stderr == deploy(served, db(image="db:2")).stderr == ""
+
+    ran = deploy(served, web(), *options, answer=answer)
+
+    assert ran.stderr.count("warning: The service shop_db is removed.") == 1
+    assert ("Deploy shop anyway?" in ran.stderr) == bool(answer)
+    assert ran.exit_code == (remaining == "shop_db")
+    assert [service["name"] for service in served.client.services()] == [remaining]
+
+
+def test_a_rollback_names_the_data_that_it_leaves(served):
+    deploy(served, db("data:/data"))
+    deploy(served, db("other:/data"))
+    assert "shop_other is left behind" in served.run("stack", "rollback", "shop", "--dry-run").stderr
+
+
+def test_a_forgotten_profile_is_no_danger(served):
+    services = web() | {"db": {"image": "db", "volumes": ["data:/data"], "profiles": ["all"]}}
+    deploy(served, services, "--profile", "all")
+    assert "warning" not in deploy(served, services).output
+
+
+@pytest.mark.parametrize(
+    ("service", "value"),
+    [
+        ({"command": 'redis-server --requirepass "${VALUE}"'}, "open-sesame"),
+        ({"command": "serve --release $TAG --auth $VALUE --port 80"}, "a b"),
+        ({"command": "redis-server ${VALUE:+--requirepass $VALUE}"}, "sesame"),
+        ({"environment": {"PASSWORD": "${VALUE:-}"}}, "sesame"),
+        ({"environment": {"PASSWORD": "admin:${VALUE}"}}, "sesame"),
+        ({"environment": {"URL": "postgres://${NEVER}:${VALUE}@db/v${TAG}"}}, "sesame"),
+        ({"environment": ["VALUE"]}, "sesame"),
+        ({"image": "db:1${VALUE}"}, "-alpine"),
+        ({"volumes": ["${VALUE}/db:/data"], "command": "serve $NEVER"}, "/srv"),
+    ],
+)
+@pytest.mark.parametrize("has_compose", [False, pytest.param(True, marks=pytest.mark.campaign)])
+def test_an_unset_variable_does_not_empty_a_value_in_use(served, monkeypatch, service, value, has_compose):
+    if not has_compose:
+        monkeypatch.setattr(loader, "reference_loader", lambda: None)
+    services, variables = {"db": {"image": "db"} | service}, Path(".env")
+    variables.write_text(f"TAG=1\nVALUE={value}\n")
+    assert deploy(served, services).exit_code == 0
+
+    variables.write_text("TAG=2\n")
+    refused = deploy(served, services, "--yes")
+    assert refused.exit_code == 2
+    assert "\n  VALUE: used in " in refused.stderr
+    assert served.client.service("shop_db")["version"] == 1
+
+    variables.write_text("TAG=2\nVALUE=\n")
+    assert deploy(served, services).exit_code == 0
+    variables.write_text("TAG=3\n")
+    services["db"]["working_dir"] = "/new"
+    assert deploy(served, services).exit_code == 0
+
+
+def test_a_variable_that_never_had_a_value_does_not_stop_other_changes(served):
+    def service(tag: str, **env: str) -> dict:
+        command = f'serve --password "$NEVER" --release {tag} $NEVER'
+        return {"db": {"image": f"db:{tag}", "command": command, "environment": {"TOKEN": "$NEVER"} | env}}
+
+    deploy(served, service("1.2", MODE="fast", DEBUG="1"))
+    assert deploy(served, service("1.3", MODE="")).exit_code == 0
