@@ -49,6 +49,7 @@ def import_directories(
     for volume, directory in directories.items():
         if any(spec.is_global and volume in _mounts(spec, stack) for spec in specs):
             raise Failed(f"{directory} cannot be imported, because a global service has different data on each node")
+    _check_no_writers(tuple(directories.values()))
     listings = {directory: _listing(directory) for directory in directories.values()}
     for volume, directory in directories.items():
         click.echo(f"raftyard: copying {directory} to the volume {volume}", err=True)
@@ -57,6 +58,24 @@ def import_directories(
         client.ask("PUT", f"services/{importer}", _importer_spec(volume, image, stack, specs, existing))
         _copy(client, started_replica(client, importer, _START_S), volume, directory, listings[directory])
         client.delete(importer)
+
+
+def _check_no_writers(directories: tuple[str, ...]) -> None:
+    """Raise Failed if a container of this machine writes to one of them. It may have data that is only in memory."""
+    from raftyard.actors.runtimes.containers.client.api import EngineFailure
+    from raftyard.actors.runtimes.containers.volumes.writers import container_writers
+    from raftyard.actors.runtimes.interface import DataMount, EngineAway, EngineRefused
+    from raftyard.actors.runtimes.volume_writers import still_writes
+    from raftyard.server.user_engine import user_engine
+
+    try:
+        api = user_engine()
+        mounts = [DataMount(os.path.abspath(directory)) for directory in directories]
+        writers = () if api.is_remote else container_writers(api, mounts)
+    except (EngineAway, EngineRefused, EngineFailure):
+        return  # Without an engine to ask, only changes during the copy are noticed.
+    if writers:
+        raise Failed(f"the container {still_writes(writers[0])}, and run the command again")
 
 
 def _copy(client: Client, task: int, volume: str, directory: str, listing: Mapping[str, object]) -> None:

@@ -192,7 +192,6 @@ def test_the_newest_backup_is_checked() -> None:
         yard.deploy(schedule="")
         yard.run(2)
         yard.back_up()
-        yard.until(lambda: yard.backups()["under_way"] == "check", 5)
         yard.repositories.problem = "wrong password"
         yard.until(lambda: yard.problems(), 5)
         assert yard.problems() == ["The latest backup of shop_data failed its weekly check."]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from engine_yard import EngineYard
 
-from raftyard.actors.requests import ChangeStack, DescribeHealth, RemoveStack, RollBackService
+from raftyard.actors.requests import ChangeStack, DescribeHealth, RemoveStack, RollBackService, RollBackStack
 from raftyard.actors.runtimes.interface import DataMount, VolumeWriter
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 from raftyard.actors.runtimes.volume_writers import select_writers
@@ -55,6 +55,9 @@ def test_a_volume_that_was_handed_over_is_not_shared_by_a_rollback_but_by_a_depl
         deploy(yard, old="", new="data:/data")
         assert watch_writers(yard, "shop_data") == 1
         yard.ask(RollBackService(service="shop_old"))
+        assert watch_writers(yard, "shop_data") == 1
+        yard.ask(RemoveStack(stack="shop"))
+        yard.ask(RollBackStack(stack="shop"))
         assert watch_writers(yard, "shop_data") == 1
         deploy(yard, old="data:/data", new="data:/data")
         assert watch_writers(yard, "shop_data") == 2

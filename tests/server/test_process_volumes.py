@@ -83,8 +83,14 @@ def hosts(both: ProcessHosts) -> Iterator[ProcessHosts]:
     until(lambda: not [*both.folder.glob("*/data/.runtimes/replicas/0-*")])
     for node in both.nodes():
         both.call("PATCH", f"nodes/{node}", {"availability": "active"})
-        both.call("DELETE", f"volumes/shop_data/nodes/{node}?accept_loss=true")
-    until(lambda: not both.starts())
+
+    def delete_volumes() -> bool:
+        for volume in both.call("GET", "volumes").body["results"]:
+            for copy in volume["copies"]:
+                both.call("DELETE", f"volumes/{volume['name']}/nodes/{copy['nodes'][0]}?accept_loss=true")
+        return not both.starts()
+
+    until(delete_volumes)
 
 
 NAMED, ANONYMOUS = {"volumes": ["data:/data"]}, {"volumes": ["/data"]}

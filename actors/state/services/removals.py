@@ -20,7 +20,7 @@ from ..tables.volume_places import anonymous_places
 from ..values.changes import Change
 from ..values.removals import KEPT_DAYS, Definition, PreviousDeployment, RemovedService
 from .updates import has_failed
-from .volume_sharing import volumes_from_before_checks
+from .volume_sharing import volumes_from_before_checks, withdrawn_volumes
 
 KEPT_MS = KEPT_DAYS * 86_400_000
 CLOCK_INTERVAL_MS = 3_600_000
@@ -36,7 +36,7 @@ def keep_service(tables: ClusterTables, change: Change, service: Service) -> Non
     earlier = tables.removed.pop(service.name, None)  # The records stay in the order of their expiry.
     keeps_data = not service.spec.is_job or (earlier is not None and earlier.data_number is not None)
     tables.removed[service.name] = RemovedService(
-        definition=definition_of(service),
+        definition=_definition_of(tables, service),
         index=change.index,
         stack=service.stack,
         data_number=service.data_number if keeps_data else None,
@@ -48,7 +48,7 @@ def keep_service(tables: ClusterTables, change: Change, service: Service) -> Non
             tables.volumes.places[name] = Volume(name=name, engines=engines, is_used=True, is_spare=True)
 
 
-def definition_of(service: Service) -> Definition:
+def _definition_of(tables: ClusterTables, service: Service) -> Definition:
     """Describe a service as it runs. A version whose update has failed is never the one to return to."""
     version, spec = service.next_template, service.spec
     if has_failed(service) and service.previous is not None:
@@ -59,6 +59,7 @@ def definition_of(service: Service) -> Definition:
         image=dict(service.images).get(version, ""),
         has_volumes=service.has_volumes,
         token_guards=service.token_guards,
+        withdrawn_volumes=withdrawn_volumes(tables.services, service, spec),
     )
 
 
@@ -70,7 +71,7 @@ def capture_deployment(tables: ClusterTables, stack: str, index: int) -> Previou
     if not services:
         return None
     document, variables = tables.documents.get(stack, ("", {}))
-    definitions = tuple(map(definition_of, services))
+    definitions = tuple([_definition_of(tables, service) for service in services])
     return PreviousDeployment(stack=stack, index=index, services=definitions, document=document, variables=variables)
 
 

@@ -19,7 +19,7 @@ from . import commands as service_commands
 from .image_lookups import replace_image
 from .removals import keep_deployment
 from .stacks import put_stack
-from .volume_sharing import volumes_taken_over
+from .volume_sharing import volumes_taken_over, withdraw_volumes
 
 
 class RollbackPreview(NamedTuple):
@@ -114,6 +114,7 @@ def _restore_details(tables: ClusterTables, change: Change, definition: Definiti
     """Restore what is not part of the spec, above all the exact image."""
     service = tables.services.known(definition.name)
     service.token_guards = tuple(dict.fromkeys([*service.token_guards, *definition.token_guards]))
+    withdraw_volumes(service, definition.withdrawn_volumes)
     service.lookup = None  # The undone deployment may still be looking for its image.
     pinned = dict(service.images).get(service.next_template)
     if definition.image in ("", pinned):

@@ -48,6 +48,23 @@ def volumes_from_before_checks(service: Service) -> tuple[str, ...]:
     return tuple([name for name, declared in _declarations(service).items() if declared == DeclaredVolume(name=name)])
 
 
+def withdrawn_volumes(services: ServiceTable, service: Service, spec: ServiceSpec) -> tuple[str, ...]:
+    """List the volumes in a spec of the service that the user has since given to another service instead."""
+    names = _written_volumes(spec, service.stack)
+    ended = [own for own in service.declared_volumes if own.until_index is not None and own.name in names]
+    others = services.of_stack(service.stack) if ended else ()
+    current = [declared for other in others for declared in other.declared_volumes if declared.until_index is None]
+    return tuple([own.name for own in ended if any(new.name == own.name and own.ended_before(new) for new in current)])
+
+
+def withdraw_volumes(service: Service, names: tuple[str, ...]) -> None:
+    """Keep a rollback from sharing these volumes with the services that have taken them over."""
+    service.declared_volumes = tuple(
+        replace(declared, until_index=1) if declared.name in names else declared
+        for declared in service.declared_volumes
+    )
+
+
 def volumes_taken_over(removed: RemovedService, other: Service) -> list[str]:
     """List the volumes of a removed service that another one only got with that removal, or later."""
     theirs = _declarations(other)

@@ -10,7 +10,7 @@ KEPT_DAYS = 7
 
 
 class Definition(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """Everything that is needed to run a service again as it was. The fields are those of `Service`."""
+    """Everything that is needed to run a service again as it was."""
 
     name: str
     spec: ServiceSpec
@@ -18,6 +18,8 @@ class Definition(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """As it was pinned, because its tag may mean another image by now."""
     has_volumes: bool = False
     token_guards: tuple[str, ...] = ()
+    withdrawn_volumes: tuple[str, ...] = ()
+    """Volumes that the spec only has because an update without them has failed."""
 
 
 class RemovedService(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -11,6 +11,7 @@ from ....storage.disk_space import MIB
 from ...interface import NamedVolume
 from ...resource_names import sum_by_slot
 from ..client.api import EngineApi, EngineFailure
+from ..compose_containers import ADOPTS
 from ..helper_containers import IMAGE
 from ..request_body import LABEL
 from .anonymous import SLOT_LABEL, slot_of
@@ -39,7 +40,7 @@ def named_volumes(
         return NamedVolume(
             name=volume["Name"],
             created_s=_time(volume.get("CreatedAt") or ""),
-            size_mib=sizes.get(volume["Name"]),
+            size_mib=sizes.get((volume.get("Labels") or {}).get(ADOPTS) or volume["Name"]),
             users=tuple(dict.fromkeys(users.get(volume["Name"], ()))),
         )
 
