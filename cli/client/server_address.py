@@ -63,7 +63,7 @@ def is_here(host: str) -> bool:
     if host == "localhost":
         return True
     try:
-        with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
+        with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as any_socket:
             any_socket.bind((host, 0))
     except OSError:
         return False

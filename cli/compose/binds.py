@@ -30,19 +30,27 @@ def binds_in(document: dict[str, Any]) -> list[Bind]:
 
 def bind_of(service: str, entry: Any) -> Bind | None:
     """None if this entry of `volumes` is something else."""
-    if isinstance(entry, str) and entry.startswith(("/", ".", "~")) and entry.count(":") in (1, 2):
-        source, target, *options = entry.split(":")
+    parts = _split_volume(entry) if isinstance(entry, str) else []
+    if len(parts) in (2, 3) and (parts[0].startswith(("/", ".", "~")) or os.path.isabs(parts[0])):
+        source, target, *options = parts
         return Bind(service, source, posixpath.normpath(target), "ro" in "".join(options).split(","))
     if isinstance(entry, dict) and entry.get("type") == "bind" and isinstance(entry.get("source"), str):
         return Bind(service, entry["source"], target_of(entry), str(entry.get("read_only")).lower() == "true")
     return None
 
 
+def _split_volume(entry: str) -> list[str]:
+    """Split the short syntax at its colons, except for the colon of a Windows drive."""
+    start = 2 if entry[1:3] == ":\\" else 0
+    first, *rest = entry[start:].split(":")
+    return [entry[:start] + first, *rest]
+
+
 def target_of(entry: Any) -> str:
     """The path in the container of any entry of `volumes`."""
     if isinstance(entry, dict):
         return posixpath.normpath(str(entry.get("target")))
-    return posixpath.normpath(str(entry).split(":")[:2][-1])
+    return posixpath.normpath(_split_volume(str(entry))[:2][-1])
 
 
 def inherited_binds(document: dict[str, Any], service: str, path: tuple[str, ...] = ()) -> Iterator[Bind]:
@@ -72,10 +80,10 @@ def relative_sources(resolved: dict[str, Any], written: dict[str, Any] | None, f
     binds = binds_in(resolved)
     if written is None:
         inside = [bind.source for bind in binds if Path(bind.source).is_relative_to(folder)]
-        return {source: os.path.relpath(source, folder) for source in inside}
+        return {source: Path(os.path.relpath(source, folder)).as_posix() for source in inside}
     paths = {(bind.service, bind.target): bind.source for bind in binds_in(written)}
     return {
-        bind.source: os.path.normpath(path)
+        bind.source: Path(os.path.normpath(path)).as_posix()
         for bind in binds
         if not (path := paths.get((bind.service, bind.target), "/")).startswith(("/", "~"))
     }

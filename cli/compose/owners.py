@@ -8,6 +8,8 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from raftyard.actors.portable.machine import IS_WINDOWS
+
 
 class Ownership(NamedTuple):
     """The fields have the names of the keys in Compose files."""
@@ -20,6 +22,8 @@ class Ownership(NamedTuple):
 def read_ownership(path: Path) -> Ownership:
     """Raises OSError."""
     status = path.stat()
+    if IS_WINDOWS:  # It has no such modes, so everybody may use the file, as with Docker Desktop.
+        return Ownership(0, 0, 0o777 if stat.S_ISDIR(status.st_mode) else 0o755)
     return Ownership(status.st_uid, status.st_gid, stat.S_IMODE(status.st_mode))
 
 

@@ -7,6 +7,7 @@ installing Docker Compose.
 from __future__ import annotations
 
 import os
+import posixpath
 from collections.abc import Mapping
 from copy import deepcopy
 from pathlib import Path
@@ -135,6 +136,8 @@ def _volume(volume: Any, folder: Path) -> Any:
 
 
 def _absolute(source: str, folder: Path) -> str:
+    if source.startswith("/"):  # A path of the server, which gets no drive on Windows.
+        return posixpath.normpath(source)
     return os.path.normpath(folder / Path(source).expanduser())
 
 

@@ -191,7 +191,7 @@ def test_a_query_waits_for_the_next_event(server, clusters):
     elect(clusters)
     waiting = threading.Thread(target=lambda: answers.append(fetch(server.port, {"wait": "20s"})))
     waiting.start()
-    until(lambda: clusters.log._subscribers)
+    until(lambda: clusters.log._observers)
     elect(clusters, kind="link-cut")
     waiting.join(20)
 
@@ -282,7 +282,7 @@ def test_a_query_that_waits_is_answered_when_the_server_stops(server, clusters):
     answers: list[bytes] = []
     waiting = threading.Thread(target=lambda: answers.append(fetch(server.port, {"wait": "60s"})))
     waiting.start()
-    until(lambda: clusters.log._subscribers)
+    until(lambda: clusters.log._observers)
     server.stop(grace_s=20)
     waiting.join(20)
 
@@ -303,7 +303,7 @@ def test_watchers_hold_no_threads_and_leave_nothing_behind(server, clusters):
         assert threading.active_count() == before
         for other in others:
             other.__exit__(None, None, None)
-    until(lambda: not clusters.log._subscribers)
+    until(lambda: not clusters.log._observers)
     until(lambda: server._open_channels() == 0)
 
 
@@ -327,7 +327,7 @@ def test_a_last_event_id_that_is_no_number_is_refused(ask):
 @pytest.mark.slow
 def test_a_head_request_watches_nothing(ask, clusters):
     assert ask("HEAD", "/events", headers=SSE).status_code == 200
-    assert not clusters.log._subscribers
+    assert not clusters.log._observers
 
 
 # -- turns -------------------------------------------------------------------------------------------------------

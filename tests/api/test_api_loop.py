@@ -32,7 +32,7 @@ def slow():
 @pytest.fixture
 def server(slow, monkeypatch):
     """A server that has room for 16 ports and connections."""
-    monkeypatch.setattr("resource.getrlimit", lambda _: (272, 272))
+    monkeypatch.setattr("raftyard.api.server.open_file_limit", lambda: 272)
 
     def app(environ, start_response):
         if environ["PATH_INFO"] == "/slow":

@@ -11,8 +11,8 @@ from raftyard.actors.runtimes.containers.images.records import ImageRecords
 from raftyard.actors.runtimes.interface import EngineRefused, ReplicaKey
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.storage.base import StorageDamaged
-from raftyard.cli.errors import Failed
 from raftyard.server.encryption_key import add_key, open_cipher
+from raftyard.server.errors import CannotStart
 from raftyard.server.host_networks import network_key
 from raftyard.server.https_certificate import open_certificate
 from raftyard.server.installation_id import installation_id
@@ -39,7 +39,7 @@ def add_process(folder: Path, home: str) -> None:
 def test_an_identity_or_a_key_is_not_replaced(tmp_path: Path, name: str, content: bytes) -> None:
     (tmp_path / name).write_bytes(content)
 
-    with pytest.raises((StorageDamaged, Failed), match=f"{tmp_path / name}.*; "):
+    with pytest.raises((StorageDamaged, CannotStart), match=f"{tmp_path / name}.*; "):
         READERS[name](tmp_path)
 
     assert (tmp_path / name).read_bytes() == content

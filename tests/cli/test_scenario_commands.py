@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from pathlib import Path
 
 import click.testing
@@ -130,7 +131,7 @@ def test_the_mistakes_of_all_files_are_told_before_any_is_played(files, tmp_path
     for options in ((), ("--seeds", 2)):
         shown = run("run", files["passes"], files["wrong"], "nobodys.yaml", tmp_path / "other.yaml", *options)
         assert shown.exit_code == 2 and "passed" not in shown.output
-        assert [line.rpartition("/")[2].split(": ")[0] for line in shown.output.splitlines()] == [
+        assert [line.rpartition(os.sep)[2].split(": ")[0] for line in shown.output.splitlines()] == [
             "wrong.yaml:4:5", "wrong.yaml:5:14", "raftyard", "other.yaml:4:5", "other.yaml:5:14",
         ]  # fmt: skip
 

@@ -9,6 +9,8 @@ from urllib.request import Request, urlopen
 import pytest
 from yard_process import ROOT, RUN, Yard, free_base, refuses, until
 
+from raftyard import Yard as EmbeddedYard
+
 pytestmark = pytest.mark.slow
 
 
@@ -67,3 +69,15 @@ def test_a_scenario_has_the_digest_that_the_manual_shows(tmp_path):
 
 def test_a_campaign_runs_in_several_processes(tmp_path):
     assert "passed" in raftyard(tmp_path, "scenario", "run", "isolated-leader", "--seeds", "4", "--jobs", "2")
+
+
+def test_an_embedded_cluster_reads_the_paths_of_a_project(tmp_path):
+    (tmp_path / "conf").mkdir()
+    (tmp_path / "conf/site.conf").write_text("listen 80;")
+    mounts = "[./conf:/etc/conf:ro, ./data/db:/data, /srv/www:/www]"
+    (tmp_path / "compose.yaml").write_text(f"services: {{web: {{image: nginx, volumes: {mounts}}}}}")
+    with EmbeddedYard(nodes=1, data=tmp_path / "state") as yard:
+        yard.deploy(tmp_path / "compose.yaml", name="shop", within="60s")
+        spec = yard.service("shop_web")["spec"]
+    assert [config["target"] for config in spec["configs"]] == ["/etc/conf/site.conf"]
+    assert {volume["source"] for volume in spec["volumes"]} == {"dir-data.db", "/srv/www"}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import zlib
 from pathlib import Path
 from threading import Thread
@@ -88,7 +89,8 @@ def test_a_cluster_whose_home_is_lost_keeps_its_nodes_files_and_says_what_to_do(
     home = tmp_path / "0" / "home.json"
     home.unlink()
     kept = sorted(home.parent.iterdir())
-    with pytest.raises(StorageDamaged, match=f"{home} is missing.*raftyard restore, or remove {home.parent}"):
+    message = f"{re.escape(str(home))} is missing.*raftyard restore, or remove {re.escape(str(home.parent))}"
+    with pytest.raises(StorageDamaged, match=message):
         find_homes(OrchestratorSettings(data=data, nodes=3))
     assert sorted(home.parent.iterdir()) == kept and len(kept) >= 3
 
