@@ -99,7 +99,7 @@ class SharedDict(MutableMapping[str, Any]):
     def update(self, other: Any = (), /, **more: Any) -> None:
         """Set several items at once."""
         items = dict(other, **more)
-        self._call("update", {_text(key): store_value(value) for key, value in items.items()})
+        self._call("update", store_value({_text(key): value for key, value in items.items()}))
 
     def clear(self) -> None:
         """Remove all items."""

@@ -6,13 +6,14 @@ only store and compare it, so their version does not matter.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import warnings
+from collections.abc import Callable, Iterable
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any, NamedTuple
 from uuid import UUID
 
-from msgspec.msgpack import Ext
+from msgspec.msgpack import Ext, encode
 
 from ..errors import InvalidRequest
 
@@ -46,11 +47,17 @@ _BY_CODE = {form.code: form for form in _FORMS.values()}
 
 
 def store_value(value: Any) -> Any:
-    """Convert a value to what msgpack returns unchanged. Raises InvalidRequest for a type that would be lost."""
+    """Convert a value to what msgpack returns unchanged. Warns the caller of a shared object if a type is lost
+    nevertheless. Raises InvalidRequest."""
+    lost: set[str] = set()
     try:
-        return _convert(value)
+        stored = _convert(value, lost)
     except RecursionError:
         raise InvalidRequest("the value contains itself, or is nested too deeply") from None
+    if lost and _can_encode(stored):
+        what = f"a shared {' or '.join(sorted(lost))} returns as a plain value, not with this type"
+        warnings.warn(f"{what}; convert it first, for example with msgspec.to_builtins", stacklevel=3)
+    return stored
 
 
 def load_value(stored: Any) -> Any:
@@ -65,25 +72,37 @@ def load_value(stored: Any) -> Any:
     return stored
 
 
-def _convert(value: Any) -> Any:
+def _convert(value: Any, lost: set[str]) -> Any:
+    """Convert a value, and add the names of the types that cannot be kept to `lost`."""
     kind = type(value)
     if kind in _PLAIN or (kind is datetime and value.tzinfo is UTC):
         return value
     if kind is list:
-        return [_convert(item) for item in value]
+        return [_convert(item, lost) for item in value]
     if kind is dict:
-        return {_check_key(key): _convert(item) for key, item in value.items()}
-    if form := _FORMS.get(kind):
-        return [Ext(form.code, b""), _convert(form.split(value))]
-    raise InvalidRequest(
-        f"a value of the type {kind.__name__} cannot be shared, because it would return as another type",
-        hint="convert it to numbers, text, lists and dicts first, for example with msgspec.to_builtins",
-    )
+        _check_keys(value, lost)
+        return {key: _convert(item, lost) for key, item in value.items()}
+    if (form := _FORMS.get(kind)) is None:
+        lost.add(kind.__name__)
+        return value
+    lost_inside: set[str] = set()
+    content = _convert(form.split(value), lost_inside)
+    lost |= lost_inside
+    # Items that return as dicts or lists could not be put into a set again.
+    return content if lost_inside and kind is not tuple else [Ext(form.code, b""), content]
 
 
-def _check_key(key: Any) -> Any:
-    if type(key) is tuple:
-        return tuple(map(_check_key, key))
-    if type(key) not in _PLAIN:
-        raise InvalidRequest(f"a key of the type {type(key).__name__} cannot be shared", hint="use text or a number")
-    return key
+def _check_keys(keys: Iterable[Any], lost: set[str]) -> None:
+    for key in keys:
+        if type(key) is tuple:
+            _check_keys(key, lost)
+        elif type(key) not in _PLAIN:
+            lost.add(f"{type(key).__name__} key")
+
+
+def _can_encode(stored: Any) -> bool:
+    try:
+        encode(stored)
+    except (TypeError, ValueError, OverflowError, RecursionError):
+        return False  # The command is refused with the reason.
+    return True

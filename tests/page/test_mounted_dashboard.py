@@ -29,6 +29,7 @@ def test_a_visitor_reads_logs_and_scales_a_service(dashboard, visit, pictures):
     replicas = page.get_by_role("spinbutton", name="replicas")
     replicas.fill("3")
     replicas.press("Enter")
+    expect(page.get_by_text("curl -X PATCH").first).to_contain_text("/yard/clusters/0/services/shop_worker")
     expect(page.get_by_text("waiting for orders", exact=True)).to_have_count(3, timeout=30_000)
     pictures(page, "mounted")
 

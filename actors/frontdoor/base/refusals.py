@@ -19,9 +19,10 @@ from ...errors import (
     command_line,
 )
 from ...messages import ClusterSpec
-from ...requests import CreateClusterRequest, ListClusters, RemoveClusterRequest
+from ...requests import CreateClusterRequest, ListClusters, RemoveClusterRequest, Request
 from ...state.services.dependencies import CIRCLE_HINT
 from ...system import Context
+from .field_types import check_field_types
 
 HOW_TO_PERMIT = "an administrator can do this, or create a token that permits it: raftyard token create NAME --admin"
 _ADVISED = (
@@ -101,6 +102,8 @@ def answered(context: Context, handler: Callable[[Any], Any], request: Any) -> A
     log contains the traceback."""
     promise = context.promise()
     try:
+        if isinstance(request, Request):
+            check_field_types(request)
         return handler(request)
     except RaftyardError as error:
         promise.fail(error)

@@ -147,6 +147,8 @@ class LinkTable(Part):
 
     @handles(SetLinkPolicyRequest)
     def set_policy(self, request: SetLinkPolicyRequest) -> Promise:
+        if unknown := [name for name in request.only or () if name not in LinkPolicy.__struct_fields__]:
+            raise InvalidRequest(f"a LinkPolicy has no field {unknown[0]!r}", path="$.only")
         self._directory.hosts.check_controls(self._door.id)
         promise = self._door.context.promise()
         pair = self._named_pair(request.source, request.target)

@@ -3,8 +3,8 @@
 
 const TOKEN = 'raftyard-token';
 
-/** What a copied curl command names. */
-export const server = location.host;
+/** What a copied curl command names, with the prefix under which another application has mounted this page. */
+export const server = location.host + location.pathname.replace(/\/[^/]*$/, '');
 export const token = {
   get: () => localStorage.getItem(TOKEN),
   set: value => localStorage.setItem(TOKEN, value),

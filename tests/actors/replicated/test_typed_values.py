@@ -1,6 +1,7 @@
-"""Shared values return with their types, or are refused."""
+"""Shared values return with their types, or cause a warning."""
 
 from collections import OrderedDict
+from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from http import HTTPStatus
@@ -37,13 +38,25 @@ def test_values_keep_their_types_in_every_method_and_after_a_restart(tmp_path: P
     assert list(map(repr, returned)) == [repr(VALUE)] * 8
 
 
-def test_a_type_that_would_be_lost_is_refused_and_nothing_is_stored() -> None:
+@dataclass(frozen=True)
+class Point:
+    x: int
+
+
+def test_a_type_that_cannot_be_kept_is_converted_with_a_warning() -> None:
     with Virtual() as system, Replicated(system, "app", SharedState, members=1) as group:
         values = SharedDict(group, "values")
-        for value in (HTTPStatus.OK, [OrderedDict()], {date(2026, 1, 2): 1}):
-            with pytest.raises(InvalidRequest, match="cannot be shared"):
-                values.update(good=1, bad=value)
-        assert not values
+        for value, returned in (
+            (HTTPStatus.OK, 200),
+            ([OrderedDict()], [{}]),
+            ({Point(1)}, [{"x": 1}]),
+            ({date(2026, 1, 2): 1}, {"2026-01-02": 1}),
+        ):
+            with pytest.warns(UserWarning, match="returns as a plain value") as warned:
+                values.update(key=value)
+            assert (warned[0].filename, values["key"]) == (__file__, returned)
+        with pytest.raises(InvalidRequest, match="cannot be sent"):
+            values["key"] = object()
 
 
 def test_a_stored_sample_is_read() -> None:
