@@ -137,7 +137,7 @@ class Host(Namespaces):
 @contextmanager
 def three_hosts(*images: str, count: int = HOSTS) -> Iterator[list[Host]]:
     """10.0.0.1 to 10.0.0.3, which reach each other and this process at 10.0.0.254. Their engines have `images` of
-    Docker's, and IMAGE. A smaller `count` leaves out the last ones."""
+    Docker's, and IMAGE. `count` sets another number of hosts."""
     folder = Path(os.environ["RAFTYARD_ENGINES"]) / f"hosts-{os.urandom(4).hex()}"
     folder.mkdir()
     image = folder / "image.tar"  # All engines need the same one. An import would give it another ID on each.

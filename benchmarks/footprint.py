@@ -1,8 +1,8 @@
 """Measures what an idle host and everyday commands cost, beside Docker Swarm.
 
-The same containers run with Docker alone, with Swarm and with Raftyard, on fresh hosts each time. The CPU time and the
-private memory of all other processes of a host count, minus those of Docker alone. Raftyard also serves a port and a
-domain. Requires `.ci/engines run`.
+The same containers run with Docker alone, with Swarm and with Raftyard, each on its own hosts. All are measured at the
+same time, because the speed of a shared machine changes. The CPU time and the private memory of all other processes of
+a host count, minus the figures of Docker alone. Raftyard also serves a port and a domain. Requires `.ci/engines run`.
 """
 
 from __future__ import annotations
@@ -13,12 +13,14 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from . import Options, UsageError, cpu_s, cpu_s_of, number, talk
+from . import Options, UsageError, cpu_s, cpu_s_of, number, sample, talk
 from ._host_cluster import HostCluster
 from ._hosts import IMAGE, Host, three_hosts
 from ._server import SLEEP, until
@@ -26,7 +28,7 @@ from .hosts import Swarm
 
 WEB = ("httpd", "-f", "-p", "80", "-h", "/etc")
 WEB_REPLICAS, PER_SERVICE = 2, 4
-SETTLE_S = 15
+SETTLE_S = 25
 COMMAND_RUNS = 25
 
 
@@ -50,13 +52,13 @@ def start_swarm(hosts: list[Host], containers: int) -> None:
         hosts[0].docker("service", "create", *words, "--replicas", str(replicas), "--name", name, IMAGE, *command)
 
 
-def start_raftyard(hosts: list[Host], containers: int) -> None:
+def start_raftyard(hosts: list[Host], containers: int, program: str | None = None) -> None:
     stack: dict[str, dict[str, Any]] = {
         name: {"image": IMAGE, "command": command, "deploy": {"replicas": replicas}}
         for name, command, replicas in services(containers)
     }
     stack["web"] |= {"ports": ["8080:80"], "x-raftyard": {"domains": ["shop.localhost"]}}
-    HostCluster(hosts).ask(hosts[0], "PUT", "stacks/shop", {"services": stack})
+    HostCluster(hosts, program=program).ask(hosts[0], "PUT", "stacks/shop", {"services": stack})
 
 
 def processes(hosts: list[Host]) -> dict[int, str]:
@@ -67,10 +69,18 @@ def processes(hosts: list[Host]) -> dict[int, str]:
         with suppress(OSError):
             command = (folder / "cmdline").read_text()
             is_connector = "python" in command and "connector" in command
-            if command and (is_connector or os.readlink(folder / "ns/pid") in spaces):
+            if command and runs_in(folder, spaces, or_below=is_connector):
                 program = (folder / "comm").read_text().strip()
                 found[int(folder.name)] = "connector" if is_connector else program
     return found
+
+
+def runs_in(process: Path, spaces: set[str], *, or_below: bool) -> bool:
+    """Whether a process, or optionally an ancestor, is in one of these PID namespaces. Raises OSError at the top."""
+    if os.readlink(process / "ns/pid") in spaces:
+        return True
+    parent = (process / "stat").read_text().rpartition(")")[2].split()[1]
+    return or_below and runs_in(process.with_name(parent), spaces, or_below=True)
 
 
 def private_mib(process: int) -> float:
@@ -80,7 +90,6 @@ def private_mib(process: int) -> float:
 
 def idle(hosts: list[Host], for_s: int) -> tuple[Counter[str], float]:
     """The CPU time of the average host in percent, by program, and its private memory."""
-    time.sleep(SETTLE_S)
     found = processes(hosts)
     before_s = {process: cpu_s_of(process) for process in found}
     time.sleep(for_s)
@@ -114,23 +123,36 @@ def commands(host: Host) -> dict[str, int]:
 
 
 def run(options: Options) -> dict[str, Any]:
-    """`--hosts 1 --containers 50 --seconds 30`: hosts may be 1 to 3."""
+    """`--hosts 1 --containers 50 --seconds 30 --runs 4`: hosts may be 1 to 3. `--baseline PROGRAM` also measures the
+    command `raftyard` of another version."""
     count, containers = number(options, "hosts", 1), number(options, "containers", 50)
+    runs, measure = number(options, "runs", 4), partial(idle, for_s=number(options, "seconds", 30))
     if "RAFTYARD_ENGINES" not in os.environ:
         raise UsageError("hosts need engines: .ci/engines run .venv/bin/python -m benchmarks footprint")
-    report: dict[str, Any] = {"hosts": count, "containers": containers}
-    taken = {}
-    for kind, start in {"docker": start_docker, "swarm": start_swarm, "raftyard": start_raftyard}.items():
-        with three_hosts(count=count) as hosts:
-            start(hosts, containers)
-            until(lambda: sum(host.running() for host in hosts) >= containers)
-            percent, memory_mib = idle(hosts, number(options, "seconds", 30))
-            talk(f"footprint: {kind}: " + ", ".join(f"{name} {used:.2f} %" for name, used in percent.most_common(6)))
-            taken[kind] = percent.total(), memory_mib
-            if kind == "raftyard":
-                report |= commands(hosts[0])
-    alone_percent, alone_mib = taken.pop("docker")
-    for kind, (used, memory_mib) in taken.items():
-        report[f"{kind}_idle_cpu_percent"] = round(used - alone_percent, 2)
-        report[f"{kind}_private_mib"] = round(memory_mib - alone_mib)
+    starts: dict[str, Callable[[list[Host], int], None]]
+    starts = {"raftyard": start_raftyard, "swarm": start_swarm, "docker": start_docker}
+    if "baseline" in options:
+        starts["baseline"] = partial(start_raftyard, program=str(options["baseline"]))
+    report: dict[str, Any] = {"hosts": count, "containers": containers, "runs": runs}
+    with three_hosts(count=count * len(starts)) as all_hosts, ThreadPoolExecutor(len(starts)) as threads:
+        groups = {kind: all_hosts[place * count :][:count] for place, kind in enumerate(starts)}
+        for kind, hosts in groups.items():
+            starts[kind](hosts, containers)
+            until(partial(are_running, hosts, containers))
+        time.sleep(SETTLE_S)
+        results = []
+        for _ in range(runs):
+            results.append(dict(zip(groups, threads.map(measure, groups.values()), strict=True)))
+            for kind, (percent, memory_mib) in results[-1].items():
+                programs = ", ".join(f"{name} {used:.2f} %" for name, used in percent.most_common(6))
+                talk(f"footprint: {kind}: {memory_mib:.0f} MiB, {programs}")
+        report |= commands(groups["raftyard"][0])
+    for kind in [kind for kind in starts if kind != "docker"]:
+        pairs = [(result[kind], result["docker"]) for result in results]
+        report[f"{kind}_idle_cpu_percent"] = sample(own[0].total() - alone[0].total() for own, alone in pairs)
+        report[f"{kind}_private_mib"] = sample(own[1] - alone[1] for own, alone in pairs)
     return report
+
+
+def are_running(hosts: list[Host], containers: int) -> bool:
+    return sum(host.running() for host in hosts) >= containers

@@ -215,6 +215,9 @@ class Host(Actor):
             case EngineStarted():
                 for each in self._clusters.values():
                     self._tell_engines(each, tuple(each.home.nodes))
+                    agents = [agent_actor(each.cluster, node) for node in each.home.nodes]
+                    for agent in filter(self.context.is_alive, agents):
+                        self.context.send(agent, message)
             case Terminated():
                 self._front_door_ended(message)
             case HostsAgreed():

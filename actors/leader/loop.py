@@ -13,7 +13,7 @@ from ..messages import (
 from ..raft import sessions
 from ..raft.events import Accepted, Propose, Refused
 from ..state.values import commands
-from .controller import Controller
+from .controller import NOW, Controller
 from .controllers import Controllers
 from .leading_node import LeadingNode
 from .term import Term
@@ -37,7 +37,7 @@ class ControlLoop:
         self._logged_index = 0
 
     def start(self) -> None:
-        self.term.ticks.wait()
+        self.term.ticks.wait_until(NOW)
 
     def tick(self) -> None:
         """Tell the controllers that time has passed, and request a round."""
@@ -45,13 +45,13 @@ class ControlLoop:
         for controller in self._overriding[Controller.tick]:
             controller.tick()
         self._leader.look_again(is_news=False)
-        self.term.ticks.wait(is_at_rest=self._is_at_rest())
+        self.term.ticks.wait_until(self._next_deadline_ns())
 
-    def _is_at_rest(self) -> bool:
-        if self._proposal or not self.term.ticks.is_calm:
-            return False
-        controllers = self._overriding[Controller.next_deadline_ns]
-        return all(controller.next_deadline_ns() is None for controller in controllers)
+    def _next_deadline_ns(self) -> int | None:
+        if self._proposal or not (self.term.ticks.is_calm and self.term.is_caught_up):
+            return NOW
+        deadlines = [controller.next_deadline_ns() for controller in self._overriding[Controller.next_deadline_ns]]
+        return min([deadline_ns for deadline_ns in deadlines if deadline_ns is not None], default=None)
 
     def on_report(self, report: Report) -> None:
         """Pass a report to the controllers, unless its node has been removed."""

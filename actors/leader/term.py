@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-from ..units import NS_PER_MS
+from ..units import NS_PER_MS, NS_PER_S
 from .leading_node import LeadingNode
 from .sent_assignments import SentAssignments
 from .ticks import Ticks
+
+REPEAT_NS = 60 * NS_PER_S
+"""A decision that only repeats the last one about its subject, as in a crash loop, is recorded this often."""
+MAX_SUBJECTS = 1_000
 
 
 class Term:
@@ -18,6 +22,8 @@ class Term:
         self.ticks = Ticks(leader.context, number)
         self.sent_assignments = SentAssignments()
         self._clock_began_ms: int | None = None
+        self._explained: dict[tuple[str, ...], tuple[str, str, int]] = {}
+        """The last action, reason and time for each subject."""
 
     @property
     def is_caught_up(self) -> bool:
@@ -48,4 +54,12 @@ class Term:
 
     def explain(self, action: str, reason: str, **subjects: str) -> None:
         """Record a decision as "Decided to ACTION: REASON". Subjects are `service`, `volume`, and `name` for a node."""
-        self.leader.context.log.info("decided to %s: %s", action, reason)
+        key, now_ns = tuple(subjects.values()), self.leader.context.now_ns()
+        last = self._explained.get(key)
+        if last is not None and last[:2] == (action, reason) and now_ns < last[2] + REPEAT_NS:
+            return
+        if len(self._explained) >= MAX_SUBJECTS:
+            self._explained.clear()
+        self._explained[key] = action, reason, now_ns
+        leader, decision = self.leader, {"action": action, "reason": reason, **subjects}
+        leader.context.emit("decision", cluster=leader.cluster, node=leader.node, term=self.number, **decision)

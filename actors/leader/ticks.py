@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import math
+
 from ..messages import Message
 from ..system import Context, Timer
 from ..units import NS_PER_MS
 
 TICK_MS = 100
 TICKS_PER_S = 10
-"""At rest, only every tenth tick takes place. Whatever is done once per second happens in these."""
+"""Every tenth tick takes place even at rest. Whatever is done once per second happens in these."""
 _CALM = 20
 """The number of ticks after the last news before any is left out."""
 _TICK_NS = TICK_MS * NS_PER_MS
@@ -47,14 +49,25 @@ class Ticks:
         return self.count % TICKS_PER_S == 0
 
     @property
+    def calm_s(self) -> float:
+        """The time since the last news."""
+        return (self.count - self._woken) / TICKS_PER_S
+
+    @property
     def is_calm(self) -> bool:
         """Whether there has been no news for some time."""
         return self.count - self._woken >= _CALM
 
-    def wait(self, *, is_at_rest: bool = False) -> None:
-        """Set the timer for the next tick."""
-        self._step = TICKS_PER_S - self.count % TICKS_PER_S if is_at_rest else 1
+    def next_multiple_ns(self, ticks: int) -> int:
+        """Return a deadline for the next tick whose count is a multiple of this. Only valid during a tick."""
+        return self._context.now_ns() + (ticks - self.count % ticks) * _TICK_NS
+
+    def wait_until(self, deadline_ns: int | None) -> None:
+        """Set the timer for the first tick that reaches the deadline, or for the next full second."""
         self._set_ns = self._context.now_ns()
+        self._step = TICKS_PER_S - self.count % TICKS_PER_S
+        if deadline_ns is not None:
+            self._step = max(1, min(self._step, math.ceil((deadline_ns - self._set_ns) / _TICK_NS)))
         self._timer = self._context.after_ns(self._step * _TICK_NS, self._message)
 
     def wake(self) -> None:

@@ -16,9 +16,13 @@ from ..state.values.records import NodeRecord
 from .controller import Controller
 from .term import Term
 
+CALM_S = 15
+RESTING_TICKS = 40
+"""How often a cluster with real replicas repeats its view after CALM_S without news."""
+
 
 class ViewPublisher(Controller):
-    """Sends a `LeaderView` after each change, and repeats it once per second."""
+    """Sends a `LeaderView` after each change, and repeats it, usually once per second."""
 
     def __init__(self, term: Term) -> None:
         super().__init__(term)
@@ -30,7 +34,11 @@ class ViewPublisher(Controller):
         self._view_basis: tuple[object, ...] = ()
 
     def tick(self) -> None:
-        if self.term.ticks.is_full_second:
+        ticks, state = self.term.ticks, self.leader.state
+        if not ticks.is_full_second:
+            return
+        is_resting = ticks.calm_s >= CALM_S and state.node_table().has_real and not (self._view and self._view.children)
+        if not is_resting or ticks.count % RESTING_TICKS == 0:
             self._view = None
 
     def end_round(self) -> None:

@@ -534,7 +534,8 @@ class Member(Proposer):
 
     def apply_soon(self, committed: Apply) -> None:
         """Apply these entries, which nothing precedes, now or in another turn."""
-        if max(map(len, committed.payloads)) > APPLIED_AT_ONCE_BYTES:
+        payloads = committed.payloads
+        if (len(payloads[0]) if len(payloads) == 1 else max(map(len, payloads))) > APPLIED_AT_ONCE_BYTES:
             self._applying = True
             self.to_self(_ApplyMore())
         else:

@@ -27,6 +27,7 @@ from ..messages import (
     ServiceUsage,
     VolumeJob,
 )
+from ..messages.host import EngineStarted
 from ..state.services.simulated_usage import usage_of_one
 from ..state.specs.service import Simulated
 from ..state.values.number_runs import REPORT, collect, expand, pack
@@ -46,7 +47,7 @@ ASK_MOST_S = 5.0
 """An agent without an answer asks less and less often, up to this interval. Otherwise, thousands of nodes would
 overload a busy leader."""
 HOST_AGAIN_S = 0.5
-RUN_AGAIN_S = 1.0
+RUN_AGAIN_S = 10.0
 SIMULATED_JOB_S = 1.0
 """How long a node without an engine pretends to copy a volume."""
 LIVES_A_START = 1 << 20
@@ -135,7 +136,7 @@ class Agent(Actor):
             self._hosted = EngineReplicas(self.context.name, self._offer)
             self._change = 1  # The leader does not know yet what this node can run.
             self._report(self._node)
-            self.context.after(RUN_AGAIN_S, _RunAgain())
+            self.context.after_aligned(RUN_AGAIN_S, _RunAgain())
 
     def on_receive(self, message: Any) -> None:
         """New assignments, or a reminder to request them again."""
@@ -145,9 +146,12 @@ class Agent(Actor):
             case ReplicaStates() if self._hosted.answered(message):
                 self._states.update(self._hosted.states())
                 self._tell_change()
+                self._tell_engines()  # The states decide which replicas have run, and which engine gets a job.
+            case EngineStarted():
+                self._tell_engines()
             case _RunAgain():
                 self._tell_engines()
-                self.context.after(RUN_AGAIN_S, _RunAgain())
+                self.context.after_aligned(RUN_AGAIN_S, _RunAgain())
             case _Advance():
                 self._advance(message)
             case MeasureUsage():

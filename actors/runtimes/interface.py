@@ -341,11 +341,11 @@ class Runtime(Protocol):
         """All replicas of this home."""
         ...
 
-    def events(self) -> Iterator[None]:
+    def events(self) -> Iterator[bool | None]:
         """Yields whenever something may have changed, until the engine ends. This is only a hint; `list_replicas`
         returns the actual state.
 
-        It yields at least once per second, even without any change, so that the caller can stop.
+        It yields at least once per second, so that the caller can stop: False if it is sure that nothing has changed.
         """
         ...
 

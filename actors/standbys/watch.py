@@ -51,6 +51,8 @@ class Watch:
         self.database = database
         self.since_ms = now_ms
         """Silence before this time does not count."""
+        self.election_reason = ""
+        """Why the last decision to begin an election was made."""
         self._heard: dict[int, _Heard] = {}
         self._election = (-1, now_ms)
         """The last epoch that was seen without a primary, and since when."""
@@ -112,6 +114,8 @@ class Watch:
             # Nobody could take the place of a founder.
             unwanted = [primary] if (is_failed or hands_over) and group.founder is None else []
         found = decide(group, self._states(now_ms), unwanted)
+        if found is not None and found.verb == "begin":
+            self.election_reason = self._explain_election(found, primary in unwanted, now_ms)
         if found is not None and found.verb == "begin" and primary is not None and primary in leaving:
             self._handed_over = primary, now_ms
         if found is not None:
@@ -119,6 +123,23 @@ class Watch:
         if primary is not None and self._address(primary) not in ("", self.database.address):
             return Decision("locate", group.epoch, primary, address=self._address(primary))
         return None
+
+    def _explain_election(self, begin: Decision, is_unwanted: bool, now_ms: int) -> str:
+        group = self.database.group
+        if begin.seen or group.primary is None:
+            return "a member knows of a later election than the cluster does"
+        if not is_unwanted:
+            return "its primary has stopped or restarted" if group.epoch else "its standbys are being set up"
+        if self._avoided is None:
+            return "its primary has to be updated or moved"
+        if self._left_out[0] is not None:
+            return "no standby can reach its primary"
+        status = self.status(group.primary, now_ms)
+        if status is None:
+            return "the host of its primary does not answer, and no standby hears from the primary"
+        if status.is_running:
+            return f"its primary has not responded for {status.silent_ms // 1_000} s"
+        return "the container of its primary has ended"
 
     def _address(self, member: int) -> str:
         return self._heard[member].status.address if member in self._heard else ""

@@ -54,10 +54,13 @@ class BlockedThreads:
         """The cell of each thread at the last check, and its number of handled messages."""
         self._named: set[type] = set()  # only used for membership tests
 
+    def has_idle_thread(self) -> bool:
+        return self._queue.empty() and any(one.ident not in self.cells and one.is_alive() for one in self._threads)
+
     def look(self, *, is_stalled: bool = False) -> None:
         """Must be called every PROBE_NS. is_stalled: no thread could run for some time, so no handler is to blame."""
-        if self._queue.empty() and any(one.ident not in self.cells and one.is_alive() for one in self._threads):
-            return  # A thread is idle, and a probe would only wake it.
+        if self.has_idle_thread():
+            return  # A probe would only wake it.
         if self._probe is None or self._probe.is_taken:
             self._probe, self._turns = _Probe(), self._present_turns()
             self._queue.put(self._probe)

@@ -178,6 +178,13 @@ class Context(ABC):
             self.system.schedule(self.now_ns() + delay_ns, timer)
         return timer
 
+    def after_aligned(self, interval_s: float, message: Any) -> Timer:
+        """Send a message to this actor at the next multiple of `interval_s` on the wall clock, unless that is imminent.
+        For periodic work: a process that wakes up once for all of it needs much less CPU time."""
+        interval_ns = round(interval_s * 1e9)
+        margin_ns = interval_ns // 10
+        return self.after_ns(interval_ns + margin_ns - (self.wall_ns() + margin_ns) % interval_ns, message)
+
     def continue_with(self, message: Any) -> None:
         """Send a message to this actor itself, to continue long work. It is never dropped because of a full mailbox.
 

@@ -100,12 +100,14 @@ class Live(System):
     default.
 
     More than two threads have no advantage for handlers in Python. The second one continues while a handler of the
-    first is slow.
+    first is slow. An idle system checks for blocked threads with each timer, and at least every `idle_check_s`.
     """
 
     wrong_context = WrongLiveContext
 
-    def __init__(self, *, threads: int = 2, seed: int | None = None, events: int = 10_000) -> None:
+    def __init__(
+        self, *, threads: int = 2, seed: int | None = None, events: int = 10_000, idle_check_s: float = 0.1
+    ) -> None:
         super().__init__(SystemRandom().getrandbits(63) if seed is None else seed, events, has_threads=True)
         self._origin_ns = monotonic_ns()
         self._own_threads: set[int] = set()  # only used for membership tests, never iterated
@@ -114,13 +116,14 @@ class Live(System):
         self._lent: dict[int, deque[Cell]] = {}
         """The next actors to run, by the thread that runs them while it waits for an answer."""
         self.long_work = LongWork(self.fire)
-        self._timers = _TimerThread(self)
         self._dedicated: dict[Cell, Thread] = {}
         self._closing: _Closing | None = None
         self._workers = [self._thread(self._queue, f"raftyard-worker-{i}") for i in range(threads)]
         self._blocked = BlockedThreads(self._queue, self._workers, self._work)
         self._stalled_before_ns = 0
-        self._look_for_blocked()
+        self._idle_check_ns, self._checked_ns = round(idle_check_s * 1e9), 0
+        self._next_check_ns = PROBE_NS
+        self._timers = _TimerThread(self)
         tell_if_forked(self)
 
     def forked(self) -> None:
@@ -132,14 +135,19 @@ class Live(System):
         thread.start()
         return thread
 
-    def _look_for_blocked(self) -> None:
-        if not self._is_closed:
+    def _check_threads(self) -> None:
+        """Help actors that wait for a blocked thread, and decide when to check again."""
+        now_ns, is_idle = self.now_ns, self._blocked.has_idle_thread() and not self._lent
+        is_due = now_ns >= self._checked_ns + PROBE_NS
+        if is_due:
+            self._checked_ns = now_ns
+        self._next_check_ns = self._checked_ns + max(PROBE_NS, self._idle_check_ns if is_idle else 0)
+        if is_due and not self._is_closed:
             stalled_ns, self._stalled_before_ns = self.stalled_ns - self._stalled_before_ns, self.stalled_ns
             self._blocked.look(is_stalled=stalled_ns > PROBE_NS // 2)
             self.long_work.look()
             for turns in tuple(self._lent.values()):
                 self._hand_over(turns)
-            self._timers.add(self.now_ns + PROBE_NS, self._look_for_blocked)
 
     @property
     def now_ns(self) -> int:
@@ -475,23 +483,25 @@ class _TimerThread:
 
     def _run(self) -> None:
         self._system._own_threads.add(get_ident())
-        while (due := self._wait_for_due()) is not None:
+        while (due := self._wait_for_due(self._system._next_check_ns)) is not None:
+            self._happen(self._system._check_threads)
             for thing in due:
                 self._happen(thing)
 
-    def _wait_for_due(self) -> list[Scheduled] | None:
-        """Yield everything that is due, in order, and None at the end."""
+    def _wait_for_due(self, check_ns: int) -> list[Scheduled] | None:
+        """Return everything that is due, in order, by `check_ns` at the latest. Returns None at the end."""
         with self._condition:
             while not self._has_ended:
                 now = self._system.now_ns
                 due: list[Scheduled] = []
-                if self._heap and now - self._heap[0][0] > _SLOW_NS:
-                    self._system.stalled_ns += now - self._heap[0][0]
+                next_ns = min(self._heap[0][0], check_ns) if self._heap else check_ns
+                if now - next_ns > _SLOW_NS:
+                    self._system.stalled_ns += now - next_ns
                 while self._heap and self._heap[0][0] <= now:
                     due.append(heappop(self._heap)[2])
-                if due:
+                if now >= next_ns:
                     return due
-                self._condition.wait((self._heap[0][0] - now) / 1e9 if self._heap else None)
+                self._condition.wait((next_ns - now) / 1e9)
         return None
 
     def _happen(self, thing: Scheduled) -> None:

@@ -46,6 +46,8 @@ CONNECT_MS = 2_000
 """The delay before reconnecting to a peer that rejected this process's key."""
 HEARTBEAT_MS, SILENCE_MS = 2_000, 4_000
 """A host that has lost power does not close its connections."""
+ACCEPTED_HEARTBEAT_MS = 20_000
+"""For connections that others have opened. Noticing their end only frees memory."""
 GUEST_FRAME = 4_096
 SENDERS, REASONS = 10_000, 1_000
 """The number of connections and logged reasons to remember."""
@@ -169,6 +171,7 @@ class ZeroMQ:
         host, port = split(self._address)
         self._router.ipv6 = is_ipv6 = ":" in host
         self._router.curve_server = True
+        self._router.heartbeat_ivl = ACCEPTED_HEARTBEAT_MS
         self._router.zap_domain = b"raftyard"
         self._watch(self._router, _REFUSED, "")
         try:

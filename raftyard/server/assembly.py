@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from .host_process import HostProcess
 
 GRACE_S = 5.0
-RAFT_BETWEEN_HOSTS = RaftConfig(heartbeat_ms=250, election_min_ms=1_150, election_max_ms=2_000)
+RAFT_BETWEEN_HOSTS = RaftConfig(heartbeat_ms=500, election_min_ms=1_400, election_max_ms=2_000)
 """Real replicas compete with their server for the processors, so heartbeats are rare, and may be 0.9 s late. A leader
 whose process ends is still replaced at once, because its connections close."""
 SLOTS = 100
@@ -123,7 +123,7 @@ class Assembly:
         self.runtimes = self._cleanup.enter_context(open_runtimes(self.settings, self._tell))
         self._cleanup.callback(self.runtimes.close)
         self._plain = plain_http(self.settings.plain_http, self._data)
-        self.system = system = self._simulated or Live()
+        self.system = system = self._simulated or Live(idle_check_s=1.2)
         self._cleanup.callback(self._stop_actors)
         self._tokens = TokenTable(lambda: system.wall_ns // NS_PER_MS)
         self.server = self._create_server()

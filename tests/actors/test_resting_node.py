@@ -7,10 +7,11 @@ from typing import Any
 import pytest
 from engine_yard import EngineYard
 from failing_hosts import FailingHosts
+from still_leader import count_ticks
 
 from raftyard.actors import Actor, Virtual
 from raftyard.actors.leader.ticks import ControlTick, Ticks
-from raftyard.actors.requests import ChangeService, DescribeHealth
+from raftyard.actors.requests import ChangeService, DescribeHealth, DescribeJoining
 from raftyard.actors.units import NS_PER_MS
 from raftyard.server.assembly import RAFT_BETWEEN_HOSTS
 
@@ -24,13 +25,13 @@ class Sleeper(Actor):
 
     def on_start(self) -> None:
         self._ticks = Ticks(self.context, 1)
-        self._ticks.wait()
+        self._ticks.wait_until(0)
 
     def on_receive(self, message: Any) -> None:
         if isinstance(message, ControlTick):
             self._ticks.count_tick()
             self._seen.append((self.context.now_ns() // NS_PER_MS, self._ticks.count))
-            self._ticks.wait(is_at_rest=self._ticks.is_calm)
+            self._ticks.wait_until(None if self._ticks.is_calm else 0)
         else:
             self._ticks.wake()
 
@@ -46,25 +47,30 @@ def test_after_news_the_ticks_continue_as_if_none_had_been_left_out() -> None:
     assert seen == [(100 * count, count) for count in counts]
 
 
-def handled_in_ten_seconds(yard: EngineYard) -> int:
-    def handled() -> int:
-        return max(cell.handled for name, cell in yard.system._cells.items() if name.endswith("/node/node_0"))
-
-    yard.run(10.0)
-    before = handled()
-    yard.run(10.0)
-    return handled() - before
-
-
 @pytest.mark.parametrize(
-    ("nodes", "spec", "rests"),
-    [(1, {}, True), (2, {}, False), (1, {"mode": "cron", "schedule": "0 0 1 1 *"}, False)],
+    ("nodes", "spec", "max_ticks"),
+    [(1, {}, 4), (2, {}, 13), (1, {"mode": "cron", "schedule": "0 0 1 1 *"}, 4)],
     ids=["alone", "with another node", "with a schedule"],
 )
-def test_on_one_host_only_a_single_node_without_deadlines_rests(nodes: int, spec: dict[str, Any], rests: bool) -> None:
+def test_the_leader_of_one_host_rests(nodes: int, spec: dict[str, Any], max_ticks: int) -> None:
     with EngineYard(nodes=nodes) as yard:
         yard.serve(**spec)
-        assert (handled_in_ten_seconds(yard) < 50) == rests
+        yard.run(5)
+        assert count_ticks(yard.node(yard.leader()), yard.run, 3) <= max_ticks
+
+
+@pytest.mark.slow
+def test_an_engine_at_rest_is_listed_rarely_and_a_crash_still_ends_the_rest(monkeypatch: pytest.MonkeyPatch) -> None:
+    with EngineYard(nodes=1) as yard:
+        yard.serve()
+        yard.run(15)
+        calls, steps = [], yard.engine.steps
+        monkeypatch.setattr(yard.engine, "steps", lambda method, *rest: calls.append(method) or steps(method, *rest))
+        yard.run(12)
+        assert 1 <= calls.count("list_replicas") <= 2
+        before = yard.running_ids()
+        yard.engine.restart(yard.system.now_ns, 0, loses_replicas=True, exit_code=1)
+        yard.until(lambda: yard.running_ids() not in ([], before), 2)
 
 
 class RestingHosts(FailingHosts):
@@ -88,7 +94,7 @@ def test_the_leader_of_three_hosts_rests() -> None:
         cell = hosts.node("a", "node_0").context.cell
         before = cell.handled
         hosts.run(10)
-        assert cell.handled - before < 200, "Raft's heartbeats and their answers are 120 of them"
+        assert cell.handled - before < 120, "Raft's heartbeats and their answers are 60 of them"
 
 
 @pytest.mark.slow
@@ -100,7 +106,23 @@ def test_a_leader_at_rest_notices_a_lost_host_in_time(phase_s: float) -> None:
         with hosts.dead_host("c"):
             hosts.run(2.2)
             assert [one["kind"] for one in hosts.ask("a", DescribeHealth())["problems"]] == ["nodes-silent"]
-            hosts.run(lost_s + 9.5 - hosts.now_s)
+            hosts.run(lost_s + 9.4 - hosts.now_s)
             assert hosts.statuses() == ["ready", "ready", "ready"]
-            hosts.run(0.8)
+            hosts.run(0.9)
             assert hosts.statuses() == ["ready", "ready", "down"]
+
+
+@pytest.mark.slow
+def test_a_worker_lets_the_leader_rest_and_its_loss_is_noticed_in_time() -> None:
+    with RestingHosts() as hosts:
+        hosts.hosts["a"].table.new_secret = lambda: "for workers"
+        hosts.ask("a", DescribeJoining(replace=True, for_workers=True))
+        hosts.join("d", secret="for workers")
+        hosts.run(6)
+        assert len(hosts.voters("a")) == 3
+        assert count_ticks(hosts.node("a", "node_0"), hosts.run, 3) <= 8
+        with hosts.dead_host("d"):
+            hosts.run(9.4)
+            assert hosts.statuses() == ["ready"] * 4
+            hosts.run(0.9)
+            assert hosts.statuses() == ["ready", "ready", "ready", "down"]

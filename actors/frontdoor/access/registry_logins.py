@@ -32,7 +32,7 @@ class RegistryLogins(Part):
     # -- for the engines
 
     def viewed(self, view: LeaderView) -> None:
-        """The leader reports at least once per second."""
+        """The leader repeats its view every few seconds."""
         is_worker = self._directory.hosts.is_worker
         if is_worker or view.logins == self._told or not self._door.context.is_alive(_ENGINE):
             return

@@ -57,7 +57,7 @@ class Part:
         """The front door has started."""
 
     def viewed(self, view: LeaderView) -> None:
-        """The leader has sent its view of the cluster, which it does at least once per second."""
+        """The leader has sent its view of the cluster, which it repeats every second, and every four at rest."""
 
     def claimed(self, claim: LeaderClaim) -> None:
         """A node claims to lead."""

@@ -34,7 +34,7 @@ from .web_server import Route, WebServer, WebServerAway
 __all__ = ["DOMAIN_PUBLISHER", "DomainPublisher", "Websites"]
 
 _POLL_S, _SOON_S = 1.0, 0.2
-_RESTS_S = 5.0
+_RESTS_S = 10.0
 """While all is well and there is no news, polls only check whether the web server runs, for this long."""
 _BACKOFF = Backoff(first_s=(1.0, 3.0, 7.0, 15.0), longest_s=15.0)
 """Each attempt to start the web server is a process, which fails while, for example, another program has its port."""
@@ -151,7 +151,7 @@ class DomainPublisher(Actor):
                 self.context.send(message.reply_to, answer)
             case _Poll():
                 if self.context.now_ns() < self._rests_until_ns and self._server.is_running():
-                    self._timer = self.context.after(_POLL_S, _Poll())
+                    self._timer = self.context.after_aligned(_POLL_S, _Poll())
                 else:
                     self._poll()
 

@@ -11,7 +11,8 @@ import msgspec
 from ...messages import Message
 from .proxy_interface import PortKey
 
-SAMPLE_S = 1.0
+SAMPLE_S = 0.9
+"""A little less than the interval of polls, so that each of them takes a sample."""
 WINDOW_S = 8.0
 """All requests of this time are judged."""
 ENOUGH = 5

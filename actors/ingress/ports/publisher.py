@@ -63,7 +63,10 @@ __all__ = [
 _LEAVING_S = 0.05
 _CHECK_S = 1.0
 _RETRY_S = 2.0
-_OFFER_S = 1.0
+_OFFER_S = 2.0
+"""Changes are sent at once."""
+_RESTS_S, _RESTING_CHECK_S = 10.0, 2.0
+"""While the proxy has no clients, polls are rarer and only read its counts, for this long."""
 _HEARD_S = 5.0
 """After a start, ports that were open before are kept for this time, or until all other hosts have reported theirs."""
 _UNTOUCHED_S = 60.0
@@ -145,6 +148,8 @@ class PortPublisher(Actor):
         self._state = ProxyState()
         self._knows_at_ns = 0
         self._failing = FailingPorts()
+        self._sampled: Mapping[PortKey, dict[str, Any]] = {}
+        self._rests_until_ns = 0
         self._answers = VersionAnswers()
         self._own_before: tuple[PublishedPort, ...] = ()
         """The ports of this host before a restart."""
@@ -273,7 +278,7 @@ class PortPublisher(Actor):
         """Repeated, so that a lost message does not matter."""
         self._compare()
         self._tell_hosts()
-        self.context.after(_OFFER_S, _Offer())
+        self.context.after_aligned(_OFFER_S, _Offer())
 
     def _compare(self) -> None:
         """Other hosts, or the time, may have changed what the proxy should serve."""
@@ -302,7 +307,11 @@ class PortPublisher(Actor):
     def _sample(self) -> None:
         """Find out what clients have got. Without ports, there is no further poll."""
         if self._failing.is_due(self.context.now()) or not self._state.ports:
-            self._failing.sample(self._read_traffic(), self.context.now())
+            before, self._sampled = self._sampled, self._read_traffic()
+            self._failing.sample(self._sampled, self.context.now())
+            is_quiet = before and before == self._sampled and self._failing.report == ClientReport()
+            if is_quiet and not self._state.leaving:
+                self._rests_until_ns = self.context.now_ns() + ns_from_s(_RESTS_S)
 
     def _read_traffic(self) -> Mapping[PortKey, dict[str, Any]]:
         try:
@@ -320,6 +329,9 @@ class PortPublisher(Actor):
         if self._has_problem:
             self._tell()
             return
+        if self.context.now_ns() < self._rests_until_ns and self._read_traffic() == self._sampled:
+            self._timer = self.context.after_aligned(_RESTING_CHECK_S, _Poll())
+            return
         try:
             self._answer(self._proxy.poll())
         except ProxyAway as error:
@@ -329,7 +341,7 @@ class PortPublisher(Actor):
     def _answer(self, state: ProxyState) -> None:
         """Each engine is told about its own ports. The first one also reports which ports of other hosts cannot be
         opened here."""
-        self._state = state
+        self._state, self._rests_until_ns = state, 0
         self._sample()
         if self.context.is_alive(DOMAIN_PUBLISHER):
             self.context.send(DOMAIN_PUBLISHER, PortsOpen(ports=state.ports))
@@ -352,7 +364,7 @@ class PortPublisher(Actor):
             self._timer = None
         if state.ports or state.leaving:
             delay_s = _LEAVING_S if state.leaving else _RETRY_S if self._has_problem else _CHECK_S
-            self._timer = self.context.after(delay_s, _Poll())
+            self._timer = self.context.after_aligned(delay_s, _Poll())
 
 
 def _others(table: HostTable, *, is_neighbor: bool) -> tuple[str, ...]:

@@ -12,11 +12,13 @@ from ...raft.membership import name_of
 from ...units import NS_PER_MS
 from ..controller import NOW, Controller
 from ..term import Term
-from .liveness import Liveness
+from .liveness import SILENT_AFTER_MS, Liveness
 
 MAX_BEATS = 500
 """The maximum number of workers to contact at once."""
 BEAT_EVERY_TICKS = 2
+RESTING_BEAT_TICKS = 5
+"""The interval at rest, if all nodes have a grace period."""
 
 
 class ControlBeat(Message, frozen=True, kw_only=True, gc=False):
@@ -36,15 +38,39 @@ class Heartbeats(Controller):
         self.member_ids: dict[str, str] = {}
         """The IDs that nodes have reported for themselves. A node that lost its disk has a new one."""
         self.id_changes = 0
+        self._grace_basis: object = None
+        self._all_have_grace = False
 
     def tick(self) -> None:
         self.liveness.tick(self.leader.context.now_ns(), self.term.ticks.passed)
-        if self.term.ticks.count % BEAT_EVERY_TICKS == 0:
+        ticks = self.term.ticks
+        is_resting_beat = ticks.passed > 1 and ticks.count % RESTING_BEAT_TICKS == 0
+        if (is_resting_beat or ticks.count % BEAT_EVERY_TICKS == 0):
             self.send_beats(0)
 
     def next_deadline_ns(self) -> int | None:
-        nodes = len(self.leader.state.nodes())
-        return None if nodes == 1 + len(self.leader.raft.peers) == len(self._answering_members()) else NOW
+        """Wake up for the next beats, and before the silence of any node has consequences."""
+        state, peers = self.leader.state, self.leader.raft.peers
+        nodes, table = state.nodes(), state.node_table()
+        if len(nodes) == 1:
+            return None
+        if self._grace_basis != (nodes, state.settings()):
+            self._grace_basis = nodes, state.settings()
+            self._all_have_grace = table.has_real and not (table.is_present & ~state.with_grace_period()).any()
+        now_ns, limit_ns = self.leader.context.now_ns(), self.liveness.down_after_ms * NS_PER_MS
+        if len(nodes) != 1 + len(peers):
+            self.record_raft_answers()
+            heard_ns = self.liveness.oldest_answer_ns(table.is_present)
+            beat_ns = self.term.ticks.next_multiple_ns(RESTING_BEAT_TICKS if self._all_have_grace else BEAT_EVERY_TICKS)
+            return NOW if now_ns - heard_ns >= limit_ns else min(beat_ns, self._check_ns(heard_ns))
+        heard_ns = min([progress.last_heard_ns for progress in peers.values()])
+        return NOW if now_ns - heard_ns >= limit_ns else self._check_ns(heard_ns)
+
+    def _check_ns(self, heard_ns: int) -> int:
+        """Return when to check a node that last answered then. Without a grace period, this is well before the node
+        is down, so that a late tick reveals if this process was the one that stalled."""
+        after_ms = SILENT_AFTER_MS if self._all_have_grace else self.liveness.down_after_ms * 2 // 3
+        return heard_ns + after_ms * NS_PER_MS
 
     def begin_round(self) -> None:
         self.liveness.know(self.leader.state.node_table().size, self.leader.context.now_ns())

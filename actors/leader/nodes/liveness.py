@@ -16,6 +16,8 @@ from ..ticks import TICK_MS
 DOWN_AFTER_MS = 600
 """A worker has missed three messages of the control loop (every 200 ms), or a voter six of Raft's heartbeats (by
 default every 100 ms). Since an election takes less than a second, lost replicas are replaced within two."""
+SILENT_AFTER_MS = 2_000
+"""From then on, plans are made without a node that is in its grace period."""
 NEVER = -1
 
 
@@ -65,6 +67,10 @@ class Liveness:
         down = np.flatnonzero(is_ready & is_silent)
         ready = np.flatnonzero(is_present & ~is_ready & answers)
         return down.tolist(), ready.tolist()
+
+    def oldest_answer_ns(self, nodes: Mask) -> int:
+        """Return the time since which all of these nodes have answered."""
+        return int(self._heard[nodes].min()) if self._heard.size == nodes.size and nodes.any() else NEVER
 
     def silent(self, now_ns: int, for_ms: int) -> Mask:
         """The nodes that have not answered for this long, without the time in which this process was busy."""

@@ -13,11 +13,10 @@ from ...units import NS_PER_MS
 from ..controller import NOW, Controller
 from ..term import Term
 from .heartbeats import Heartbeats
+from .liveness import SILENT_AFTER_MS
 from .reports import confirms_running
 from .status import REPLACE_AFTER_S, WITHOUT_SERVER_S, NodeFacts, Silence, decide_status
 
-SILENT_AFTER_MS = 2_000
-"""From then on, plans are made without the node."""
 DOUBT_MS = 10_000
 """For how long a node's report is waited for after an election or a silence. Its engine may not answer."""
 ASK_EVERY_TICKS = 2
@@ -50,11 +49,8 @@ class NodeMonitor(Controller):
             self.term.assign_again(*[node for node in self.in_doubt if node not in self.silent])
 
     def next_deadline_ns(self) -> int | None:
-        state = self.leader.state
-        table, nodes = state.node_table(), len(state.nodes())
-        if self.in_doubt or not table.has_real or table.count(table.ready) != nodes:
-            return NOW
-        return None if nodes in (1, table.count(state.with_grace_period())) else NOW
+        table = self.leader.state.node_table()
+        return NOW if self.in_doubt or table.count(table.ready) != len(table.present()) else None
 
     def on_report(self, report: Report) -> None:
         self._reported.add(report.node)

@@ -77,6 +77,7 @@ class Autoscaler(Controller):
         self._why[name] = decision.why
         self._wanted.pop(name, None)
         if decision.replicas != record.replicas:
+            self.term.explain(f"scale {name} from {record.replicas} to {decision.replicas}", decision.why, service=name)
             self._wanted[name] = ScaleService(
                 name=name,
                 version=record.version,

@@ -13,6 +13,7 @@ import msgspec
 from ...responses import NextRun
 from ...state.values.commands import Command, RunDue
 from ...state.values.records import CronService, ServiceRecord
+from ...units import NS_PER_MS
 from ..controller import Controller
 from ..term import Term
 from .cron_schedules import WrongSchedule, due_after, due_before, how_often, shown
@@ -43,16 +44,23 @@ class Cron(Controller):
         self._next: dict[str, _Next] = {}
         self._has_ticked = False
         self._looks = 0
+        self._due_ms: list[int] = []
+        """The times of day for which the last evaluation has left services waiting."""
 
     def tick(self) -> None:
         """Have the next round read the clock again."""
         self._has_ticked = self.term.is_caught_up and self.leader.state.is_watched()
 
+    def next_deadline_ns(self) -> int | None:
+        if not (self._has_ticked and self._due_ms):
+            return None
+        return self.leader.context.now_ns() + (min(self._due_ms) - self.term.wall_ms()) * NS_PER_MS
+
     def due_commands(self) -> list[Command]:
         """Start the services that are due. Schedules are evaluated once per tick."""
         if not self._has_ticked:
             return []
-        self._has_ticked = False
+        self._has_ticked, self._due_ms = False, []
         crons = self.leader.state.crons()
         if len(self._next) > len(crons):
             self._next = {}
@@ -66,6 +74,7 @@ class Cron(Controller):
             if command is not None:
                 due.append(command)
             if self._looks <= 0:
+                self._due_ms.append(wall_ms)
                 break
         return due
 
@@ -80,7 +89,10 @@ class Cron(Controller):
             self._looks -= 1
             return self._command(service, up_to_ms=wall_ms, is_reset=True)
         due = self._next_run(service)
-        if due.due_ms is None or due.due_ms > wall_ms:
+        if due.due_ms is None:
+            return None
+        if due.due_ms > wall_ms:
+            self._due_ms.append(due.due_ms)
             return None
         self._looks -= 1
         last_ms = due_before(spec, wall_ms)

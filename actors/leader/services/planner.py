@@ -18,6 +18,7 @@ from ..controller import NOW, Controller
 from ..nodes.monitor import NodeMonitor
 from ..term import Term
 from .image_preparation import ImagePreparation
+from .plan_reasons import describe_plan, explain_plan
 from .spreader import Spreader
 from .standbys import Standbys
 from .usage_rounds import UsageRounds
@@ -100,6 +101,8 @@ class Planner(Controller):
             return None
         if plan is not None:
             self._repair = plan
+            for part in plan.services:
+                self.term.explain(describe_plan(state, part), explain_plan(state, part), service=part.service)
             return commands.PlaceTasks(term=self.term.number, made_at=state.applied_index, plan=plan)
         if goes_on:
             self.leader.look_again()

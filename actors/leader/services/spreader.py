@@ -106,6 +106,9 @@ class Spreader(Controller):
         self._moves[record.name] = _Move(
             version=record.version, replicas=record.replicas, slot=slot, node=node, until_ms=now_ms + START_MS
         )
+        target = state.node_table().records[node].name
+        reason = "its replicas are not spread evenly over the hosts"
+        self.term.explain(f"move a replica of {record.name} to {target}", reason, service=record.name, name=target)
         return AddReplica(term=self.term.number, name=record.name, version=record.version, slot=slot, node=node)
 
     def _end_moves(self, state: ClusterState, now_ms: int) -> None:

@@ -12,6 +12,7 @@ from ...state.values.standbys import MEMBERS, Decision
 from ...units import NS_PER_MS
 from ..controller import NOW, Controller
 from ..term import Term
+from ..ticks import TICK_MS
 
 ASK_MS = 500
 """The interval at which orders are repeated. The answers show which hosts are alive."""
@@ -36,7 +37,13 @@ class Standbys(Controller):
         return self.leader.context.now_ns() // NS_PER_MS
 
     def next_deadline_ns(self) -> int | None:
-        return NOW if self.watches else None
+        """While all members are well, only wake up to repeat their orders."""
+        if not self.watches:
+            return None
+        return self.term.ticks.next_multiple_ns(ASK_MS // TICK_MS) if self._are_complete(ASK_MS) else NOW
+
+    def _are_complete(self, after_ms: int = 0) -> bool:
+        return all(watch.is_complete(self.now_ms() + after_ms) for watch in self.watches.values())
 
     def begin_round(self) -> None:
         """Follow the state, and send the orders that have changed or are due."""
@@ -67,28 +74,40 @@ class Standbys(Controller):
         self._sent = {node: sent for node, sent in self._sent.items() if node in by_node}
         for node, given in by_node.items():
             sent = self._sent.get(node)
-            if sent is None or sent[0] != given or now_ms - sent[1] >= ASK_MS:
+            if sent is None or sent[0] != given or now_ms - sent[1] >= ASK_MS - TICK_MS // 2:
                 self._sent[node] = given, now_ms
                 message = OrderMembers(leader=self.leader.node, term=self.term.number, orders=given)
                 self.leader.send_to_node(node, message)
 
     def on_members_report(self, report: MembersReport) -> None:
         """Record how members are. A node can only speak for its own tasks."""
-        number = self.leader.state.node_table().number(report.node)
+        number, were_complete = self.leader.state.node_table().number(report.node), self._are_complete()
         for status in report.members:
             for member, task in self._tasks.get(status.service, {}).items():
                 if (task.id, task.node) == (status.task, number):
                     self.watches[status.service].hear(member, status, self.now_ms())
-        self.leader.look_again()
+        if not (were_complete and self._are_complete()):
+            self.leader.look_again()
 
     def due_commands(self) -> list[Command]:
         """Decide the next step of each database."""
         steps: list[Command] = []
         for name, watch in self.watches.items():
             if decision := self._decide_step(watch):
+                self._explain_step(watch, decision)
                 number = watch.database.number
                 steps.append(DecideStandbys(service=name, number=number, term=self.term.number, decision=decision))
         return steps
+
+    def _explain_step(self, watch: Watch, decision: Decision) -> None:
+        service = watch.database.service
+        member = f"{service}.{decision.member + 1}"
+        if decision.verb == "begin":
+            self.term.explain(f"elect a primary of {service}", watch.election_reason, service=service)
+        elif decision.verb == "elect":
+            self.term.explain(f"make {member} the primary", "no other candidate has newer data", service=service)
+        elif decision.verb == "release":
+            self.term.explain(f"move the standby {member}", "it may no longer run on its host", service=service)
 
     def _decide_step(self, watch: Watch) -> Decision | None:
         state, database, now_ms = self.leader.state, watch.database, self.now_ms()

@@ -18,7 +18,7 @@ from ...messages import MeasureUsage, ServiceUsage, UsageReport
 from ...responses import MetricUsage, UsageHistoryView
 from ...scheduling.placement.measured_usage import Measured
 from ...state.values.records import Assignments
-from ...units import NS_PER_MS
+from ...units import NS_PER_MS, ns_from_s
 from ..controller import NOW, Controller
 from ..term import Term
 from ..ticks import TICK_MS
@@ -109,7 +109,9 @@ class UsageRounds(Controller):
         self.measured.clear()
 
     def next_deadline_ns(self) -> int | None:
-        return None if self.has_ended else NOW
+        if not self.has_ended or self.is_being_evaluated:
+            return NOW
+        return None if self.began_ns == NEVER else self._next_round_ns()
 
     def tick(self) -> None:
         """Start a round if it is due, or continue with the current one."""
@@ -120,20 +122,23 @@ class UsageRounds(Controller):
             if self.began_ns != NEVER:
                 self._forget_all()
             return
-        round_s = min([ROUND_S, *state.autoscaled().values()])
         now_ns = self.leader.context.now_ns()
-        says_little = not self._sums or any(self.has_new_replicas(service) for service in self._sums)
-        is_extra = says_little and not self._is_extra
-        wait_s = min(ANSWER_S, round_s) if is_extra else round_s
-        is_due = now_ns - self.began_ns >= wait_s * 1e9 - TICK_MS * NS_PER_MS / 2
-        if self.has_ended and is_due:
-            self._is_extra = is_extra
+        if self.has_ended and now_ns >= self._next_round_ns():
+            self._is_extra = self._needs_extra_round()
             self._begin_measuring(now_ns)
         self._ask_nodes()
         is_late = now_ns - self.began_ns >= ANSWER_S * 1e9
         if not self.has_ended and not self._to_ask and (not self._awaited or is_late):
             self.has_ended = True
             self.history.add(now_ns, {service: used.totals for service, used in self._sums.items()})
+
+    def _needs_extra_round(self) -> bool:
+        says_little = not self._sums or any(self.has_new_replicas(service) for service in self._sums)
+        return says_little and not self._is_extra
+
+    def _next_round_ns(self) -> int:
+        wait_s = min([ANSWER_S if self._needs_extra_round() else ROUND_S, *self.leader.state.autoscaled().values()])
+        return self.began_ns + ns_from_s(wait_s) - TICK_MS * NS_PER_MS // 2
 
     def _begin_measuring(self, now_ns: int) -> None:
         self.round += 1

@@ -31,8 +31,6 @@ from ..services.cron import MAX_AHEAD_MS
 from ..services.cron_schedules import WrongSchedule, due_after, due_before
 from ..term import Term
 
-LOOK_TICKS = 10
-"""The interval at which schedules are evaluated."""
 AGAIN_MS = 3_600_000
 """The delay after which a failed backup is repeated, even if none is scheduled."""
 LIST_AGAIN_MS = 60_000
@@ -51,7 +49,6 @@ class VolumeBackups(Controller):
 
     def __init__(self, term: Term) -> None:
         super().__init__(term)
-        self._ticks = 0
         self._is_due = False
         self._ended: dict[tuple[str, int], VolumeJobStatus] = {}
         """What engines have reported, by volume and job, until the log contains it."""
@@ -66,12 +63,7 @@ class VolumeBackups(Controller):
     def tick(self) -> None:
         if self.term.ticks.is_full_second:
             self.term.assign_again(*self._working_nodes())  # Their answers may get lost.
-        if not (self.leader.state.is_watched() and self.term.is_caught_up):
-            return
-        passed = self.term.ticks.passed
-        self._ticks += passed
-        if self._ticks % LOOK_TICKS < passed:
-            self._is_due = True
+            self._is_due = self.leader.state.is_watched()
 
     def on_report(self, report: Report) -> None:
         """Record what the engine of a node has done."""
@@ -160,6 +152,8 @@ class VolumeBackups(Controller):
                 is_there = record.is_missing and state.node_table().is_reachable(record.seen_on or "")
                 target = "" if is_there else state.volumes.target_after_loss(one.volume)
                 if target or is_there:
+                    reason = f"its data has been missing or out of reach for {one.settings.restore_after_s:g} s"
+                    self.term.explain(f"restore {one.volume} from its newest backup", reason, volume=one.volume)
                     commands.append(RestoreVolume(volume=one.volume, node=target, is_automatic=True))
                 continue
             if job is not None:

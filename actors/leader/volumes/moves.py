@@ -14,7 +14,7 @@ from ...state.specs.directories import is_directory
 from ...state.tables.volume_moves import VolumeMove
 from ...state.values.commands import Command, ContinueVolumeMove, EndVolumeMove, MoveVolume, VolumeRemoved
 from ...units import NS_PER_MS, NS_PER_S
-from ..controller import Controller
+from ..controller import NOW, Controller
 from ..services.image_preparation import ImagePreparation
 from ..term import Term
 
@@ -56,6 +56,9 @@ class VolumeMoves(Controller):
                 self._statuses[status.id, status.volume] = status
                 if status.has_ended and status != before:
                     self.leader.look_again()
+
+    def next_deadline_ns(self) -> int | None:
+        return NOW if any(self.leader.state.volume_table().moving.under_way()) else None
 
     def status(self, move: VolumeMove, volume: str) -> VolumeJobStatus | None:
         """How far the current round is. None if that is not known yet."""
@@ -111,6 +114,7 @@ class VolumeMoves(Controller):
             next_one = self._next_drained(state, now_ns)
             if next_one is not None:
                 volume, node = next_one
+                self.term.explain(f"move {volume} to {node}", "its host is being drained", volume=volume, name=node)
                 return [MoveVolume(name=volume, node=node)]
         if not (moving.moves or moving.leftovers):
             self._statuses, self._waiting_ns, self._interrupted, self._services = {}, {}, {}, {}

@@ -60,8 +60,8 @@ class OpenPorts:
         """For clients from other hosts."""
         self._gate: HostGate | None = None
         self._memo = ""
-        shared.loop.every(_SWEEP_S, self._sweep)
-        shared.loop.every(ROUND_S, self.probe)
+        shared.loop.every(_SWEEP_S, self._sweep, self._is_idle)
+        shared.loop.every(ROUND_S, self.probe, self._is_idle)
 
     def answer(self, asked: dict[str, Any]) -> dict[str, Any]:
         ports: list[dict[str, Any]] = []
@@ -171,6 +171,11 @@ class OpenPorts:
         if isinstance(port, StreamPort) and (rank := wanted.get("rank")):
             port.follow_primary(rank)
         return {"port": number, "problem": ""}
+
+    def _is_idle(self) -> bool:
+        """Whether there is a port, but no client and no silent replica."""
+        is_busy = self._shared.budget.clients or self._shared.probes.silent
+        return bool(self._open) and not (is_busy or any(port.replicas.sessions() for port in self._all()))
 
     def probe(self) -> None:
         """One round of probes, and what follows from it."""

@@ -12,6 +12,8 @@ from typing import Any, Protocol
 IN, OUT = 1, 4
 """The events to wait for. epoll and poll use the same numbers. Errors and hang-ups are always reported."""
 
+_IDLE_S = 2.0
+"""The interval of periodic work while it has nothing to do."""
 _SAME_LINE_S = 10.0
 
 
@@ -95,9 +97,13 @@ class Loop:
         self._count += 1
         heapq.heappush(self._timers, (self.now + delay_s, self._count, call))
 
-    def every(self, interval_s: float, call: Callable[[], None]) -> None:
+    def every(self, interval_s: float, call: Callable[[], None], is_idle: Callable[[], bool] = lambda: False) -> None:
+        """Call at multiples of the interval on the wall clock, when the server's periodic work runs, too."""
+
         def again() -> None:
-            self.after(interval_s, again)
+            wait_s = _IDLE_S if is_idle() else interval_s
+            margin_s = interval_s / 2
+            self.after(wait_s + margin_s - (time.time() + margin_s) % wait_s, again)
             call()
 
         self.after(interval_s, again)

@@ -20,7 +20,7 @@ from .connections import Shared
 from .control import OpenPorts, Talk
 from .loop import IN, Loop
 
-_LOOK_S = 5.0
+_LOOK_S = 4.0
 
 
 def main(folder: str, *inherited: str) -> None:

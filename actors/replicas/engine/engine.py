@@ -1,7 +1,7 @@
 """Engine: runs the replicas of all nodes in this process, on a container engine or as processes.
 
 It never blocks, because workers make the calls in their own threads. It does not remember its own requests either: it
-reads the engine's list every second, and whenever something may have changed, and carries out the differences that
+reads the engine's list regularly, and whenever something may have changed, and carries out the differences that
 `reconcile.py` finds. While the engine does not respond, nothing is known, so nothing is done and the last
 states remain.
 
@@ -57,6 +57,10 @@ __all__ = ["Engine", "NodesHere", "ReplicaStates", "RunReplicas"]
 
 WORKERS = 10
 POLL_S = 1.0
+RESTING_POLL_S = 8.0
+"""The same once all replicas run, and nothing has happened for CALM_S. Runtimes that cannot rule out changes still
+cause a list every second, see `Runtime.events`."""
+CALM_S = 10.0
 LIST_INTERVAL_MS = 50
 """The minimum interval between two lists. Reading a list costs the engine as much as a tenth of a start."""
 LIST_INTERVAL_PER_REPLICA_MS = 0.5
@@ -91,6 +95,8 @@ class Engine(Actor):
         """When the engine last returned a list."""
         self._is_known = False
         """Whether the engine has ever returned a list."""
+        self._active_ns = 0
+        """When something last happened, or was waited for."""
         self._is_listing = False
         self._lists_again = False
         self._requested_ns = -LIST_INTERVAL_MS * NS_PER_MS
@@ -146,7 +152,7 @@ class Engine(Actor):
             case StartChannel():
                 self._channels.start(message)
             case MayHaveChanged() | _Look():
-                self.refresh()
+                self._request_list()
             case _Count():
                 self._check_silence()
             case _:
@@ -214,6 +220,11 @@ class Engine(Actor):
     # -- the list of the engine ------------------------------------------------------------------------------
 
     def refresh(self) -> None:
+        """Request the list because something has happened."""
+        self._active_ns = self.context.now_ns()
+        self._request_list()
+
+    def _request_list(self) -> None:
         """Request the list, once at a time and not too often."""
         if self._is_listing:
             self._lists_again = True
@@ -248,9 +259,19 @@ class Engine(Actor):
             self._interval_ns = round(interval_ms * NS_PER_MS)
             self._reconcile(result.value)
         if self._lists_again:
-            self.refresh()
+            self._request_list()
         elif self._timer is None:
-            self._timer = self.context.after_ns(max(ns_from_s(POLL_S), 2 * self._interval_ns), _Look())
+            poll_s = RESTING_POLL_S if self._is_at_rest() else POLL_S
+            self._timer = self.context.after_ns(max(ns_from_s(poll_s), 2 * self._interval_ns), _Look())
+
+    def _is_at_rest(self) -> bool:
+        is_calm = self.context.now_ns() - self._active_ns >= ns_from_s(CALM_S)
+        if not is_calm or self.table.away or self._lost_after_s is not None:
+            return False
+        return not any(
+            node.next or node.lookups or any(job.kind != "expect" for job in node.jobs)
+            for node in self.table.assignments.values()
+        )
 
     def _note_away(self, reason: str) -> None:
         is_new, self.table.away = not self.table.away, reason
@@ -291,6 +312,9 @@ class Engine(Actor):
                 self._call(call, by_id.get(call.id))
         self._store(states, known)
         self._ports.listening.run_checks()
+        is_waiting = calls or self._ports.listening.has_closed_ports or self._members.has_drivers
+        if is_waiting or any(state != TaskState.RUNNING for state in states.values()):
+            self._active_ns = self.context.now_ns()
         self.report()
         self._images.prefetch()
         self._ports.publish()

@@ -76,6 +76,10 @@ class ListeningReplicas:
             if watched.due_ns is not None and watched.due_ns <= now_ns and not watched.is_checking:
                 self._check(seen, wanted, watched)
 
+    @property
+    def has_closed_ports(self) -> bool:
+        return any(watched.found.closed for watched in self._watched.values())
+
     def doubt(self, services: Collection[tuple[str, str]]) -> None:
         """The proxy could not connect to replicas of these services, each with its cluster."""
         now_ns = self._engine.context.now_ns()

@@ -126,6 +126,11 @@ class EngineMembers:
         for driver in self._drivers.values():
             driver.close()
 
+    @property
+    def has_drivers(self) -> bool:
+        """Whether there are members here, whose broken connections each list repairs."""
+        return bool(self._drivers)
+
     def has_served(self, id: str) -> bool:
         """Whether a member counts as running."""
         return id in self._drivers and self._drivers[id].has_served

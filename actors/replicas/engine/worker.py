@@ -136,7 +136,7 @@ class EngineWatcher(Actor):
         super().__init__()
         self._engine = engine
         self._runtime = runtime
-        self._events: Iterator[None] | None = None
+        self._events: Iterator[bool | None] | None = None
         self._news = 0
 
     def on_start(self) -> None:
@@ -158,12 +158,13 @@ class EngineWatcher(Actor):
         try:
             if self._events is None:
                 self._events = runtime.events()
-            next(self._events)
+            is_unchanged = next(self._events) is False
         except (EngineAway, EngineRefused, StopIteration):
             self._events = None  # The engine has ended, or is restarting.
             self.context.after(_WATCH_AGAIN_S, _Watch())
         else:
-            self.context.send(self._engine, MayHaveChanged())
+            if not is_unchanged:
+                self.context.send(self._engine, MayHaveChanged())
             self.context.after(0.0, _Watch())
 
     def _poll(self, engine: SimulatedEngine) -> None:

@@ -18,9 +18,9 @@ _LISTED_S = 0.05
 container some tenths of a second before its list does."""
 _SETTLED_S = 3.0
 """A list that was read this long after the last change is used again."""
-_KEPT_S = 30.0
+_KEPT_S = 120.0
 """But not for longer than this, in case an event was lost."""
-_ASKED_S = 6.0
+_ASKED_S = 7.9
 """Meanwhile, a short list is requested after this long without any answer, so that an engine that hangs is noticed."""
 _OF_COMMANDS = ("exec", "health_status")
 """How the events begin that each health check causes. They never change the list."""
@@ -37,12 +37,17 @@ class ContainerList:
         self._event_s = math.inf
         """When the engine last reported a change. Infinite while nobody listens."""
 
+    def is_current(self) -> bool:
+        """Whether the last list can be used again."""
+        api = self._api
+        is_settled = self._listed_s > max(self._event_s, api.changed_s) + _SETTLED_S
+        return is_settled and time.monotonic() <= self._listed_s + _KEPT_S and not (api.is_remote or api.is_podman)
+
     def rows(self, client: Any) -> list[Mapping[str, Any]]:
         """As the engine lists them. Podman and engines on other machines may lose events, and are always asked. A list
         that is used again is the same object."""
         api, now_s = self._api, time.monotonic()
-        is_settled = self._listed_s > max(self._event_s, api.changed_s) + _SETTLED_S
-        if not is_settled or now_s > self._listed_s + _KEPT_S or api.is_remote or api.is_podman:
+        if not self.is_current():
             self._listed_s = -math.inf  # After a failure, the next call asks again.
             self.last_rows = client.containers(all=True, filters={"label": [self._label]})
             self._listed_s = now_s

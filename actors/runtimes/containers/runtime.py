@@ -276,8 +276,8 @@ class DockerRuntime:
         """Stop watching log files. Replicas keep running."""
         self._podman_logs.close()
 
-    def events(self) -> Iterator[None]:
-        return self._list.events()
+    def events(self) -> Iterator[bool]:
+        return (not self._list.is_current() or self.networks.needs_list() for _ in self._list.events())
 
     def refusals(
         self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str = "0", stack: str = ""

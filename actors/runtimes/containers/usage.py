@@ -88,16 +88,23 @@ def _names_of(id: str, lines: list[str]) -> dict[str, str]:
 
 def _measured(groups: dict[str, Path]) -> _Sample:
     if "memory" in groups:
-        cpu_ns = int((groups["cpuacct"] / "cpuacct.usage").read_text())
-        used = int((groups["memory"] / "memory.usage_in_bytes").read_text())
-        return _Sample(cpu_ns, used - _entry(groups["memory"] / "memory.stat", "total_inactive_file"))
-    cpu_us = _entry(groups[""] / "cpu.stat", "usage_usec")
-    used = int((groups[""] / "memory.current").read_text())
-    return _Sample(cpu_us * 1000, used - _entry(groups[""] / "memory.stat", "inactive_file"))
+        cpu_ns = int(_read_file(groups["cpuacct"], "cpuacct.usage"))
+        used = int(_read_file(groups["memory"], "memory.usage_in_bytes"))
+        return _Sample(cpu_ns, used - _read_entry(groups["memory"], "memory.stat", b"total_inactive_file"))
+    cpu_us = _read_entry(groups[""], "cpu.stat", b"usage_usec")
+    used = int(_read_file(groups[""], "memory.current"))
+    return _Sample(cpu_us * 1000, used - _read_entry(groups[""], "memory.stat", b"inactive_file"))
 
 
-def _entry(path: Path, name: str) -> int:
-    return next(int(line.split()[1]) for line in path.read_text().splitlines() if line.split()[0] == name)
+def _read_file(group: Path, file: str) -> bytes:
+    """Read without buffers and decoding, which would cost more than the kernel's work."""
+    with open(f"{group}/{file}", "rb", buffering=0) as opened:
+        return opened.read(65_536)
+
+
+def _read_entry(group: Path, file: str, name: bytes) -> int:
+    words = _read_file(group, file).split()
+    return int(words[words.index(name) + 1])
 
 
 def _sample_of(stats: dict[str, Any]) -> _Sample:

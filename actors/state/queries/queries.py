@@ -96,8 +96,8 @@ class Queries(ServiceQueries, NodeQueries):
     def has_deadlines(self) -> bool:
         """Whether a service may need a decision at any moment although nothing changes."""
         services = self._tables.services
-        is_scheduled = services.limited() or services.crons() or services.autoscaled() or services.loaded()
-        return bool(is_scheduled or services.unsettled())
+        is_rebalancing = self._tables.rebalance is not None and self._tables.rebalance.is_under_way
+        return bool(is_rebalancing or services.limited() or services.unsettled())
 
     def depends_on_time(self) -> bool:
         """Whether a plan may change with time although the state does not, because of restarts, updates, drains or

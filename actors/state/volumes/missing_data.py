@@ -26,7 +26,7 @@ from .backed_up import backed_up
 def review(tables: ClusterTables, change: Change) -> None:
     """Follow what a command has changed about volumes, their settings and their backups."""
     volumes = tables.volumes
-    names = _protected(tables)
+    names = _protected(tables) if tables.nodes.has_real else ()
     if not names and not volumes.without_data:
         return
     for name in names:

@@ -5,6 +5,7 @@ from engine_yard import EngineYard
 from raftyard.actors.leader.controller import NOW, Controller
 from raftyard.actors.messages import VolumeJob
 from raftyard.actors.state.values.commands import RemoveService
+from raftyard.actors.units import NS_PER_MS
 
 
 class Janitor(Controller):
@@ -45,3 +46,25 @@ def test_a_new_controller_sends_a_job_proposes_a_command_and_prevents_rest():
             janitor.ticks = 0
             yard.run(2)
             assert janitor.ticks == ticks
+
+
+class Alarm(Controller):
+    due_ns = rang_ns = None
+
+    def next_deadline_ns(self):
+        return None if self.rang_ns else self.due_ns
+
+    def tick(self):
+        if not self.rang_ns and self.leader.context.now_ns() >= self.due_ns:
+            self.rang_ns = self.leader.context.now_ns()
+
+
+def test_a_resting_leader_wakes_up_for_a_deadline():
+    with EngineYard(nodes=1) as yard:
+        yard.run(3)
+        loop = yard.node("node_0").loop
+        for after_ms in (1_250, 1_650):
+            alarm = loop.controllers.add(Alarm(loop.term))
+            alarm.due_ns = yard.system.now_ns + after_ms * NS_PER_MS
+            yard.run(2)
+            assert alarm.rang_ns - alarm.due_ns <= 100 * NS_PER_MS

@@ -208,7 +208,7 @@ def test_a_web_server_is_rarely_asked_while_all_is_well_but_restarted_within_a_s
         door.send(DOMAIN_PUBLISHER, SITES)
         door.send(DOMAIN_PUBLISHER, OPEN)
         system.run(60.5)
-        assert 10 < server.attempts < 20
+        assert 5 < server.attempts < 10
         server.routes = ()
         assert system.run_until(lambda: server.routes == (ROUTE,), 1.0)
         door.send(DOMAIN_PUBLISHER, KnownCertificates(certificates=(certificate("shop.test", "own"),)))

@@ -99,7 +99,7 @@ def test_an_engine_at_rest_still_has_to_answer_and_lost_events_are_noticed(monke
     api = Api()
     containers = container_list.ContainerList(api, "home")
     containers._event_s = 0.0
-    for now_s in range(100, 132):
+    for now_s in range(100, 222):
         monkeypatch.setattr(container_list, "time", SimpleNamespace(monotonic=lambda now_s=now_s: now_s))
         containers.rows(api)
-    assert (api.lists, api.short_lists) == (2, 4)
+    assert (api.lists, api.short_lists) == (2, 15)

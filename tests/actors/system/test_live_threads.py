@@ -61,10 +61,11 @@ def test_a_blocked_handler_does_not_hold_up_the_other_actors(gates: Any) -> None
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("idle_check_s", [0.1, 1.2])
 def test_if_all_shared_threads_are_blocked_another_one_starts_and_the_class_is_logged(
-    gates: Any, caplog: pytest.LogCaptureFixture
+    gates: Any, caplog: pytest.LogCaptureFixture, idle_check_s: float
 ) -> None:
-    with Live(threads=1) as system:
+    with Live(threads=1, idle_check_s=idle_check_s) as system:
         system.spawn(Blocking, "blocked", *gates)
         system.spawn(Blocking, "free", *gates)
         system.send("blocked", "block")

@@ -10,6 +10,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from threading import Lock
 from typing import Any
@@ -34,7 +35,9 @@ from .successors import OlderReplicas
 _WIREGUARD_BYTES = 80
 """What WireGuard adds to each packet."""
 _AGAIN_S = 5.0
-"""The time between attempts to start the connector, and between questions how it is."""
+"""The time between attempts to start the connector."""
+_REPORT_S = 7.5
+"""The time between questions how it is. The signs of life in its reports have to be younger than a grace period."""
 _SOON_S = 1.0
 """The same after a problem, which may only be one of the first moment."""
 _RETURNS_S = 15.0
@@ -195,6 +198,20 @@ class SpanningNetworks:
             self._tell(rows, self.addresses)  # The next look repeats it.
         return True
 
+    def needs_list(self) -> bool:
+        """Whether `tell` has work although no container has changed: a report is due, or other hosts have changed."""
+        if self.addresses is None or not self._joined:
+            return False
+        if self._known_rows is None or time.monotonic() >= self._again_s or not self._lock.acquire(blocking=False):
+            return True
+        try:
+            for name, known in islice(self._joined.items(), 1):  # All networks have the same hosts.
+                place = self.addresses.place_of(original_name(name))
+                return place is None or place.others != known.others
+            return False
+        finally:
+            self._lock.release()
+
     def _repeat(self, *, is_due: bool) -> None:
         """Only the health and the ranks of the replicas, the other hosts, and rarely the MTU may have changed."""
         before = self._replicas
@@ -332,7 +349,7 @@ class SpanningNetworks:
         self._problem = self._problem_in(self._report, now_s)
         self.hear_serving(self._report.serving)
         lacks_server = any(not one.responds for place in self._joined.values() for one in place.others.values())
-        self._again_s = now_s + (_SOON_S if self._problem or self._report.no_addresses or lacks_server else _AGAIN_S)
+        self._again_s = now_s + (_SOON_S if self._problem or self._report.no_addresses or lacks_server else _REPORT_S)
 
     def _problem_in(self, told: ConnectorReport, now_s: float) -> str:
         """The problem that the connector has."""
@@ -358,6 +375,8 @@ class SpanningNetworks:
         for name, known in before.items():
             if (place := self.addresses.place_of(original_name(name))) is not None:
                 self._joined[name] = replace(place, given=known.given)
+        if self._joined != before and not self._failure:
+            self._again_s = 0.0  # If a server has fallen silent, the leader needs to know about its replicas.
         return self._joined != before
 
     def _write(self) -> None:
