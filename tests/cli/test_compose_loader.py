@@ -277,6 +277,8 @@ def test_an_optional_dependency_may_be_missing_and_another_may_not(tmp_path):
 
 
 def test_errors_of_docker_compose_are_reported_in_its_own_words(tmp_path):
+    if loader.reference_loader() is None:
+        pytest.skip("Docker Compose does not run here, as under Wine 8")
     file = write(tmp_path, "services: {web: {image: 'a:${TAG:?say which}'}}")
     with pytest.raises(WrongFile, match="TAG is missing a value: say which"):
         load(Sources(files=(file,)), "shop")
