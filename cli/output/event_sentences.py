@@ -199,7 +199,7 @@ def _service_waits(events: list[Answer]) -> str:
     if data["waits"]:
         why = _first_line(_WHO.sub("", data["reason"]))
         return f"{counted(data['waits'], 'replica')} of {data['service']} pending: {why}"
-    return f"All replicas of {data['service']} have been placed"
+    return f"No replica of {data['service']} is pending now"
 
 
 def _replica_exited(events: list[Answer]) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from cluster_hosts import STEP_S, ClusterHosts
+from cluster_hosts import ClusterHosts
 
 from raftyard.actors import Virtual
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
@@ -50,7 +50,7 @@ class FailingHosts(ClusterHosts):
         del self._bursts_s[name]
 
     def _run_host(self, name: str, system: Virtual) -> None:
-        owed_s = self._owed_s.pop(name, 0.0) + STEP_S
+        owed_s = self._owed_s.pop(name, 0.0) + self.step_s
         if owed_s < self._bursts_s.get(name, 0.0):
             self._owed_s[name] = owed_s
         else:

@@ -51,7 +51,7 @@ def test_a_host_that_was_away_knows_who_removed_a_service_just_before_a_power_cu
         (removal,) = hosts.history("c", service="web", kinds=("service-removed",))
         assert removal["data"]["author"] == "anna"
         about_c = kinds(hosts.history("c", host="c"))
-        assert {"host-joined", "node-down", "problem-began", "tasks-lost"} <= set(about_c)
+        assert {"host-joined", "decision", "node-down", "problem-began", "tasks-lost"} <= set(about_c)
         assert "service-removed" not in about_c
         assert "node-down" not in kinds(hosts.history("c", host="b"))
 

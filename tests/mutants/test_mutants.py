@@ -4,6 +4,7 @@ A mutant whose line is gone from the product is skipped, and listed at the end o
 """
 
 import pytest
+from careless_mutants import CARELESS
 from client_mutants import CLIENTS
 from noticing import Check, Mutant, Simulation, name_of, notice
 from notification_mutants import NOTIFICATIONS
@@ -18,6 +19,7 @@ from volume_mutants import VOLUMES
 pytestmark = pytest.mark.campaign
 
 ALL: dict[str, Mutant] = {**MUTANTS, **STORAGE, **CODE_VERSIONS, **VOLUMES, **NOTIFICATIONS, **OUTAGES}
+ALL |= CARELESS
 ALL |= CLIENTS
 ALL |= STATUS
 ALL |= STANDBYS

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from ..specs.domains import DEFAULT_PORT, find_route, port_of, wildcard_of, with_ports
 from ..specs.service import Domain, HostPort, ServiceSpec, is_same_template
 from ..tables.services import Service
+from ..values.removals import RemovedService
 
 
 def keep_guards(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:
@@ -83,6 +84,17 @@ def spec_before_release(service: Service) -> ServiceSpec:
     template, spec = service.previous
     version = max([number for number, earlier in service.earlier if earlier == spec], default=template)
     return keep_guards_since(spec, service, version)
+
+
+def update_removed_guards(removed: dict[str, RemovedService], service: Service) -> None:
+    """Pass the guards of a service on to the removed services of its stack whose domains it has taken over. They could
+    return when it is gone, too."""
+    if not any(route.is_guarded for route in service.spec.domains):
+        return
+    for name, record in removed.items():
+        if record.stack == service.stack and record.definition.spec.domains:
+            spec = keep_stack_guards({name: record.definition.spec}, {service.name: service.spec})[name]
+            removed[name] = replace(record, definition=replace(record.definition, spec=spec))
 
 
 def _address(route: Domain) -> tuple[str, str]:

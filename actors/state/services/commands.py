@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 import msgspec
 
 from ..access import older_ownership, owners
-from ..domains.kept_guards import keep_guards_since
+from ..domains.kept_guards import keep_guards_since, update_removed_guards
 from ..domains.publishing import check_ports
 from ..rules import Rules
 from ..specs.redaction import (
@@ -46,7 +46,9 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
     if service is not None:
         owners.check_free(tables, service.stack, (command.spec,))
         owners.record(tables, service.stack, (command.spec,))
-    return put_accepted(tables, change, command)
+    outcome = put_accepted(tables, change, command)
+    update_removed_guards(tables.removed, tables.services.known(command.name))
+    return outcome
 
 
 def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, stack: str = "") -> Outcome:

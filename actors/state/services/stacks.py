@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ..access import domain_guards, owners
+from ..domains.kept_guards import update_removed_guards
 from ..domains.publishing import check_ports
 from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
@@ -48,6 +49,8 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
             service_commands.remove_service(tables, change, c.RemoveService(name=service.name))
             is_changed = True
     after = tables.services.of_stack(command.name)
+    for service in after:
+        update_removed_guards(tables.removed, service)
     if change.is_limited:
         domain_guards.note_own(after, guards)
     version = version_of_stack(after)

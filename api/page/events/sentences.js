@@ -55,7 +55,7 @@ const says = {
     'replace_after_s' in data && `Replicas of silent nodes are replaced after ${data.replace_after_s ? `${data.replace_after_s} s` : 'the default time'}`,
   ].filter(Boolean).join('; '),
   'replica-exited': ({data}) => `Replica ${data.slot} of ${data.service} exited${data.exit_code == null ? '' : ` with code ${data.exit_code}`}`,
-  'service-waits': ({data}) => (data.waits ? `${plural(data.waits, 'replica')} of ${data.service} pending: ${firstLine(why(data))}` : `All replicas of ${data.service} have been placed`),
+  'service-waits': ({data}) => (data.waits ? `${plural(data.waits, 'replica')} of ${data.service} pending: ${firstLine(why(data))}` : `No replica of ${data.service} is pending now`),
   'fault-started': ({data}) => `Fault: ${data.verb} on ${[data.of].flat().join(', ')}`,
   'scenario-step': ({data}) => data.what.replace(/^step/, 'Step'),
   'scenario-ended': ({data}) => (data.passed ? 'Passed' : 'Failed'),
