@@ -13,7 +13,7 @@ from raftyard.actors.state.specs.redaction import redacted
 from raftyard.cli.compose import loader as compose_loader
 from raftyard.cli.compose.file import WrongFile
 from raftyard.cli.compose.lines import located
-from raftyard.cli.compose.loader import Sources, load
+from raftyard.cli.compose.loader import Sources, load, reference_loader
 
 PLAIN = {
     "short forms": """
@@ -277,7 +277,7 @@ def test_an_optional_dependency_may_be_missing_and_another_may_not(tmp_path):
 
 
 def test_errors_of_docker_compose_are_reported_in_its_own_words(tmp_path):
-    if loader.reference_loader() is None:
+    if reference_loader() is None:
         pytest.skip("Docker Compose does not run here, as under Wine 8")
     file = write(tmp_path, "services: {web: {image: 'a:${TAG:?say which}'}}")
     with pytest.raises(WrongFile, match="TAG is missing a value: say which"):
