@@ -194,7 +194,7 @@ def test_a_rebalance_waits_while_a_host_is_silent(hosts: ClusterHosts) -> None:
 def test_the_grace_period_ends_on_a_leader_that_is_often_busy() -> None:
     """Every 2.5 s, a tick is half a second late."""
     liveness, now_ms = Liveness(0), 0
-    liveness.know(1, 0)
+    liveness.set_node_count(1, 0)
     for tick in range(1, 200):
         now_ms += 600 if tick % 20 == 0 else 100
         liveness.tick(now_ms * NS_PER_MS)

@@ -48,7 +48,7 @@ class Listener:
 
     def __init__(self) -> None:
         self.liveness = Liveness(0)
-        self.liveness.know(1, 0)
+        self.liveness.set_node_count(1, 0)
 
     def tick(self, first_ms: int, last_ms: int) -> None:
         for at_ms in range(first_ms, last_ms + 1, TICK_MS):
@@ -64,7 +64,7 @@ class Listener:
 def listened(last_heard_ms: int, now_ms: int, status: str = "ready") -> str:
     """What a leader says of a node that it last heard then, ticking all the time."""
     listener = Listener()
-    listener.liveness.heard(0, last_heard_ms * MS)
+    listener.liveness.record_answer(0, last_heard_ms * MS)
     listener.tick(0, now_ms)
     return listener.says(now_ms, status)
 

@@ -52,7 +52,7 @@ STORAGE: dict[str, Mutant] = {
         durability.test_each_new_folder_is_synced_into_the_one_above,
     ),
     "does not sync a backup": (
-        "replacing", "sync(descriptor)", "pass",
+        "replacing", "sync_file(descriptor)", "pass",
         durability.test_a_backup_and_its_folder_are_synced_before_it_is_reported,
     ),
     "does not sync the folder of a backup": (

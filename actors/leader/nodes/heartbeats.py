@@ -73,7 +73,7 @@ class Heartbeats(Controller):
         return heard_ns + after_ms * NS_PER_MS
 
     def begin_round(self) -> None:
-        self.liveness.know(self.leader.state.node_table().size, self.leader.context.now_ns())
+        self.liveness.set_node_count(self.leader.state.node_table().size, self.leader.context.now_ns())
 
     def on_report(self, report: Report) -> None:
         self._record_answer(report.node, self.leader.context.now_ns())
@@ -98,7 +98,7 @@ class Heartbeats(Controller):
     def _record_answer(self, node: str, at_ns: int) -> None:
         number = self.leader.state.node_table().number(node)
         if number is not None:
-            self.liveness.heard(number, at_ns)
+            self.liveness.record_answer(number, at_ns)
 
     def reaches_majority(self) -> bool:
         raft = self.leader.raft

@@ -34,7 +34,7 @@ class Liveness:
         self._since_ns = now_ns
         self._ticked_ns = now_ns
 
-    def know(self, nodes: int, now_ns: int) -> None:
+    def set_node_count(self, nodes: int, now_ns: int) -> None:
         """Set the number of nodes. A node that has just joined gets time to respond, and one that returns counts as
         new."""
         new = nodes - self._heard.size
@@ -42,13 +42,13 @@ class Liveness:
             self._heard = np.append(self._heard, np.full(new, NEVER, dtype=np.int64))
             self._known = np.append(self._known, np.full(new, now_ns, dtype=np.int64))
 
-    def heard(self, number: int, at_ns: int) -> None:
+    def record_answer(self, number: int, at_ns: int) -> None:
         if number < self._heard.size and at_ns > self._heard[number]:
             self._heard[number] = at_ns
 
     def tick(self, now_ns: int, passed: int = 1) -> None:
-        """Called after `passed` times TICK_MS. If that is late, this process was busy, and the silence of nodes does
-        not count."""
+        """Note a tick after `passed` times TICK_MS. If it is late, this process was busy, and the silence of nodes
+        does not count."""
         late_ns = now_ns - self._ticked_ns - passed * TICK_MS * NS_PER_MS
         self._ticked_ns = now_ns
         if late_ns > TICK_MS * NS_PER_MS:
@@ -72,16 +72,16 @@ class Liveness:
         """Return the time since which all of these nodes have answered."""
         return int(self._heard[nodes].min()) if self._heard.size == nodes.size and nodes.any() else NEVER
 
-    def silent(self, now_ns: int, for_ms: int) -> Mask:
-        """The nodes that have not answered for this long, without the time in which this process was busy."""
+    def silent_nodes(self, now_ns: int, for_ms: int) -> Mask:
+        """Select the nodes that have not answered for this long, without the time in which this process was busy."""
         return now_ns - np.maximum(self._heard, self._known) >= for_ms * NS_PER_MS
 
     def silence_ms(self, now_ns: int, number: int) -> int:
-        """For how long a node has been `silent`."""
+        """Return for how long a node has been silent."""
         return (now_ns - max(int(self._heard[number]), int(self._known[number]))) // NS_PER_MS
 
-    def lost(self, now_ns: int, numbers: Sequence[int], after_s: float) -> list[int]:
-        """Which of these nodes have been silent for this long."""
+    def lost_nodes(self, now_ns: int, numbers: Sequence[int], after_s: float) -> list[int]:
+        """Select the nodes that have been silent for this long."""
         since_ns = now_ns - int(after_s * 1_000) * NS_PER_MS
         return [
             number

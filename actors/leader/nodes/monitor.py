@@ -96,7 +96,7 @@ class NodeMonitor(Controller):
         table, has_grace = self.leader.state.node_table(), self.leader.state.with_grace_period()
         if not table.count(has_grace):
             return
-        is_quiet = self._liveness.silent(now_ns, self._liveness.down_after_ms) | ~table.ready
+        is_quiet = self._liveness.silent_nodes(now_ns, self._liveness.down_after_ms) | ~table.ready
         for node in table.among(has_grace & table.is_present & is_quiet):
             silence = self._silence_of(node, now_ns)
             if node.status == "ready" and silence.server_ms >= SILENT_AFTER_MS:

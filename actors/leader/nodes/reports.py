@@ -85,7 +85,7 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
 
 
 def _new_pins(pins: tuple[Pin, ...], state: ClusterState) -> tuple[Pin, ...]:
-    """Those that the log needs. One without an image only says that the image has volumes."""
+    """Select the pins that the log needs. A pin without an image only says that the image has volumes."""
     if state.rules < Rules.VOLUMES_ARE_RECORDED:
         return tuple([msgspec.structs.replace(pin, has_volumes=False) for pin in pins if pin.image or pin.lookup])
     return tuple([pin for pin in pins if pin.image or pin.lookup or _has_new_volumes(pin, state)])

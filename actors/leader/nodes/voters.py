@@ -36,7 +36,7 @@ class Voters(Controller):
         numbers = [
             number for voter in membership.voters if (number := table.number(name_of(voter))) is not None
         ]
-        silent = self._heartbeats.liveness.lost(leader.context.now_ns(), numbers, VOTER_LOST_S)
+        silent = self._heartbeats.liveness.lost_nodes(leader.context.now_ns(), numbers, VOTER_LOST_S)
         lost = [table.records[number].name for number in silent]
         workers = leader.worker_hosts
         basis = (nodes, membership, lost, workers, self._heartbeats.id_changes)

@@ -46,7 +46,7 @@ class ImagePreparation:
         return node in self._asked
 
     def ready_part(self, state: ClusterState, plan: Plan, now_ns: int) -> tuple[Plan, tuple[str, ...]]:
-        """(the plan without services that have to wait, nodes with new images to prepare)."""
+        """Return the plan without the services that have to wait, and the nodes with new images to prepare."""
         self._forget_expired(now_ns)
         if state.rules < Rules.IMAGES_ARE_LOOKED_UP or not state.node_table().has_real:
             return plan, ()
@@ -113,12 +113,12 @@ class ImagePreparation:
             )
 
     def take_failed(self) -> list[FailUpdate]:
-        """Updates that cannot continue, each once."""
+        """Return the updates that cannot continue, each once."""
         failed, self._failed = list(self._failed.values()), {}
         return failed
 
     def templates(self, state: ClusterState, node: str) -> tuple[Template, ...]:
-        """What the node should prepare for."""
+        """List the templates that a node should prepare for."""
         found = [state.template_to_start(service) for service, _ in self._asked.get(node, ())]
         asked = self._asked.get(node, {})
         return tuple([one for one in found if one is not None and (one.service, one.version) in asked])

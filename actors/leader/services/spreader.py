@@ -64,7 +64,7 @@ class Spreader(Controller):
         return tuple(self._moves)
 
     def in_progress(self, state: ClusterState) -> list[str]:
-        """The services whose additional replica is starting, or whose surplus one has not stopped yet."""
+        """List the services whose additional replica is starting, or whose surplus one has not stopped yet."""
         moved = [record for name in self._evening_out if name not in self._moves and (record := state.service(name))]
         return [*self._moves, *(one.name for one in moved if len(state.tasks_of_service(one.name)) > one.replicas)]
 

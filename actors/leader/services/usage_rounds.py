@@ -66,11 +66,11 @@ class UsageShown:
         self._here: frozenset[str] = frozenset()
 
     def reported(self, services: tuple[ServiceUsage, ...], now_ns: int) -> None:
-        """The latest answer of the agent."""
+        """Record the latest answer of the agent."""
         self._reported, self._at_ns = services, now_ns
 
     def assigned(self, assignments: Assignments) -> None:
-        """The new assignments of the node. The usage of services that are no longer here is removed."""
+        """Drop the usage of services that are no longer assigned to the node."""
         self._here = frozenset(run.service for run in assignments.runs)
 
     def at(self, now_ns: int) -> dict[str, float]:
@@ -219,7 +219,7 @@ class UsageRounds(Controller):
 
 
 def total_of(services: Sequence[ServiceUsage]) -> dict[str, float]:
-    """The combined usage by metric."""
+    """Add up the usage by metric."""
     totals: dict[str, float] = {}
     for used in services:
         for metric, total in used.totals:

@@ -181,7 +181,7 @@ class VolumeBackups(Controller):
         return now_ns - since_ns >= after_s * NS_PER_S and has_backup and has_waited
 
     def _due_job(self, one: BackedUp, record: BackupRecord | None, wall_ms: int) -> tuple[BackupJobKind, int] | None:
-        """What should be done with a volume now, and up to which time this handles its schedule."""
+        """Decide what to do with a volume now, and up to which time this handles its schedule."""
         if record is None:
             return "list", wall_ms
         if record.to != one.settings.to:
@@ -206,7 +206,7 @@ class VolumeBackups(Controller):
         return None
 
     def _next_scheduled_ms(self, one: BackedUp, after_ms: int) -> int | None:
-        """The first scheduled time after this one."""
+        """Find the first scheduled time after this one."""
         settings = one.settings
         key = settings.schedule, settings.time_zone, after_ms
         if settings.schedule and key not in self._next:
@@ -219,7 +219,7 @@ class VolumeBackups(Controller):
         return self._next.get(key)
 
     def _node_for(self, kind: BackupJobKind, volume: str) -> str:
-        """A node whose engine can do it now. Only the one with the data can back it up."""
+        """Find a node whose engine can run the job now. Only the engine with the data can back it up."""
         table = self.leader.state.node_table()
         with_data = table.using(*self.leader.state.volume_table().engines_with(volume)) & table.ready
         able = with_data if kind == "backup" or with_data.any() else table.ready & table.is_real

@@ -46,7 +46,7 @@ class VolumeMoves(Controller):
         self._drained_index = 0
         """The log entry since which volumes have been examined that have to leave draining nodes."""
         self._drained: Iterator[tuple[str, str] | None] | None = None
-        """Those that remain."""
+        """The volumes that remain to be examined."""
         self._drained_ns = 0
 
     def on_report(self, report: Report) -> None:
@@ -61,7 +61,7 @@ class VolumeMoves(Controller):
         return NOW if any(self.leader.state.volume_table().moving.under_way()) else None
 
     def status(self, move: VolumeMove, volume: str) -> VolumeJobStatus | None:
-        """How far the current round is. None if that is not known yet."""
+        """Return the progress of the current round. None if that is not known yet."""
         status = self._statuses.get((move.id, volume))
         return status if status is not None and status.round == move.round else None
 
@@ -141,7 +141,7 @@ class VolumeMoves(Controller):
 
     def _next_steps(self, state: ClusterState, move: VolumeMove, now_ns: int) -> Iterator[Command]:
         again = ContinueVolumeMove(id=move.id, phase=move.phase, round=move.round, begins_again=True)
-        away, silent = _unreachable(state, move), _silent_user(state, move)
+        away, silent = _unreachable_node(state, move), _silent_user(state, move)
         if away or silent:
             self._interrupted[move.id] = move.round
             since_ns = self._waiting_ns.setdefault(move.id, now_ns)
@@ -185,8 +185,8 @@ def _host_of(state: ClusterState, node: str, here: str, founder: str) -> str:
     return "" if record is None or record.host_id == here else record.host_id or founder
 
 
-def _unreachable(state: ClusterState, move: VolumeMove) -> str:
-    """A node that does not respond, and for which the move waits. Empty if there is none."""
+def _unreachable_node(state: ClusterState, move: VolumeMove) -> str:
+    """Find a silent node for which the move waits. Empty if there is none."""
     table = state.node_table()
     for engine in (move.source, move.target):
         if not table.is_reachable(engine):
@@ -195,7 +195,7 @@ def _unreachable(state: ClusterState, move: VolumeMove) -> str:
 
 
 def _silent_user(state: ClusterState, move: VolumeMove) -> str:
-    """A node that does not respond, and may still run a replica that has to stop. Another node has the same engine."""
+    """Find a silent node that may still run a replica that has to stop. Another node has the same engine."""
     if move.phase != "stopping":
         return ""
     return next(filter(None, map(state.volumes.silent_user, move.volumes)), "")

@@ -212,14 +212,14 @@ def test_a_single_replica_goes_where_the_first_of_many_would() -> None:
 def test_silent_nodes_are_reported_by_number_and_new_nodes_get_time_to_report() -> None:
     ms, liveness = NS_PER_MS, Liveness(0)
     yes = [True] * 3
-    liveness.know(2, 0)
-    liveness.heard(0, 500 * ms)
-    liveness.know(3, 500 * ms)
-    liveness.heard(7, 500 * ms)  # nobody has that number yet
+    liveness.set_node_count(2, 0)
+    liveness.record_answer(0, 500 * ms)
+    liveness.set_node_count(3, 500 * ms)
+    liveness.record_answer(7, 500 * ms)  # nobody has that number yet
     assert liveness.changed_nodes(DOWN_AFTER_MS * ms, np.array(yes), np.array(yes)) == ([1], [])
     assert liveness.changed_nodes(510 * ms, np.array(yes), np.array([False, False, False])) == ([], [0])
-    assert liveness.lost(40_000 * ms, [0, 1, 2, 9], 30) == [0, 1, 2]
-    assert liveness.lost(30_400 * ms, [0, 1, 2], 30) == [1]
+    assert liveness.lost_nodes(40_000 * ms, [0, 1, 2, 9], 30) == [0, 1, 2]
+    assert liveness.lost_nodes(30_400 * ms, [0, 1, 2], 30) == [1]
 
 
 def test_a_node_is_told_until_it_confirms_and_not_twice_in_a_moment() -> None:
