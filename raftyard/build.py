@@ -32,7 +32,7 @@ def digest_code(files: Iterable[tuple[str, bytes]]) -> str:
 
 def read_program_files() -> Iterator[tuple[str, bytes]]:
     """Read the files of all packages, sorted by the paths that they have once they are installed."""
-    sources = {}
+    sources: dict[str, str] = {}
     for package in _PACKAGES:
         spec = find_spec(package)
         assert spec is not None and spec.submodule_search_locations

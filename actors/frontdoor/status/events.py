@@ -58,8 +58,8 @@ class Events(Part):
                 listener(event)
             context.emit(event.kind, cluster=self._door.id, node=message.node, term=message.term, **event.data)
         if self.on_applied_here and self._directory.is_here(message.node):
-            for listener in self.on_applied_here:
-                listener(happening)
+            for notify in self.on_applied_here:
+                notify(happening)
         if self._is_saved and home.is_durable:
             self._is_saved = False
             self._questions.later(SAVE_AFTER_S, self._save_position)
