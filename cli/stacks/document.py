@@ -43,5 +43,5 @@ def compose_document(
     check_unset_variables(client, sources, name, loaded, choice)
     prepare_images(client, sources, loaded.document, name, build=build)
     for note in publish_directly(client, name, loaded.document, is_up=access.is_up):
-        click.echo(f"raftyard: {sources.label}: {note}", err=True)
+        access.tell(f"{sources.label}: {note}")
     return loaded.document, imports

@@ -28,10 +28,6 @@ for device in null zero full random urandom net/tun; do
 done
 mkdir "$root/dev/shm"
 ln -s /proc/self/fd "$root/dev/fd"
-if [ -n "$2" ]; then
-    touch "$root/run/docker.sock"
-    mount --bind "$2" "$root/run/docker.sock"
-fi
 ip link set lo up
 cd "$root"
 mkdir -p mnt

@@ -21,13 +21,12 @@ ENVIRONMENT = {"HOME": "/srv", "LANG": "C.UTF-8", "PATH": "/usr/local/bin:/usr/s
 
 
 class Machine:
-    """`layers` has to be on a file system of its own. `docker`: the socket of an engine."""
+    """`layers` has to be on a file system of its own."""
 
-    def __init__(self, layers: Path, docker: str = "") -> None:
+    def __init__(self, layers: Path) -> None:
         self.files = layers / "upper"
         """Where its files can be prepared before it starts."""
         self._layers = layers
-        self._docker = docker
         self._cgroup = CGROUPS / f"raftyard-machine-{os.getpid()}-{next(NUMBERS)}"
         self._process: subprocess.Popen[bytes] | None = None
         self.pid = 0
@@ -40,7 +39,7 @@ class Machine:
         enter = f"echo $$ >{self._cgroup}/cgroup.procs && exec setpriv --pdeathsig KILL unshare"
         command = f'{enter} {" ".join(NAMESPACES)} --fork --kill-child "$@"'
         self._process = subprocess.Popen(
-            ["sh", "-c", command, "sh", str(BOOT), str(self._layers), self._docker]
+            ["sh", "-c", command, "sh", str(BOOT), str(self._layers)]
         )
         children = Path(f"/proc/{self._process.pid}/task/{self._process.pid}/children")
         self.pid = int(until(lambda: children.read_text().split(), PATIENCE_S)[0])
@@ -93,11 +92,11 @@ class Machine:
 
 
 @contextmanager
-def fresh_machine(folder: Path, docker: str = "") -> Iterator[Machine]:
+def fresh_machine(folder: Path) -> Iterator[Machine]:
     """Not started yet. Its files are kept in memory."""
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", folder], check=True)
     try:
-        machine = Machine(folder, docker)
+        machine = Machine(folder)
         try:
             yield machine
         finally:

@@ -1,22 +1,21 @@
-"""On a bare system, given the wheel, the commands of the README lead to a server that survives a restart. With a third
-one, another machine joins it."""
+"""On a bare system, the commands of the README lead to a server that survives a restart. With one more
+command, another machine joins it."""
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
+import subprocess
 from collections.abc import Iterator
+from importlib.metadata import distribution
 from pathlib import Path
 
 import pytest
 from engine_case import until
 from fresh_machine import Machine, fresh_machine
 from network_hosts import skip_without_namespaces
-from wheelhouse import pack_requirements
+from wheelhouse import pack, pack_requirements
 from yard_process import ROOT
-
-from raftyard.cli.install.wheel import pack_wheel
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(600)]
 PATIENCE_S = 60.0
@@ -24,32 +23,63 @@ LOOPBACK = ("127.0.0.1", "[::1]")
 SERVES = "'exec python3 -m http.server $PORT'"
 ENDS = "'trap exit TERM; sleep 1000 & wait'"
 """At once, which process 1 of a container otherwise does not."""
+MACHINE = {
+    "etc/docker/daemon.json": '{"storage-driver": "vfs"}',  # The machine's files are in an overlay already.
+    "etc/pip.conf": "[global]\nno-index = true\nfind-links = /srv\n",
+    "etc/resolv.conf": "nameserver 127.0.0.1\n",
+}
+BUILT = {
+    "compose.override.yaml": "services: {app: {build: app, env_file: app.env, init: true, "
+    "deploy: {update_config: {order: start-first, monitor: 1s}}}}",
+    "app/Dockerfile": "FROM busybox:1\nRUN --mount=type=cache,target=/cache mkdir /site\n"
+    "CMD echo $RELEASE >/site/index.html && exec httpd -f -h /site\n",
+    "app.env": "RELEASE=one",
+}
+"""Adds a service to the README's project that needs Docker Compose and BuildKit."""
+
+
+def readme_blocks() -> tuple[str, list[str]]:
+    """Return the Compose file and the commands of the README's section about servers."""
+    section = (ROOT / "README.md").read_text().partition("## Put a site on a server")[2]
+    compose, commands = re.findall(r"^```\w*\n(.*?)^```", section, re.MULTILINE | re.DOTALL)[:2]
+    return compose, commands.splitlines()
+
+
+def type_in_clone(machine: Machine, command: str) -> str:
+    """Run a command as root, for whom sudo changes nothing, and return its output."""
+    return machine.shell(f'sudo() {{ "$@"; }}; cd /srv/raftyard && {command}')
 
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
-    """After the commands of the README, the first of which gets a wheel here. pip finds others beside it."""
+    """Debian with its own Docker and a clone, after the README's commands up to the deployment."""
     skip_without_namespaces()
-    readme = (ROOT / "README.md").read_text()
-    found = re.search(
-        r"^(python3 -m venv .*pip install )-e \.\nsudo (.*raftyard install)$", readme, re.MULTILINE
-    )
-    assert found is not None
-    docker = os.environ["RAFTYARD_TEST_DOCKER"].removeprefix("unix://")
-    with fresh_machine(tmp_path_factory.mktemp("server"), docker) as machine:
-        for folder in ("etc", "srv"):
-            (machine.files / folder).mkdir()
-        (machine.files / "etc/pip.conf").write_text("[global]\nno-index = true\nfind-links = /srv\n")
-        pack_requirements("raftyard", ("hosts", "notify"), machine.files / "srv")
-        wheel = pack_wheel(machine.files / "srv")
+    compose, (get_command, install, _) = readme_blocks()
+    with fresh_machine(tmp_path_factory.mktemp("server")) as machine:
+        clone = machine.files / "srv/raftyard"
+        write_files(machine.files, MACHINE | {"srv/raftyard/compose.yaml": compose})
+        for folder in ("actors", "api", "cli", "raftyard"):
+            shutil.copytree(ROOT / folder, clone / folder)
+        for file in ("LICENSE", "README.md", "pyproject.toml", "setup.cfg"):
+            shutil.copy(ROOT / file, clone)
+        pack_requirements("raftyard", ("compose", "hosts", "notify"), machine.files / "srv")
+        pack(distribution("setuptools"), machine.files / "srv")
         machine.start()
-        # This environment is used once.
-        machine.shell(f"export PIP_NO_COMPILE=1; cd /srv && {found[1]} /srv/{wheel.name}")
-        printed = machine.shell(f"cd /srv && {found[2]}")
+        machine.shell("rm -rf /usr/local/bin/docker /var/lib/docker && systemctl enable --now docker")
+        docker = f"unix://{machine.path('/run/docker.sock')}"
+        subprocess.run([ROOT / ".ci/engines", "import", docker, "busybox", "redis", "whoami"], check=True)
+        type_in_clone(machine, f"export PIP_NO_COMPILE=1; {get_command}")  # This environment is used once.
+        printed = type_in_clone(machine, install)
         assert "Raftyard runs at http://localhost:8000" in printed
         assert re.search(r"^found: Docker [\d.]+, HAProxy [\d.]+, certbot", printed) and "TCP 80, 443" in printed
-        machine.shell("rm -r /srv/.venv")
+        type_in_clone(machine, "rm -r .venv actors api cli raftyard")
         yield machine
+
+
+def write_files(folder: Path, texts: dict[str, str]) -> None:
+    for name, text in texts.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
 
 
 def is_well(machine: Machine) -> bool:
@@ -65,6 +95,21 @@ def answers(machine: Machine) -> bool:
     """Whether the site does, at its port and at its domain, over IPv4 and IPv6."""
     places = ["localhost:81", *(f"--resolve site.localhost:443:{at} https://site.localhost" for at in LOOPBACK)]
     return all(machine.run(f"curl --fail --silent --insecure {place}").returncode == 0 for place in places)
+
+
+def test_the_readme_leads_to_a_site_and_to_addresses_that_survive_updates(server: Machine) -> None:
+    up = readme_blocks()[1][-1]
+    assert "https://shop.example.com" in type_in_clone(server, up)
+    server.shell("curl --fail --insecure --resolve shop.example.com:443:127.0.0.1 https://shop.example.com")
+
+    write_files(server.path("/srv/raftyard"), BUILT)
+    type_in_clone(server, up)
+    # Like nginx, this client resolves the name only once.
+    address = server.shell("raftyard exec raftyard_web -- nslookup -type=a app").split()[-1]
+    type_in_clone(server, f"echo RELEASE=two >app.env && {up}")
+    assert server.shell(f"raftyard exec raftyard_web -- wget -q -T 10 -O- {address}") == "two\n"
+    assert ":7999" not in server.shell("ss -lntu")
+    server.shell("raftyard stack remove raftyard")
 
 
 def test_an_installed_server_and_its_services_survive_a_restart(server: Machine) -> None:
@@ -134,13 +179,13 @@ def test_another_machine_joins_and_is_upgraded_over_ssh(server: Machine, other: 
 
     # Another version, although its number is the same.
     old = program_of(server)
-    server.shell(
-        "echo '# newer' | tee -a /opt/raftyard/current/lib/python3*/site-packages/raftyard/__init__.py"
-    )
+    for machine in (server, other):
+        machine.shell(f"echo '# newer' | tee -a {old}/lib/python3*/site-packages/raftyard/__init__.py")
     new = program_of(server)
-    other.shell(f"cp -a {old} {new} && sed -i s#{old}#{new}# {new}/bin/raftyard")
+    for machine in (server, other):
+        machine.shell(f"cp -a {old} {new} && sed -i s#{old}#{new}# {new}/bin/raftyard")
     replicas = other.shell("pgrep --full --exact 'sleep 1234'")
-    assert "10.0.0.2: upgraded" in server.shell("SUDO_USER=me raftyard upgrade --user root")
+    assert "10.0.0.2: upgraded" in server.shell(f"SUDO_USER=me {new}/bin/raftyard upgrade --user root")
     assert other.shell("readlink --canonicalize /opt/raftyard/current").strip() == str(new)
     assert other.shell("pgrep --full --exact 'sleep 1234'") == replicas
     assert "pause" not in server.shell("raftyard node list")
