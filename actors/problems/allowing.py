@@ -20,7 +20,7 @@ from ..state.specs.directories import is_data
 PRIVILEGED = "ALLOW_PRIVILEGED=1"
 MOUNTS = "ALLOW_MOUNTS"
 _ADVICE = "Restart the server with "
-_FOR_STACK = "To allow this for the stack, run this on its host: sudo "
+_FOR_STACK = "To allow this for the stack, run `sudo "
 _DATA = (
     " With several hosts, do so on the one that has the files: replicas stay with the directories that they write to."
 )
@@ -47,7 +47,7 @@ def advice(needed: Allowance, command: str = "") -> str:
     """What to do, in a sentence that does not end with the setting, so that it can be copied. `command` grants the
     same to a single stack."""
     if command:
-        return f"{_FOR_STACK}{command}\n{_ADVICE}{needed.setting} to allow it for all stacks instead."
+        return f"{_FOR_STACK}{command}` on its host. {_ADVICE}{needed.setting} to allow it for all stacks instead."
     has_data = any(is_data(Mount(type="bind", source=path, target=path)) for path in needed.mounts)
     return f"{_ADVICE}{needed.setting} to allow this.{_DATA if has_data and not needed.privileged else ''}"
 
@@ -81,7 +81,7 @@ def with_joint_setting(problems: Iterable[ProblemView]) -> list[ProblemView]:
         needed |= one or Allowance()
 
     def joint_reason(problem: ProblemView) -> Any:
-        return {"reason": advice(needed, problem["reason"].partition(_FOR_STACK)[2].partition("\n")[0])}
+        return {"reason": advice(needed, problem["reason"].partition(_FOR_STACK)[2].partition("`")[0])}
 
     return [one | joint_reason(one) if refused.get(id(one)) else one for one in problems]
 

@@ -19,6 +19,7 @@ import msgspec
 from raftyard.actors.runtimes.shell_scripts import read_script
 from raftyard.api.client import Client
 
+from ..compose.path_decisions import TIED_TO
 from ..errors import Failed
 from .replica_names import started_replica
 from .tar_streams import exit_code_of, sending_archive
@@ -141,6 +142,9 @@ def _importer_spec(
     for _ in specs:
         users = [spec for spec in specs if not spec.is_global and together.keys() & _mounts(spec, stack).keys()]
         together |= {name: mount for spec in users for name, mount in _mounts(spec, stack).items()}
+    if any(TIED_TO in spec.labels for spec in users):
+        # It lacks the stack's permissions, and the constraint selects the host of these directories anyway.
+        existing = {name for name in existing if not name.startswith("/")}
     others = [
         msgspec.structs.replace(
             mount, source=name if mount.type == "volume" else mount.source, target=f"/others/{i}", shared=True

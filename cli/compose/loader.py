@@ -20,10 +20,11 @@ from raftyard.actors.parsing.compose.text import note_inactive
 from .binds import binds_in, relative_sources
 from .docker_compose import find_compose, installation_advice
 from .file import NotYaml, WrongFile, parse_yaml, read_yaml
+from .included_variables import included_variable_files
 from .lines import located
 from .plain import read_plain, variables_of
 from .seccomp import add_profiles
-from .secrets import add_contents, variables_in
+from .secrets import add_contents, add_included_contents, variables_in
 from .sources import (
     NO_FILE,
     Sources,
@@ -97,7 +98,12 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     if not document["services"]:
         raise WrongFile(f"{sources.label}: {NOT_ENABLED}")
     note_inactive(document, _services_of_all_profiles(command, sources, stack))
-    add_contents(document, _values(command, sources, stack, variables_in(document)))
+    values = _values(command, sources, stack, variables_in(document))
+    if missing := tuple([name for name, value in values.items() if value is None]):
+        for env_files, defined in included_variable_files(sources):
+            included = _values(command, msgspec.structs.replace(sources, env_files=env_files), stack, missing)
+            add_included_contents(document, defined, included)
+    add_contents(document, values)
     add_profiles(document, project_folder(sources))
     written = _with_written_paths(command, sources, stack) if binds_in(document) else None
     relative = relative_sources(document, written, project_folder(sources))

@@ -96,7 +96,7 @@ class Decision(NamedTuple):
     content: LocalContent = LocalContent("missing")
     source: str = ""
     can_be_sent: bool = False
-    """Whether `--send` would help."""
+    """Whether it only counts as settings with `--send`, now or in an earlier deployment."""
 
 
 def decide_in_place(
@@ -161,8 +161,8 @@ def decide(
     if content.kind == "special":
         return Decision("bind", source=path.source)
     are_settings = content.files and not any(file.is_data for file in content.files)
-    if are_settings and not mounted and _was_sent(path, deployed, others):
-        return _as_configs(path, content)
+    if are_settings and not mounted and not options.import_data and _was_sent(path, deployed, others):
+        return _as_configs(path, content)._replace(can_be_sent=path.is_writable)
     if has_volume and content.kind != "file" and not mounted:
         unused = ", so the files in the directory are not used" if content.kind == "directory" else ""
         return Decision("volume", f"is the volume {stack}_{path.volume}{unused}", LocalContent(content.kind))

@@ -177,11 +177,13 @@ def _remedies(decisions: Mapping[RelativePath, Decision], options: PathOptions) 
         yield f"to use the paths in place, as Compose does, run this on the server: sudo {options.in_place_command}"
         setting = f"ALLOW_MOUNTS={shlex.quote(str(options.folder))}"
         yield f"  (a server on this machine with the setting {setting} does that for every deployment)"
-    if settings := [f"--send {shlex.quote(path.shown)}" for path, one in decisions.items() if one.can_be_sent]:
-        command = " ".join((options.command, *settings))
+    send = {path: f" --send {shlex.quote(path.shown)}" for path, decision in decisions.items() if decision.can_be_sent}
+    if new := [option for path, option in send.items() if decisions[path].kind != "configs"]:
+        command = options.command + "".join(new)
         yield f"to send settings with every deployment (what replicas write there is lost), run: {command}"
     if not options.import_data and any(decision.kind == "import" for decision in decisions.values()):
-        yield f"to copy data to the cluster once, stop what writes to it, and run: {options.command} --import-data"
+        command = options.command + "".join(option for option in send.values() if option not in new)
+        yield f"to copy data to the cluster once, stop what writes to it, and run: {command} --import-data"
 
 
 def _owner_of_volume(document: dict[str, Any], path: RelativePath, deployed: Deployed, folder: Path) -> Any:

@@ -52,6 +52,17 @@ def add_contents(document: dict[str, Any], variables: Mapping[str, str | None]) 
                 defined[name] = {**reported, **definition_of(value.encode())}
 
 
+def add_included_contents(
+    document: dict[str, Any], defined: list[tuple[str, str]], variables: Mapping[str, str | None]
+) -> None:
+    """Add the `content` of the secrets and configs that an included file has `defined` with its own variables."""
+    for kind, name in defined:
+        definition = (document.get(kind) or {}).get(name) or {}
+        if (value := variables.get(definition.get("environment", ""))) is not None:
+            del definition["environment"]
+            definition["content"] = value
+
+
 def _entries(service: dict[str, Any], kind: str) -> list[dict[str, Any]]:
     """The references of a service to secrets or configs, in the long form."""
     if not isinstance(service.get(kind), list):

@@ -122,6 +122,11 @@ def _settle_on_host(
     """Grant what the stack needs on this machine, and return the nodes of the services that have to stay here."""
     from .needs import echo_needs, find_needs, is_in_project, missing_needs
 
+    specs = {
+        name: spec
+        for name, spec in specs.items()
+        if spec.is_global or spec.standbys or name not in paths.elsewhere
+    }
     needs = find_needs(host, stack, specs, relative)
     missing = missing_needs(host, stack, needs)
     if questions := [need for need in missing if not is_in_project(need, paths.folder, host)]:
@@ -131,9 +136,7 @@ def _settle_on_host(
         host.grant_permissions([need.permission for need in missing])
     permitted = {name for need in needs for name in need.services}
     tied = [
-        name
-        for name, spec in specs.items()
-        if name not in paths.elsewhere and _must_stay(spec, relative, needs_permission=name in permitted)
+        name for name, spec in specs.items() if _must_stay(spec, relative, needs_permission=name in permitted)
     ]
     if tied:
         text = (

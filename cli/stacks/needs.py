@@ -11,7 +11,11 @@ import click
 from msgspec.structs import replace
 
 from raftyard.actors.parsing.printable import printable
-from raftyard.actors.runtimes.containers.access_policy import engine_sockets, is_mount_allowed
+from raftyard.actors.runtimes.containers.access_policy import (
+    engine_sockets,
+    explain_new_link,
+    is_mount_allowed,
+)
 from raftyard.actors.runtimes.containers.privileges import privileges_of
 from raftyard.actors.runtimes.permissions import Permission
 from raftyard.actors.state.specs.containers import Mount
@@ -88,12 +92,7 @@ def missing_needs(host: ServerHost, stack: str, needs: Sequence[Need]) -> list[N
             or (not permission.read_only and Path(permission.name) in Path(wanted.name).parents)
         ]
         if around and not any(Path(wanted.path).is_relative_to(permission.path) for permission in around):
-            raise Failed(
-                printable(
-                    f"{wanted.name} now leads to {wanted.path} through a link, which stack {stack} may not use; "
-                )
-                + printable(f"remove the link, or mount {wanted.path} itself in the Compose file")
-            )
+            raise Failed(printable(explain_new_link(wanted, wanted.name, wanted.path)))
     return missing
 
 

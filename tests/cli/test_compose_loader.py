@@ -591,3 +591,19 @@ def test_a_seccomp_profile_that_cannot_be_used_is_named(tmp_path, content, probl
     file = write(tmp_path, "services: {web: {image: a, security_opt: ['seccomp=profile.json']}}")
     with pytest.raises(WrongFile, match=rf"services\.web\.security_opt: .*profile\.json {problem}"):
         load(Sources(files=(file,)), "shop")
+
+
+@pytest.mark.slow
+def test_the_secrets_of_each_included_file_get_its_own_variables(tmp_path: Path) -> None:
+    for name in "ab":
+        (tmp_path / name).mkdir()
+        (tmp_path / name / ".env").write_text(f"KEY=of {name}")
+        (tmp_path / name / "c.yaml").write_text(
+            f"services: {{{name}: {{image: x, secrets: [{name}]}}}}\nsecrets: {{{name}: {{environment: KEY}}}}"
+        )
+    (tmp_path / "b.env").write_text("KEY=named")
+    (tmp_path / "compose.yaml").write_text("include: [a/c.yaml, {path: b/c.yaml, env_file: b.env}]")
+
+    secrets = load(Sources(files=(str(tmp_path / "compose.yaml"),)), "shop").document["secrets"]
+
+    assert [secrets[name]["content"] for name in "ab"] == ["of a", "named"]

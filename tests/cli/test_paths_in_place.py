@@ -127,6 +127,11 @@ def test_a_link_out_of_the_project_is_asked_for_and_a_later_one_is_refused(proje
     Path("data/public").unlink()
     project.run(UP)
 
+    Path("data/public").symlink_to(tmp_path / "intended")
+    revoke, up = re.findall("`sudo raftyard (.*?)`", project.run(UP, 1).stderr)
+    project.run(revoke)
+    assert f"(a link to {tmp_path}/intended)" in project.run(f"{up} --no-wait", 0, "y\n").stderr
+
 
 def test_a_stack_keeps_the_volumes_that_it_has_for_its_paths(project: Project) -> None:
     project.write(db=["./data:/data"])
@@ -176,6 +181,8 @@ def test_settings_are_sent_with_every_deployment_after_the_advised_command(proje
     project.run(UP)
 
     assert [file["content"] for file in project.spec("app")["configs"]] == ["second"]
+    project.write({"data/app.db": "rows"}, app=["./my settings:/etc/app", "./data:/data"])
+    assert advised(project.run(UP, 2), "to copy data").endswith("--send './my settings' --import-data")
 
 
 def test_the_advised_command_deploys_in_place_whatever_cannot_be_sent(project: Project) -> None:
@@ -209,3 +216,9 @@ def test_a_plan_has_the_notes_of_its_deployment(project: Project, tmp_path: Path
     assert "shop_app cannot start" in planned.stderr
     assert planned.stderr == deployed.stderr
     assert planned.stdout.splitlines()[-1] == deployed.stdout.splitlines()[-1]
+
+
+def test_a_project_that_publishes_the_port_of_the_api_gets_advice(project: Project) -> None:
+    project.write(web={"ports": [{"published": project.client.url.rpartition(":")[2], "target": 80}]})
+
+    assert "restart the server with PORT=" in project.run(UP).stderr

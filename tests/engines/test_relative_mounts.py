@@ -59,7 +59,7 @@ def test_the_command_in_the_refusal_lets_a_deployed_stack_start(raftyard: Raftya
     (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"app": service}}))
     refused = raftyard("stack", "deploy", "granted", "--wait")
     assert refused.returncode == 1
-    command = (refused.stdout + refused.stderr).partition("sudo raftyard ")[2].partition("\n")[0]
+    command = (refused.stdout + refused.stderr).partition("sudo raftyard ")[2].partition("`")[0]
 
     assert "granted_app is starting" in printed(raftyard.environment, *shlex.split(command), "--yes")
 

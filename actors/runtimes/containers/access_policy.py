@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
+from ...errors import command_line
 from ...problems.allowing import Allowance, advice
 from ...state.specs.containers import TIME, Mount
 from ...state.specs.service import ServiceSpec
@@ -70,7 +71,7 @@ def refusal_of(
     spec: ServiceSpec, policy: Policy, socket: str, actual: Mapping[str, str], granted: Sequence[Permission] = ()
 ) -> Refusal | None:
     """Everything in the spec that the policy refuses. None if that is nothing. `actual` contains the resolved paths of
-    bind mounts."""
+    bind mounts. Raises EngineRefused if a granted path leads elsewhere now."""
     if policy.privileged:
         return None
     names = {permission.name for permission in granted if permission.kind == "privilege"}
@@ -88,18 +89,29 @@ def refusal_of(
     }
     if not privileges and not refused:
         return None
-
-    def describe_path(source: str, path: str) -> str:
-        if any(permission.granted_path(source) not in ("", path) for permission in granted):
-            return f"{source} (which now leads to {path})"
-        return f"{source} (which controls the container engine)" if path in sockets else source
-
+    for source, path in refused.items():
+        for permission in granted:
+            if permission.granted_path(source) not in ("", path):
+                # The usual advice would allow whatever the link's author has chosen.
+                raise EngineRefused(explain_new_link(permission, source, path))
     # A directory that contains the socket does not look like it, so allowing the directory is not enough.
     gives_all = any(_hides_socket(path, sockets) for path in refused.values())
     return Refusal(
-        mounts=tuple([describe_path(source, path) for source, path in refused.items()]),
+        mounts=tuple(
+            f"{source} (which controls the container engine)" if path in sockets else source
+            for source, path in refused.items()
+        ),
         others=tuple(privileges[:MOST_NAMED]),
         needed=Allowance(mounts=(*policy.mounts, *refused), privileged=bool(privileges) or gives_all),
+    )
+
+
+def explain_new_link(permission: Permission, source: str, path: str) -> str:
+    """Say that a source of the permission's stack leads to another path than was granted, and what to do."""
+    revoke = command_line("permission", "revoke", permission.stack, cluster=permission.cluster.partition(":")[0])
+    return (
+        f"{source} now leads to {path}, which the stack may not use: remove the link, or, if you intended it, run "
+        f"`sudo {revoke}` and then `sudo raftyard up`"
     )
 
 

@@ -131,7 +131,7 @@ class StackResources:
                 # Another replica has just created it, which Podman may notice too late.
                 made = self._make_volume(wanted, mount, name)
             if mount.owner is not None and name in new:
-                self.preparation.set_owner(name, mount)
+                self.preparation.set_owner(name, mount.owner)
             self._is_foreign("volume", name, made)
             if not mount.exact_name:
                 _check_cluster("volume", name, wanted, made)

@@ -60,7 +60,7 @@ def test_a_granted_link_may_only_move_to_the_next_version(tmp_path: Path) -> Non
     for target, is_refused in (("cert10.pem", False), ("key9.pem", True), ("other/cert9.pem", True)):
         link.unlink()
         link.symlink_to(target)
-        assert ("which now leads to" in refusal(tmp_path, volumes=bind(link))) == is_refused
+        assert ("now leads to" in refusal(tmp_path, volumes=bind(link))) == is_refused
 
 
 def test_a_placeholder_stands_for_one_name(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Writes to volumes before a container has them, through helper containers that are never started."""
+"""Writes to volumes before a container has them, through helper containers."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ....state.specs.containers import Mount
+from ....state.specs.containers import VolumeOwner
 from ....state.specs.service import ServiceSpec
+from ...interface import EngineRefused
 from ..client.api import EngineApi
 from ..helper_containers import HelperContainers, machine_program
 from ..request_body import files_inside_mounts, tar_of_files
@@ -27,16 +28,19 @@ class VolumePreparation:
         self._api = api
         self._helpers = HelperContainers(api, _LABEL, home)
 
-    def set_owner(self, volume: str, mount: Mount) -> None:
-        """Give a new volume the owner and the mode in its mount."""
-        assert mount.owner is not None
+    def set_owner(self, volume: str, owner: VolumeOwner) -> None:
+        """Give a new volume its owner and mode."""
+        if self._api.is_podman and not self._api.is_remote:
+            # Podman ignores such an archive, and gives a volume to the first container that starts with it.
+            command = ["install", "-d", f"-o{owner.uid}", f"-g{owner.gid}", f"-m{owner.mode:o}", "/data"]
+            capabilities = ("CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID")
+            body = machine_program(command, binds=[f"{volume}:/data"], capabilities=capabilities, network="none")
+            code, output = self._helpers.run(body)
+            if code:
+                raise EngineRefused(f"the volume {volume} cannot get its owner: {output.strip()}")
+            return
         entry, buffer = tarfile.TarInfo("data"), io.BytesIO()
-        entry.type, entry.uid, entry.gid, entry.mode = (
-            tarfile.DIRTYPE,
-            mount.owner.uid,
-            mount.owner.gid,
-            mount.owner.mode,
-        )
+        entry.type, entry.uid, entry.gid, entry.mode = tarfile.DIRTYPE, owner.uid, owner.gid, owner.mode
         with tarfile.open(fileobj=buffer, mode="w") as archive:
             archive.addfile(entry)
         with (

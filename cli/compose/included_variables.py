@@ -1,0 +1,38 @@
+"""Finds the variable files of included Compose files, which `docker compose config` does not apply to secrets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from .binds import listed
+from .file import WrongFile, read_yaml
+from .sources import Sources, compose_files, project_folder
+
+
+def included_variable_files(sources: Sources) -> Iterator[tuple[tuple[str, ...], list[tuple[str, str]]]]:
+    """Yield the variable files of each direct `include`, with the kind and name of its secrets and configs."""
+    folder = project_folder(sources)
+    for entry in [entry for file in compose_files(sources) for entry in listed(_read_mapping(file), "include")]:
+        include = entry if isinstance(entry, dict) else {"path": entry}
+        files = _resolve_paths(folder, include.get("path"))
+        directories = _resolve_paths(folder, include.get("project_directory")) or [file.parent for file in files[:1]]
+        variables = _resolve_paths(folder, include.get("env_file")) or [path / ".env" for path in directories]
+        documents = [_read_mapping(file) for file in files]
+        defined = [(kind, name) for top in documents for kind in ("secrets", "configs") for name in top.get(kind) or ()]
+        if existing := tuple([str(file) for file in variables if file.is_file()]):
+            yield existing, defined
+
+
+def _resolve_paths(folder: Path, given: Any) -> list[Path]:
+    return [folder / str(path) for path in (given if isinstance(given, list) else [given]) if path]
+
+
+def _read_mapping(file: Path) -> dict[str, Any]:
+    """Compose also includes what is not a local file. Its variables are then reported as not set."""
+    with suppress(WrongFile):
+        if isinstance(document := read_yaml(file), dict):
+            return document
+    return {}

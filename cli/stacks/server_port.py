@@ -1,0 +1,57 @@
+"""Makes room for a project that publishes the port of Raftyard's own API, as many do with 8000."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from raftyard.api.client import Client
+
+from ..client.installed_server import settings_of_installed_server
+from ..compose.binds import listed
+from ..errors import Failed
+from ..installed_paths import DATA
+from .host_access import AccessOptions
+from .server_host import describe_host
+
+_OTHER_PORTS = range(8100, 9000, 100)
+
+
+def free_server_port(client: Client, document: Mapping[str, Any], options: AccessOptions) -> None:
+    """Tell the user how to move the API, if the project needs its port. Raises Failed."""
+    url = urlsplit(client.url)
+    publishers = dict(_published_ports(document, url.hostname or ""))
+    if url.port not in publishers or not (host := describe_host(client)).folder:
+        return
+    other = _find_free_port(publishers)
+    conflict = f"{publishers[url.port]} publishes port {url.port}, which Raftyard's API and dashboard use"
+    if not Path(host.folder).is_relative_to(DATA):
+        options.tell(f"{conflict}; restart the server with PORT={other}, and set that for its clients, too")
+        return
+    settings = settings_of_installed_server() if host.is_here else {}
+    # These follow PORT by default, but nodes and other hosts have to keep theirs.
+    kept = {"NODE_PORT": url.port + 1, "PEER_PORT": url.port - 1}
+    words = [f"--set=PORT={other}", *[f"--set={name}={port}" for name, port in kept.items() if name not in settings]]
+    options.tell(f"{conflict}; to move them, run this on each host: sudo raftyard install {' '.join(words)}")
+
+
+def _published_ports(document: Mapping[str, Any], address: str) -> Iterator[tuple[int, str]]:
+    """Yield the TCP ports that are published at this address, each with its service."""
+    addresses = (None, "", "0.0.0.0", "127.0.0.1" if address == "localhost" else address)
+    for name, service in document["services"].items():
+        for port in listed(service, "ports"):
+            if isinstance(port, dict) and port.get("protocol") != "udp" and port.get("host_ip") in addresses:
+                with suppress(ValueError):
+                    yield int(str(port.get("published"))), name
+
+
+def _find_free_port(taken: Collection[int]) -> int:
+    for port in [port for port in _OTHER_PORTS if port not in taken]:
+        with suppress(OSError), socket.socket() as probe:
+            probe.bind(("", port))
+            return port
+    raise Failed("the project publishes the port of Raftyard's API; publish another one, or change the setting PORT")
