@@ -19,10 +19,11 @@ from ..compose.sources import Sources
 from ..output.deployment_notes import finish
 from ..output.printing import echo_json
 from ..stacks.dangers import echo_dangers
+from ..stacks.deployment_options import with_send
 from ..stacks.document import compose_document
 from ..stacks.file_messages import echo_warnings, naming
 from ..stacks.host_access import AccessOptions
-from ..stacks.options import with_project, with_send, with_sources
+from ..stacks.options import with_project, with_sources
 from ..stacks.server_host import describe_host
 from .nodes import with_pace
 from .service_options import ServiceChange, version_option, with_change

@@ -15,7 +15,8 @@ from ..output.printing import Answer, Rows
 from ..output.rollout import with_wait
 from ..output.tables import SERVICES, STACKS, TASKS
 from ..stacks.deployment import Deployment, deploy_stack
-from ..stacks.options import with_deployment_options, with_sources
+from ..stacks.deployment_options import with_deployment_options
+from ..stacks.options import with_sources
 from ..stacks.rollback import roll_back_stack
 
 

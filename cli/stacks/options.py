@@ -1,50 +1,23 @@
-"""The options that select the files of a Compose project, and the options of all deployments."""
+"""The options that select the files of a Compose project. `ps` has them too, so the readers of files load late."""
 
 from __future__ import annotations
 
 import functools
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
 from ..client.declaring import names_of
-from ..client.volume_import import IMAGE
-from ..compose.sources import Sources
 from .selection import Selection, require_project_name
 
+if TYPE_CHECKING:
+    from ..compose.sources import Sources
+
 _Command = TypeVar("_Command", bound=Callable[..., Any])
-with_send = click.option(
-    "--send", multiple=True, metavar="PATH", help="Send this mounted directory of settings with every deployment."
-)
 _FILE_ALIASES = ("-f", "-c", "--compose-file")
-_DEPLOYMENT_OPTIONS = (
-    with_send,
-    click.option(
-        "--version",
-        type=click.IntRange(min=0),
-        help="Fail unless the stack has this version (0 = it does not exist).",
-    ),
-    click.option(
-        "--import-data", is_flag=True, help="First copy mounted directories that contain data to new volumes."
-    ),
-    click.option(
-        "--import-image",
-        default=IMAGE,
-        show_default=True,
-        metavar="IMAGE",
-        help="Image for --import-data; it needs tar.",
-    ),
-    click.option("-y", "--yes", "is_agreed", is_flag=True, help="Answer yes to all questions."),
-)
-
-
-def with_deployment_options(command: _Command) -> _Command:
-    """Add the options that `up` and `stack deploy` share. Each is a field of `Deployment`."""
-    for option in reversed(_DEPLOYMENT_OPTIONS):
-        command = option(command)
-    return command
+_SOURCE_OPTIONS = ("files", "env_files", "profiles", "project_directory")
 
 
 def with_sources(command: _Command) -> _Command:
@@ -92,8 +65,8 @@ def with_selection(*, has_short_options: bool = True) -> Callable[[_Command], _C
         @_file_options(*["-f"] * has_short_options)
         @functools.wraps(command)
         def wrapped(*arguments: Any, names: tuple[str, ...], name: str | None, **options: Any) -> Any:
-            sources = _pop_sources(options)
-            project = name or ("" if sources == Sources() else require_project_name(sources))
+            given = {key: options.pop(key) for key in _SOURCE_OPTIONS}
+            project = name or (require_project_name(_pop_sources(given)) if any(given.values()) else "")
             return command(*arguments, selection=Selection(names, project), **options)
 
         return wrapped  # type: ignore[return-value]
@@ -137,7 +110,9 @@ def _file_options(*aliases: str) -> Callable[[_Command], _Command]:
 
 def _pop_sources(options: dict[str, Any]) -> Sources:
     """Remove the file options from a command's options, and check that the files exist."""
-    sources = Sources(**{key: options.pop(key) for key in ("files", "env_files", "profiles", "project_directory")})
+    from ..compose.sources import Sources
+
+    sources = Sources(**{key: options.pop(key) for key in _SOURCE_OPTIONS})
     for file in (*sources.files, *sources.env_files):
         if file != "-" and not Path(file).is_file():
             raise click.UsageError(f"the file {file} does not exist")

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from raftyard.api.client import Client
 
 from ..client.replica_names import service_and_slot
 from ..client.short_names import find_service, find_stack
-from ..compose.file import WrongFile
-from ..compose.project_names import find_project_name
-from ..compose.sources import Sources
 from ..errors import Invalid
 from ..output.printing import Answer
+
+if TYPE_CHECKING:
+    from ..compose.sources import Sources
 
 
 class Selected(NamedTuple):
@@ -33,7 +33,7 @@ class Selection(NamedTuple):
         """Look up all names, or without any, the whole project. Unknown services only have a name, because the logs of
         a removed service remain. Raises Failed and NotFound."""
         if not self.names:
-            stack = client.ask("GET", f"stacks/{self.project or require_project_name(Sources())}")
+            stack = client.ask("GET", f"stacks/{self.project or require_project_name()}")
             return [Selected(service) for service in stack["services"]]
         matches = [match for name in self.names for match in self._resolve_name(client, name)]
         return list({(match.service["name"], match.slot): match for match in matches}.values())
@@ -58,9 +58,14 @@ class Selection(NamedTuple):
         return [Selected(service or {"name": name}, slot, is_named=True)]
 
 
-def require_project_name(sources: Sources) -> str:
-    """Return the name of the project. Raises Failed."""
+def require_project_name(sources: Sources | None = None) -> str:
+    """Return the name of the project, by default the one in this directory. Raises Failed."""
+    # Imported here, because YAML and msgspec would slow down every `ps`.
+    from ..compose.file import WrongFile
+    from ..compose.project_names import find_project_name
+    from ..compose.sources import Sources
+
     try:
-        return find_project_name(sources)
+        return find_project_name(sources or Sources())
     except WrongFile as error:
         raise Invalid(str(error)) from None

@@ -22,6 +22,7 @@ def released_command(commit: str, folder: Path) -> str:
         (source / "raftyard" / name).symlink_to(source / name)
     command = folder / "raftyard"
     start = "from raftyard.cli import main; main()"
-    command.write_text(f'#!/bin/sh\nPYTHONPATH={source} exec {sys.executable} -c "{start}" "$@"\n')
+    path = f"$PATH:{Path(sys.executable).parent}"  # It has Docker Compose.
+    command.write_text(f'#!/bin/sh\nPATH={path} PYTHONPATH={source} exec {sys.executable} -c "{start}" "$@"\n')
     command.chmod(0o755)
     return str(command)

@@ -1,0 +1,41 @@
+"""The options of all deployments."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+import click
+
+from ..client.volume_import import IMAGE
+
+_Command = TypeVar("_Command", bound=Callable[..., Any])
+with_send = click.option(
+    "--send", multiple=True, metavar="PATH", help="Send this mounted directory of settings with every deployment."
+)
+_DEPLOYMENT_OPTIONS = (
+    with_send,
+    click.option(
+        "--version",
+        type=click.IntRange(min=0),
+        help="Fail unless the stack has this version (0 = it does not exist).",
+    ),
+    click.option(
+        "--import-data", is_flag=True, help="First copy mounted directories that contain data to new volumes."
+    ),
+    click.option(
+        "--import-image",
+        default=IMAGE,
+        show_default=True,
+        metavar="IMAGE",
+        help="Image for --import-data; it needs tar.",
+    ),
+    click.option("-y", "--yes", "is_agreed", is_flag=True, help="Answer yes to all questions."),
+)
+
+
+def with_deployment_options(command: _Command) -> _Command:
+    """Add the options that `up` and `stack deploy` share. Each is a field of `Deployment`."""
+    for option in reversed(_DEPLOYMENT_OPTIONS):
+        command = option(command)
+    return command
