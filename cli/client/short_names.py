@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 import click
@@ -9,6 +12,8 @@ import click
 from raftyard.actors.errors import NotFound, NotPermitted
 from raftyard.api.calling.http_client import Answer
 from raftyard.api.client import Client
+
+from ..compose.file_names import NAMES
 
 
 class ServiceArgument(click.Argument):
@@ -36,7 +41,8 @@ def full_service_name(client: Client, name: str) -> str:
 
 def current_project() -> str:
     """Return the name of the Compose project in this directory. Empty if there is none, or it cannot be read."""
-    # Imported here, because most commands name no service.
+    if not _may_be_in_project():
+        return ""
     from ..compose.file import WrongFile
     from ..compose.project_names import find_project_name
     from ..compose.sources import Sources
@@ -60,3 +66,13 @@ def _find(client: Client, path: str) -> Answer | None:
         return client.ask("GET", path)
     except (NotFound, NotPermitted):  # Tokens for single stacks are not told what else exists.
         return None
+
+
+def _may_be_in_project() -> bool:
+    """Rule a project out without the readers of Compose files, which take longer to load than most commands run."""
+    if "COMPOSE_FILE" in os.environ or "COMPOSE_PROJECT_NAME" in os.environ or "COMPOSE_ENV_FILES" in os.environ:
+        return True
+    with suppress(OSError):
+        folders = (Path.cwd(), *Path.cwd().parents)
+        return any(os.path.exists(folder / name) for folder in folders for name in (".env", *NAMES))
+    return False

@@ -21,10 +21,10 @@ from raftyard.actors.storage.text_files import decoded, read_text
 
 from .dotenv_file import Variable, parse_variables
 from .file import WrongFile
+from .file_names import NAMES
 
 CONNECTION = ("DEFAULT_HOST", "PORT", "TOKEN")
 """The settings with which a client finds the server."""
-NAMES = tuple([f"{name}.{end}" for name in ("compose", "docker-compose") for end in ("yaml", "yml")])
 NO_FILE = f"there is no {' or '.join(NAMES[::2])} here; change to its directory, or specify the file"
 
 
