@@ -43,9 +43,9 @@ class ComposeProject:
             networks = docker.networks(filters=project_filter(self._name))
             others = [row for row in docker.containers(all=True) if row["Id"] not in self._containers]
         shared = {name for row in others for name in (row.get("NetworkSettings") or {}).get("Networks") or ()}
-        for network in networks:
+        # In Podman, a removed network could not be restored. The stack also works with the networks of Compose.
+        for network in () if self._engine.is_podman() else networks:
             if network["Name"] not in shared:
-                # Podman keeps the networks of stopped containers. The stack works with such a network, too.
                 with suppress(Failed), self._engine.docker() as docker:
                     docker.remove_network(network["Id"])
                     self._removed_networks.append(network)

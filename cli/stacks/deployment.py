@@ -27,7 +27,7 @@ from .file_messages import echo_warnings, naming
 from .host_access import AccessOptions
 from .lifecycle import can_restart
 from .local_engine import find_local_engine
-from .other_names import warn_of_other_names
+from .other_names import warn_of_other_names, warn_of_unadopted_volumes
 from .service_choice import ALL_SERVICES, ServiceChoice
 from .takeover import Takeover
 
@@ -74,6 +74,8 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
     engine = find_local_engine(client) if before is None or deployment.is_up else None
     if before is None:
         warn_of_other_names(client, engine, sources, name, document, is_agreed=deployment.is_agreed)
+        if engine and not deployment.is_up:
+            warn_of_unadopted_volumes(engine, name)
     else:
         deployment = _ask_about_dangers(client, deployment, document)
     takeover = Takeover(client, engine, sources, name, document) if engine and deployment.is_up else None

@@ -39,8 +39,7 @@ def down(client: Client, sources: Sources, name: str, deletes_volumes: bool, is_
         stack = client.ask("GET", f"stacks/{name}")
     except NotFound:
         if deletes_volumes:
-            advice = "find them with `raftyard volume list`, and delete them with `raftyard volume remove`"
-            raise Failed(f"there is no stack {name}, so its volumes are unknown\n  {advice}") from None
+            _refuse_leftover_volumes(client, name)
         if engine is not None:
             leave_placeholders(engine, name, {})
         click.echo(f"there is no stack {name}; nothing to remove")
@@ -55,6 +54,19 @@ def down(client: Client, sources: Sources, name: str, deletes_volumes: bool, is_
     click.echo(f"stack {name} removed")
     for line in _describe_data(stack, volumes, placeholders, engine.host if engine else ServerHost()):
         click.echo(line)
+    if engine and placeholders and engine.is_podman():
+        click.echo("raftyard: on Podman, only `raftyard up` finds them; Docker Compose would start empty", err=True)
+
+
+def _refuse_leftover_volumes(client: Client, stack: str) -> None:
+    """Without the stack, only their names suggest whose volumes these are, which is not enough to delete them."""
+    volumes = client.all("volumes", sizes="false")["results"]
+    unused = [volume["name"] for volume in volumes if volume["copies"] and not volume["services"]]
+    if names := [name for name in unused if name.startswith(f"{stack}_")]:
+        raise Failed(
+            f"there is no stack {stack}, so these volumes were not deleted: {', '.join(names)}\n"
+            "  to delete the volumes of the project, run `raftyard up`, and then repeat this command"
+        )
 
 
 def _list_volumes(client: Client, stack: Answer, *, is_required: bool) -> list[Answer]:

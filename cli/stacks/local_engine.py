@@ -47,23 +47,35 @@ class LocalEngine:
         except (EngineAway, EngineRefused, EngineFailure) as error:
             raise Failed(f"the container engine reports: {error}") from None
 
+    def is_podman(self) -> bool:
+        with self.docker():
+            return self._api.is_podman
+
     def list_compose_containers(self, project: str = "") -> list[ComposeContainer]:
         return read_compose_containers(self.list_containers(project_filter(project)))
 
     def list_containers(self, filters: Mapping[str, list[str]]) -> list[Mapping[str, Any]]:
-        """List running and stopped containers. Every `up` does this, and the SDK is slow to load."""
+        """List running and stopped containers."""
+        return list(self._get("/containers/json?" + urlencode({"all": 1, "filters": json.dumps(filters)})))
+
+    def list_volume_names(self) -> list[str]:
+        return [volume["Name"] for volume in self._get("/volumes")["Volumes"] or ()]
+
+    def _get(self, path: str) -> Any:
+        """Read from the engine without the SDK, whose import would slow down every `up`."""
         with closing(HTTPConnection("engine")) as connection:
             try:
                 connection.sock = socket.socket(socket.AF_UNIX)
                 connection.sock.settimeout(MAX_ANSWER_S)
                 connection.sock.connect(self.host.socket)
-                connection.request("GET", "/containers/json?" + urlencode({"all": 1, "filters": json.dumps(filters)}))
-                rows = json.load(connection.getresponse())
+                connection.request("GET", path)
+                response = connection.getresponse()
+                answer = json.load(response)
             except (OSError, HTTPException, ValueError) as error:
                 raise Failed(f"the container engine at {self.url} does not answer: {error}") from None
-        if not isinstance(rows, list):
-            raise Failed(f"the container engine reports: {rows}")
-        return rows
+        if response.status != 200:
+            raise Failed(f"the container engine reports: {answer}")
+        return answer
 
     @cached_property
     def _api(self) -> EngineApi:

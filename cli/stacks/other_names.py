@@ -1,4 +1,4 @@
-"""Warns if a new stack would start empty although the project has data under another name."""
+"""Warns if a new stack would start empty although the project has data under another name, or under Compose."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def warn_of_other_names(
     aliases = {project_name(folder.name), *(container.project for container in containers)}
     with suppress(WrongFile):
         aliases.add(find_project_name(sources))
-    data = _find_named_volumes(client, name, document, aliases)
+    data = _find_named_volumes(client, engine, name, document, aliases)
     for container in containers:
         if container.anonymous_volumes and container.project != name:
             data.setdefault(container.project, []).append(f"the anonymous volumes of {container.name}")
@@ -53,8 +53,19 @@ def warn_of_other_names(
         require_consent(f"Start {name} with empty volumes?", is_agreed=is_agreed)
 
 
+def warn_of_unadopted_volumes(engine: LocalEngine, name: str) -> None:
+    """Name the anonymous volumes of Compose that `stack deploy` leaves behind, because only `up` takes over."""
+    containers = engine.list_compose_containers(name)
+    if names := [container.name for container in containers if container.anonymous_volumes and not container.is_offer]:
+        click.echo(
+            f"raftyard: {name} starts without the anonymous volumes that Docker Compose has in {', '.join(names)}\n"
+            f"  to continue with that data, run: raftyard stack remove {name} && raftyard up -p {name}",
+            err=True,
+        )
+
+
 def _find_named_volumes(
-    client: Client, name: str, document: dict[str, Any], aliases: Collection[str]
+    client: Client, engine: LocalEngine | None, name: str, document: dict[str, Any], aliases: Collection[str]
 ) -> dict[str, list[str]]:
     """List the counterparts of the stack's missing volumes, by project. Besides the `aliases` of this project, any
     project counts that has left all of them unused, because its directory may have been renamed."""
@@ -65,7 +76,9 @@ def _find_named_volumes(
         volumes = client.all("volumes", sizes="false")["results"]
     except NotPermitted:
         return {}
-    users = {volume["name"]: volume["services"] for volume in volumes if volume["copies"]}
+    # The server notices new volumes of other programs only after a while.
+    users: dict[str, list[str]] = {volume: [] for volume in (engine.list_volume_names() if engine else ())}
+    users |= {volume["name"]: volume["services"] for volume in volumes if volume["copies"]}
     keys = [key for key in declared if _is_derived(document, key) and f"{name}_{key}" not in users]
     counterparts: dict[str, list[str]] = {}
     for volume in users:

@@ -7,6 +7,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
+import click
+
 from raftyard.actors.errors import NotFound
 from raftyard.actors.runtimes.containers.compose_containers import ADOPTS, COMPOSE, OFFER, PLACEHOLDER
 from raftyard.api.calling.http_client import Rejected
@@ -58,6 +60,8 @@ def leave_placeholders(engine: LocalEngine, project: str, slots: SlotVolumes) ->
             if not any(container.is_running for container in older):
                 for container in older:
                     docker.remove_container(container.id)
+                    for unused in sorted({*container.anonymous_volumes.values()} - {*volumes.values()}):
+                        click.echo(f"removed the old container {container.name}; its volume {unused} remains")
                 if volumes:
                     _create_placeholder(docker, project, service, slot, volumes)
 

@@ -74,7 +74,7 @@ def test_a_project_stops_and_starts_in_the_order_of_its_dependencies(client: Cli
 def test_down_needs_only_the_name_and_can_be_repeated(client: Client) -> None:
     Path("compose.yaml").write_text("name: shop\nservices: {web: {image: '${GONE:?}', ports: !reset []}}")
     assert "stack shop removed" in run("down")
-    assert "nothing to remove" in run("down")
+    assert "nothing to remove" in run("down --volumes")
     assert replicas(client) == {}
 
 

@@ -94,6 +94,7 @@ def move_while_ordering(shop: MovingProject, document: dict, front: tuple[str, i
             print(f"{' && '.join(commands)}: {took_s:.1f} s, without orders for {closed_s:.1f} s")
 
 
+@pytest.mark.parametrize("raftyard", ["docker"], indirect=True)  # On Podman, Compose does not inherit the volume.
 def test_a_small_shop_with_an_anonymous_volume_loses_no_order(raftyard: Raftyard, tmp_path: Path) -> None:
     document = read_for_compose(MONTH / "small_shop")
     del document["services"]["nginx"], document["services"]["db"]["volumes"], document["volumes"]

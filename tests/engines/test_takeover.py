@@ -30,6 +30,8 @@ services:
   tool: {image: busybox:1, command: sleep 600, stop_signal: SIGKILL, profiles: [tools]}
 """
 COUNT = "docker exec notes-db redis-cli incr visits"
+on_docker = pytest.mark.parametrize("raftyard", ["docker"], indirect=True)
+"""On Podman, Compose does not inherit the anonymous volumes of a placeholder."""
 
 
 @pytest.fixture
@@ -54,6 +56,7 @@ def test_a_failed_takeover_starts_the_same_containers_again(notes: MovingProject
 
 @only_in_full
 @pytest.mark.parametrize("commands", [["raftyard up"], ["raftyard down", "docker compose up -d"]], ids=["on", "back"])
+@on_docker
 def test_an_interrupted_takeover_is_undone_and_a_killed_one_can_be_ended(notes: MovingProject, commands) -> None:
     notes.run("docker compose up -d")
     before = notes.compose_containers()
@@ -95,6 +98,7 @@ def test_refusals_leave_compose_running_and_their_advice_helps(notes: MovingProj
 
 
 @only_in_full
+@on_docker
 def test_anonymous_data_follows_the_project_through_every_command(notes: MovingProject) -> None:
     steps = (
         ["raftyard up"],
@@ -151,3 +155,13 @@ def test_data_under_another_name_is_mentioned_and_only_deleted_on_request(notes:
     assert notes.run(COUNT) == "2"
     notes.run("raftyard down --volumes --yes")
     assert set(notes.run("docker volume ls -q").split()) <= before
+
+
+@only_in_full
+def test_stack_deploy_says_how_to_get_the_anonymous_data_of_compose(notes: MovingProject) -> None:
+    notes.run("docker compose up -d")
+    assert notes.run(COUNT) == "1"
+    notes.run("docker compose stop")
+    for command in re.search("run: (.*)", notes.run("raftyard stack deploy notes --wait"))[1].split(" && "):
+        notes.run(command)
+    assert notes.run(COUNT) == "2"

@@ -81,7 +81,7 @@ class Walker(Reader):
             return
         if told.command == "systemctl restart docker":
             told = told._replace(command=f"{ROOT}/.ci/engines restart {self._engine}")
-        if told.command.startswith("raftyard stack remove"):
+        if told.command.startswith(("raftyard down", "raftyard stack remove")):
             self._end_loops()
         super().type(told)
         if told.command == KILLS_SERVER:
