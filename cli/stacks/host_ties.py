@@ -21,7 +21,7 @@ def services_elsewhere(
     for volume in client.all("volumes")["results"]:
         nodes = [node for copy in volume["copies"] if copy["data"] == "current" for node in copy["nodes"]]
         places += [(name, nodes) for name in deployed if f"{stack}_{name}" in volume["services"]]
-    here = {*host.nodes, *[node["address"] for node in client.nodes() if node["name"] in host.nodes]}
+    here = {*host.nodes, *[node["address"] for node in client.nodes() if node["id"] in host.nodes]}
     away = [name for name, nodes in places if nodes and here.isdisjoint(nodes)]
     return frozenset(
         [*away, *[name for name, service in document["services"].items() if _spans_hosts(service)]]

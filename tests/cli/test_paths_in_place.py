@@ -21,6 +21,8 @@ from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.api import Client, create_server
 from raftyard.cli import main
 from raftyard.cli.compose import loader
+from raftyard.cli.stacks.host_ties import services_elsewhere
+from raftyard.cli.stacks.server_host import ServerHost
 from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
@@ -222,3 +224,14 @@ def test_a_project_that_publishes_the_port_of_the_api_gets_advice(project: Proje
     project.write(web={"ports": [{"published": project.client.url.rpartition(":")[2], "target": 80}]})
 
     assert "restart the server with PORT=" in project.run(UP).stderr
+
+
+def test_a_service_whose_data_is_on_another_host_is_not_tied_to_this_one(project: Project) -> None:
+    project.write(db=["./data:/data"])
+    project.run("stack deploy shop")
+    until(lambda: project.client.service("shop_db")["running"])
+    deployed = {"db": project.client.service("shop_db")}
+
+    for node, expected in (("node_0", set()), ("node_1", {"db"})):
+        host = ServerHost(nodes=(node,), is_alone=False)
+        assert services_elsewhere(project.client, host, "shop", {"services": {}}, deployed) == expected
