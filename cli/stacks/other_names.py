@@ -31,22 +31,27 @@ def warn_of_other_names(
 ) -> None:
     """Name the data that a first deployment would leave behind, and ask on a terminal. Raises Failed."""
     folder = project_folder(sources)
+    all_containers = engine.list_compose_containers() if engine else []
     containers = [
         container
-        for container in (engine.list_compose_containers() if engine else ())
+        for container in all_containers
         if container.folder and os.path.realpath(container.folder) == str(folder)
     ]
     aliases = {project_name(folder.name), *(container.project for container in containers)}
     with suppress(WrongFile):
         aliases.add(find_project_name(sources))
     data = _find_named_volumes(client, engine, name, document, aliases)
+    for container in all_containers:
+        if container.project not in aliases and os.path.isdir(container.folder):  # It belongs to another project.
+            data.pop(container.project, None)
     for container in containers:
         if container.anonymous_volumes and container.project != name:
             data.setdefault(container.project, []).append(f"the anonymous volumes of {container.name}")
     for project, volumes in data.items():
+        condition = "to continue with that data" if project in aliases else "if that was this project's earlier name"
         click.echo(
             f"raftyard: {name} starts with empty volumes, but the project {project} has data in {', '.join(volumes)}\n"
-            f"  to continue with that data, deploy it as {project} instead: raftyard up -p {project}",
+            f"  {condition}, deploy it as {project} instead: raftyard up -p {project}",
             err=True,
         )
     if data and sys.stdin.isatty():

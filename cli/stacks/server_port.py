@@ -44,6 +44,9 @@ def _published_ports(document: Mapping[str, Any], address: str) -> Iterator[tupl
     addresses = (None, "", "0.0.0.0", "127.0.0.1" if address == "localhost" else address)
     for name, service in document["services"].items():
         for port in listed(service, "ports"):
+            if isinstance(port, str) and ":" in port:  # Only Docker Compose converts the short syntax.
+                host_ip, _, published = port.rpartition(":")[0].rpartition(":")
+                port = {"host_ip": host_ip, "published": published, "protocol": port.partition("/")[2]}
             if isinstance(port, dict) and port.get("protocol") != "udp" and port.get("host_ip") in addresses:
                 with suppress(ValueError):
                     yield int(str(port.get("published"))), name

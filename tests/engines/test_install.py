@@ -112,6 +112,17 @@ def test_the_readme_leads_to_a_site_and_to_addresses_that_survive_updates(server
     server.shell("raftyard stack remove raftyard")
 
 
+def test_the_api_makes_room_for_a_project_on_port_8000(server: Machine) -> None:
+    web = "{image: busybox:1, init: true, command: httpd -f -h /site, ports: ['8000:80'], volumes: ['./site:/site']}"
+    write_files(server.path("/srv/wiki"), {"compose.yaml": f"services: {{web: {web}}}", "site/index.html": "wiki"})
+    server.shell("cp /etc/raftyard/raftyard.env /srv/settings")
+
+    assert "Raftyard now answers at http://localhost:8100" in server.shell("cd /srv/wiki && raftyard up --yes 2>&1")
+
+    assert server.shell("curl --silent 127.0.0.1:8000") == "wiki"
+    server.shell("raftyard down -p wiki && cp /srv/settings /etc/raftyard/raftyard.env && raftyard install")
+
+
 def test_an_installed_server_and_its_services_survive_a_restart(server: Machine) -> None:
     assert server.shell("systemd-analyze verify raftyard.service 2>&1") == ""
     server.shell(f"raftyard service create site -p 81:80 --domain site.localhost -- sh -c {SERVES}")
