@@ -9,20 +9,23 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from raftyard.actors.problems.loopback import is_loopback
 from raftyard.api.client import Client
 
 from ..client.installed_server import settings_of_installed_server
 from ..compose.binds import listed
 from ..errors import Failed
-from ..installed_paths import DATA
+from ..installed_paths import COMMAND, DATA
 from .host_access import AccessOptions
+from .questions import require_consent
 from .server_host import describe_host
 
 _OTHER_PORTS = range(8100, 9000, 100)
 
 
 def free_server_port(client: Client, document: Mapping[str, Any], options: AccessOptions) -> None:
-    """Tell the user how to move the API, if the project needs its port. Raises Failed."""
+    """Offer to move the API of an installed server that only this machine can reach, and continue with its new port.
+    Other servers may have clients elsewhere, so their users only get advice. Raises Failed."""
     url = urlsplit(client.url)
     publishers = dict(_published_ports(document, url.hostname or ""))
     if url.port not in publishers or not (host := describe_host(client)).folder:
@@ -36,7 +39,18 @@ def free_server_port(client: Client, document: Mapping[str, Any], options: Acces
     # These follow PORT by default, but nodes and other hosts have to keep theirs.
     kept = {"NODE_PORT": url.port + 1, "PEER_PORT": url.port - 1}
     words = [f"--set=PORT={other}", *[f"--set={name}={port}" for name, port in kept.items() if name not in settings]]
-    options.tell(f"{conflict}; to move them, run this on each host: sudo raftyard install {' '.join(words)}")
+    if not (options.is_up and host.is_here and is_loopback(settings.get("DEFAULT_HOST", "127.0.0.1"))):
+        options.tell(f"{conflict}; to move them, run this on each host: sudo raftyard install {' '.join(words)}")
+        return
+    options.tell(f"{conflict}; they can move to port {other}, while all replicas keep running")
+    if options.is_preview:
+        return
+    from ..install.system_command import run
+
+    require_consent(f"Move Raftyard to port {other}?", is_agreed=options.is_agreed)
+    run(COMMAND, "install", *words)
+    client.url = f"{url.scheme}://{url.netloc.rpartition(':')[0]}:{other}"
+    options.tell(f"Raftyard now answers at {client.url}")
 
 
 def _published_ports(document: Mapping[str, Any], address: str) -> Iterator[tuple[int, str]]:

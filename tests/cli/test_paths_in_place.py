@@ -21,6 +21,7 @@ from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.api import Client, create_server
 from raftyard.cli import main
 from raftyard.cli.compose import loader
+from raftyard.cli.stacks import server_port
 from raftyard.cli.stacks.host_ties import services_elsewhere
 from raftyard.cli.stacks.server_host import ServerHost
 from raftyard.server.rest_to_actors import ActorClusters
@@ -220,10 +221,18 @@ def test_a_plan_has_the_notes_of_its_deployment(project: Project, tmp_path: Path
     assert planned.stdout.splitlines()[-1] == deployed.stdout.splitlines()[-1]
 
 
-def test_a_project_that_publishes_the_port_of_the_api_gets_advice(project: Project) -> None:
+@pytest.mark.parametrize(
+    ("address", "code", "message"), [("127.0.0.1", 1, "Move Raftyard to port"), ("10.0.0.1", 0, "install --set=PORT=")]
+)
+def test_the_api_only_leaves_its_port_with_consent_and_without_remote_clients(
+    project: Project, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, address: str, code: int, message: str
+) -> None:
+    monkeypatch.setattr(server_port, "DATA", tmp_path)
+    monkeypatch.setattr(server_port, "COMMAND", tmp_path / "never-run")
+    monkeypatch.setattr(server_port, "settings_of_installed_server", lambda: {"DEFAULT_HOST": address})
     project.write(web={"ports": [{"published": project.client.url.rpartition(":")[2], "target": 80}]})
 
-    assert "restart the server with PORT=" in project.run(UP).stderr
+    assert message in project.run(UP, code, "n\n").stderr
 
 
 def test_a_service_whose_data_is_on_another_host_is_not_tied_to_this_one(project: Project) -> None:
