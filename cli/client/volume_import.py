@@ -10,7 +10,6 @@ import os
 import stat
 import tarfile
 from collections.abc import Mapping, Sequence
-from hashlib import sha256
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -19,7 +18,7 @@ import msgspec
 from raftyard.actors.runtimes.shell_scripts import read_script
 from raftyard.api.client import Client
 
-from ..compose.path_decisions import TIED_TO
+from ..compose.path_decisions import TIED_TO, importer_of
 from ..errors import Failed
 from .replica_names import started_replica
 from .tar_streams import exit_code_of, sending_archive
@@ -32,11 +31,6 @@ IMAGE = "busybox:1"
 _START_S = 300
 _HAS_DATA = 3
 _STEP = ("sh", "-c", read_script(__file__, "volume_import.sh"), "sh")
-
-
-def importer_of(volume: str) -> str:
-    """The name of the service that fills this volume."""
-    return f"import-{sha256(volume.encode()).hexdigest()[:12]}"
 
 
 def import_directories(

@@ -46,6 +46,11 @@ class PathOptions(NamedTuple):
     """By written path, the server's directory to which the stack has written, even if the stack is down now."""
 
 
+def importer_of(volume: str) -> str:
+    """The name of the service that fills this volume."""
+    return f"import-{sha256(volume.encode()).hexdigest()[:12]}"
+
+
 def tied_nodes(service: Mapping[str, Any]) -> list[str]:
     """Return the nodes to which a deployed service is tied, if any."""
     return [*filter(None, service["spec"].get("labels", {}).get(TIED_TO, "").split(","))]

@@ -15,7 +15,6 @@ import msgspec
 from raftyard.actors.errors import NotFound, NotPermitted
 from raftyard.api.client import Client
 
-from ..client.volume_import import importer_of
 from .binds import Bind, bind_of, binds_in, inherited_binds, listed, target_of
 from .file import WrongFile
 from .owners import ownership_of_file, ownership_of_volume
@@ -27,6 +26,7 @@ from .path_decisions import (
     decide,
     decide_in_place,
     decide_to_send,
+    importer_of,
     separated,
 )
 from .secrets import definition_of
@@ -74,7 +74,8 @@ def replace_relative_paths(
             return decide_to_send(path, targets)
         is_here = options.is_in_place and options.elsewhere.isdisjoint(bind.service for bind in path.binds)
         in_place = decide_in_place(path, deployed, binds, targets) if is_here else None
-        return in_place or decide(path, path.source not in answer["refused"], deployed, stack, targets, options)
+        is_allowed = path.source not in answer["refused"] and path.source.startswith("/")  # Not a Windows path.
+        return in_place or decide(path, is_allowed, deployed, stack, targets, options)
 
     decisions = {path: decide_path(path) for path in paths}
     for path in paths:

@@ -71,7 +71,8 @@ def test_a_campaign_runs_in_several_processes(tmp_path):
     assert "passed" in raftyard(tmp_path, "scenario", "run", "isolated-leader", "--seeds", "4", "--jobs", "2")
 
 
-def test_an_embedded_cluster_reads_the_paths_of_a_project(tmp_path):
+@pytest.mark.skipif(sys.platform != "win32", reason="elsewhere, a simulated cluster mounts the paths themselves")
+def test_the_relative_paths_of_a_project_on_windows_are_sent(tmp_path):
     (tmp_path / "conf").mkdir()
     (tmp_path / "conf/site.conf").write_text("listen 80;")
     mounts = "[./conf:/etc/conf:ro, ./data/db:/data, /srv/www:/www]"

@@ -8,14 +8,15 @@ import pytest
 TESTS = Path(__file__).parents[1]
 IS_LINUX = hasattr(os, "splice")
 """Also false under tests/portable/imitate.py."""
-LISTED = {line for line in (TESTS / "portable/linux_only.txt").read_text("utf-8").splitlines() if line[:1].isalpha()}
+LINES = () if IS_LINUX else (TESTS / "portable/linux_only.txt").read_text("utf-8").splitlines()
+SKIPPED = {line for line in LINES if line[:1].isalpha()}
 
 
 def pytest_ignore_collect(collection_path):
-    return True if not IS_LINUX and collection_path in {TESTS / name for name in LISTED} else None
+    return True if collection_path in {TESTS / name for name in SKIPPED} else None
 
 
 def pytest_collection_modifyitems(items):
-    for item in () if IS_LINUX else items:
-        if item.nodeid.removeprefix("tests/").partition("[")[0] in LISTED:
+    for item in items:
+        if item.nodeid.removeprefix("tests/").partition("[")[0] in SKIPPED:
             item.add_marker(pytest.mark.skip(reason="needs Linux"))

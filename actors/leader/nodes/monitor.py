@@ -20,6 +20,8 @@ from .status import REPLACE_AFTER_S, WITHOUT_SERVER_S, NodeFacts, Silence, decid
 DOUBT_MS = 10_000
 """For how long a node's report is waited for after an election or a silence. Its engine may not answer."""
 ASK_EVERY_TICKS = 2
+MAX_EXPLAINED = 20
+"""If more simulated nodes change at once, their reasons would crowd out all other events."""
 
 
 class NodeMonitor(Controller):
@@ -86,7 +88,8 @@ class NodeMonitor(Controller):
                 leader_has_majority=has_majority,
             )
             if change := decide_status(facts):
-                self.term.explain(f"mark {node.name} as {change.status}", change.reason, name=node.name)
+                if has_grace[number] or len(answers) <= MAX_EXPLAINED:
+                    self.term.explain(f"mark {node.name} as {change.status}", change.reason, name=node.name)
                 changes.append(commands.SetNodeStatus(name=node.name, status=change.status, term=self.term.number))
         return changes
 
