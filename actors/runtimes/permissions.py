@@ -6,8 +6,10 @@ one takes an account that can write to the server's data directory.
 
 from __future__ import annotations
 
+import glob
 import re
 from collections.abc import Iterable
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Literal
 
@@ -16,6 +18,7 @@ import msgspec
 from ..storage.durable_files import replace_file
 
 FILE = "permissions.json"
+_NAME_CHARACTER = re.compile(r"[\w.-]")
 _PLACEHOLDER = re.compile(r"\{\{[^{}]*\}\}")
 _NUMBER = re.compile(r"\d+")
 
@@ -53,9 +56,7 @@ class Permission(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
         if source == self.name:
             return self.path
         start = self.name.find("{{")
-        if start < 0 or not re.fullmatch(
-            r"\w[\w.-]*".join(map(re.escape, _PLACEHOLDER.split(self.name))), source
-        ):
+        if start < 0 or not _fills_placeholders(source, self.name):
             return ""
         return self.path.partition("{{")[0] + source[start:]
 
@@ -110,3 +111,11 @@ def write_permissions(folder: Path, permissions: Iterable[Permission]) -> None:
     """Replace the permissions of all stacks, in a file that the folder's owner can read. Raises OSError."""
     content = msgspec.json.format(msgspec.json.encode(_Stored(1, tuple(permissions))))
     replace_file(folder / FILE, content, owner=(folder.stat().st_uid, -1))
+
+
+def _fills_placeholders(source: str, template: str) -> bool:
+    """Check that a path only differs from a template by a plain name for each placeholder, in linear time."""
+    literals = _PLACEHOLDER.split(template)
+    if _NAME_CHARACTER.sub("", source) != _NAME_CHARACTER.sub("", "".join(literals)):
+        return False  # This also keeps `*` from matching a slash.
+    return fnmatchcase(source, "[A-Za-z0-9_]*".join(map(glob.escape, literals)))

@@ -25,7 +25,7 @@ MAX_UNPRINTED_LINES = 1000
 
 
 @click.command("logs")
-@with_selection(has_short_options=False)
+@with_selection(has_short_options=False, argument="name")
 @click.option("-f", "--follow", is_flag=True, help="Print new lines as they are written.")
 @click.option(
     "-n",

@@ -49,24 +49,26 @@ def with_project(command: _Command) -> _Command:
     @_name_option("-p")
     @_file_options(*_FILE_ALIASES)
     @functools.wraps(command)
-    def wrapped(*arguments: Any, name: str | None, **options: Any) -> Any:
+    def wrapped(*arguments: Any, project: str | None, **options: Any) -> Any:
         sources = _pop_sources(options)
-        return command(*arguments, sources=sources, name=name or require_project_name(sources), **options)
+        return command(*arguments, sources=sources, name=project or require_project_name(sources), **options)
 
     return wrapped  # type: ignore[return-value]
 
 
-def with_selection(*, has_short_options: bool = True) -> Callable[[_Command], _Command]:
-    """Add the argument `[NAME]...` and the options that select a project. The command receives `selection`."""
+def with_selection(*, has_short_options: bool = True, argument: str = "names") -> Callable[[_Command], _Command]:
+    """Add the argument `[NAME]...` and the options that select a project. The command receives `selection`.
+    `argument` is the name that Click knows the argument by, which released commands keep."""
 
     def add(command: _Command) -> _Command:
-        @click.argument("names", nargs=-1, metavar="[NAME]...", shell_complete=names_of("services"))
+        @click.argument(argument, nargs=-1, metavar="[NAME]...", shell_complete=names_of("services"))
         @_name_option(*["-p"] * has_short_options)
         @_file_options(*["-f"] * has_short_options)
         @functools.wraps(command)
-        def wrapped(*arguments: Any, names: tuple[str, ...], name: str | None, **options: Any) -> Any:
+        def wrapped(*arguments: Any, project: str | None, **options: Any) -> Any:
+            names = options.pop(argument)
             given = {key: options.pop(key) for key in _SOURCE_OPTIONS}
-            project = name or (require_project_name(_pop_sources(given)) if any(given.values()) else "")
+            project = project or (require_project_name(_pop_sources(given)) if any(given.values()) else "")
             return command(*arguments, selection=Selection(names, project), **options)
 
         return wrapped  # type: ignore[return-value]
@@ -76,7 +78,7 @@ def with_selection(*, has_short_options: bool = True) -> Callable[[_Command], _C
 
 def _name_option(*aliases: str) -> Callable[[_Command], _Command]:
     text = "Name of the stack [default: as in Docker Compose]."
-    return click.option(*aliases, "--project-name", "name", metavar="NAME", help=text)
+    return click.option(*aliases, "--project-name", "project", metavar="NAME", help=text)
 
 
 def _file_options(*aliases: str) -> Callable[[_Command], _Command]:

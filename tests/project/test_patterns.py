@@ -53,7 +53,8 @@ def uses_in(path: Path) -> Iterator[Use]:
     source, file = path.read_text(), path.relative_to(ROOT)
     if not re.search(r"^import re$|pattern=", source, re.MULTILINE):
         return
-    names = Names(vars(import_module(".".join(("raftyard", *file.with_suffix("").parts)))), str=str)
+    module = ".".join(file.with_suffix("").parts).removeprefix("raftyard.")
+    names = Names(vars(import_module(f"raftyard.{module}")), str=str)
     calls = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call)]
 
     def value(node: ast.expr) -> object:
