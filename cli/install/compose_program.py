@@ -9,8 +9,8 @@ import click
 
 from ..compose.docker_compose import RECENT, SYSTEM_COMMANDS, WHEEL, ask_version
 from ..errors import Failed
+from ..system_command import run
 from .dependencies import SEARCHED, install_packages, offered_version
-from .system_command import run
 
 PACKAGES = ("docker-compose-plugin", "docker-compose-v2", "docker-compose")
 """Its names at Docker, in Ubuntu, and in Debian and Fedora."""

@@ -16,7 +16,7 @@ from raftyard.server.settings import Settings
 
 from ..compose.docker_compose import parse_version
 from ..errors import Failed
-from .system_command import run, succeeds
+from ..system_command import run, succeeds
 
 SEARCHED = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"
 """Where a service finds programs. The PATH of whoever installs it does not count."""

@@ -12,8 +12,8 @@ from raftyard.server.setting_values import ALL_ADDRESSES
 from raftyard.server.settings import Settings, peer_port, published_at
 
 from ..errors import Failed
+from ..system_command import run, succeeds
 from .dependencies import SEARCHED
-from .system_command import run, succeeds
 
 Firewall = Literal["ufw", "firewalld"]
 

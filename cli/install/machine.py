@@ -17,8 +17,8 @@ from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_f
 from ..client.installed_server import installed_client
 from ..errors import Failed
 from ..installed_paths import CURRENT, HOME, PODMAN, SETTINGS, UNIT, USER
+from ..system_command import run, succeeds
 from .dependencies import has_docker, has_podman
-from .system_command import run, succeeds
 
 SYSTEMD = Path("/run/systemd/system")
 """It exists if systemd has started this machine."""

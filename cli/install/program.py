@@ -21,7 +21,7 @@ from raftyard.actors.portable.files import sync_folder
 
 from ..errors import Failed
 from ..installed_paths import COMMAND, CURRENT, PROGRAMS
-from .system_command import run, succeeds
+from ..system_command import run, succeeds
 from .wheel import pack_wheel
 
 _IS_SUITABLE = "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))"

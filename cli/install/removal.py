@@ -25,8 +25,8 @@ from ..installed_paths import (
     UNIT,
     USER,
 )
+from ..system_command import run, succeeds
 from .settings_file import KEPT
-from .system_command import run, succeeds
 
 ANSWER_S = 10.0
 END_S = 10.0

@@ -16,6 +16,7 @@ from ..client.installed_server import settings_of_installed_server
 from ..compose.binds import listed
 from ..errors import Failed
 from ..installed_paths import COMMAND, DATA
+from ..system_command import run
 from .host_access import AccessOptions
 from .questions import require_consent
 from .server_host import describe_host
@@ -45,8 +46,6 @@ def free_server_port(client: Client, document: Mapping[str, Any], options: Acces
     options.tell(f"{conflict}; they can move to port {other}, while all replicas keep running")
     if options.is_preview:
         return
-    from ..install.system_command import run
-
     require_consent(f"Move Raftyard to port {other}?", is_agreed=options.is_agreed)
     run(COMMAND, "install", *words)
     client.url = f"{url.scheme}://{url.netloc.rpartition(':')[0]}:{other}"

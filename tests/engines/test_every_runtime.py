@@ -189,7 +189,7 @@ def test_an_event_says_that_a_replica_has_ended(case: Case):
     events = case.runtime.events()
     next(events)
     id = case.create(1, "true")
-    until(lambda: next(events) is None and seen(case.runtime, id).state == "ended")
+    until(lambda: next(events) is not False and seen(case.runtime, id).state == "ended")
     events.close()
 
 

@@ -62,6 +62,7 @@ VARIES = {
     r"\bnode_\d\b": "node_#",
     r"[\d.]+ s of CPU": "# s of CPU",
     r"[\d.]+ per second": "# per second",
+    r"(deployed, |add: --)version [1-9]\d*": r"\1version #",  # A stack's version is a log index.
     r"log index \d+": "log index #",
     r"(?m)\d  (\S+)  about to be placed$": r"0  \1",
     r"\d+ entries;": "# entries;",

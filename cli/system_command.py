@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from ..errors import Failed
+from .errors import Failed
 
 
 def run(*words: str | Path, **options: Any) -> str:
