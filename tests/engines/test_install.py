@@ -206,7 +206,9 @@ def test_another_machine_joins_and_is_upgraded_over_ssh(server: Machine, other: 
 def test_uninstall_leaves_only_the_data(server: Machine) -> None:
     assert "are in /var/lib/raftyard" in server.shell("raftyard uninstall --yes")
     left = server.shell("find /etc /opt /usr /var -xdev -name '*raftyard*' -not -path '/var/lib/raftyard/*'")
-    volumes = "/var/lib/docker/volumes/raftyard_"  # The README's project is named after the clone.
-    assert [path for path in left.split() if not path.startswith(volumes)] == ["/etc/raftyard", "/var/lib/raftyard"]
+    outside_docker = [path for path in left.split() if not path.startswith("/var/lib/docker/")]
+    assert outside_docker == ["/etc/raftyard", "/var/lib/raftyard"]
+    assert server.shell("docker ps --all --format '{{.Names}}'") == ""
+    assert server.shell("docker volume ls --quiet --filter name=raftyard") == "raftyard_data\n"
     assert server.shell("ls /etc/raftyard").split() == ["key"]
     assert server.run("id raftyard").returncode != 0

@@ -21,7 +21,7 @@ def test_a_problem_is_described_in_whole_sentences(sentence):
 
     assert found["sentence"] == sentence
     assert not found["reason"] or re.fullmatch(r"[A-Z0-9n].*\.", found["reason"], re.DOTALL)
-    assert "{" not in found["sentence"] + found["reason"]
+    assert not re.search(r"\{(?!\w+: )", found["sentence"] + found["reason"])  # Advice may contain YAML.
 
 
 @pytest.mark.parametrize("sentence", EXAMPLES)

@@ -80,7 +80,7 @@ class SlotVolumes:
         # Podman 4.3 returns what matches any of several filters, so this only uses one.
         with self._api.client() as client:
             found = client.volumes(filters={"label": [SLOT_LABEL]})["Volumes"] or []
-        found = [volume for volume in found if SLOT_LABEL in (volume["Labels"] or ())]
+        found = [volume for volume in found if SLOT_LABEL in (volume.get("Labels") or ())]
         return [volume for volume in volumes_in_effect(found) if volume["Labels"].get(f"{LABEL}home") == self._home]
 
     def unused(self) -> tuple[SlotData, ...]:
