@@ -59,7 +59,8 @@ def replace_relative_paths(
         raise WrongFile(f"--send {source}: no service mounts this as a relative path (the relative paths are: {known})")
     if not paths:
         return Replaced()
-    asked = {"paths": [path.source for path in paths], "volumes": [path.volume for path in paths]}
+    mountable = [path.source for path in paths if path.source.startswith("/")]  # Paths of Windows are not.
+    asked = {"paths": mountable, "volumes": [path.volume for path in paths]}
     try:
         answer = client.ask("POST", f"stacks/{stack}/mounts", asked)
     except (NotFound, NotPermitted):
@@ -74,7 +75,7 @@ def replace_relative_paths(
             return decide_to_send(path, targets)
         is_here = options.is_in_place and options.elsewhere.isdisjoint(bind.service for bind in path.binds)
         in_place = decide_in_place(path, deployed, binds, targets) if is_here else None
-        is_allowed = path.source not in answer["refused"] and path.source.startswith("/")  # Not a Windows path.
+        is_allowed = path.source in mountable and path.source not in answer["refused"]
         return in_place or decide(path, is_allowed, deployed, stack, targets, options)
 
     decisions = {path: decide_path(path) for path in paths}
