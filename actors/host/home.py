@@ -214,7 +214,10 @@ class Home:
         self.nodes.pop(node, None)
         self._drop_storage(node)
         self._write()
-        if self._folder is not None:
+
+    def delete_files(self, node: str) -> None:
+        """Delete the files of a forgotten node, unless a new node has its name. Raises StorageBroken."""
+        if self._folder is not None and node not in self.nodes:
             self._folder.forget(node)
 
     def renew(self, node: str) -> Path | None:

@@ -27,6 +27,7 @@ from ..messages import (
     DataDestroyed,
     DescribeLink,
     LinkPolicy,
+    Message,
     NodeFailed,
     NodeSpec,
     NodesRun,
@@ -129,6 +130,13 @@ class DestroyData:
     reply_to: str
 
 
+class _DeleteFiles(Message, frozen=True, kw_only=True):
+    """To the Host itself: try again to delete the files of a node that has left."""
+
+    cluster: str
+    node: str
+
+
 class _Hosted:
     """The part of a cluster that runs in this process."""
 
@@ -218,6 +226,8 @@ class Host(Actor):
                     agents = [agent_actor(each.cluster, node) for node in each.home.nodes]
                     for agent in filter(self.context.is_alive, agents):
                         self.context.send(agent, message)
+            case _DeleteFiles() if message.cluster in self._clusters:
+                self._delete_files(self._clusters[message.cluster], message.node)
             case Terminated():
                 self._front_door_ended(message)
             case HostsAgreed():
@@ -358,6 +368,18 @@ class Host(Actor):
         for other in (*hosted.home.nodes, *(spec.name for spec in hosted.elsewhere)):
             for ends in ((spec.name, other), (other, spec.name)):
                 self._end(link_actor(hosted.cluster, *ends))
+        self._delete_files(hosted, spec.name)
+
+    def _delete_files(self, hosted: _Hosted, node: str) -> None:
+        """Delete the files of a node that has left. Windows refuses that until its actors have closed them."""
+        is_open = disk_actor(hosted.cluster, node) in self.context.cells
+        try:
+            hosted.home.delete_files(node)
+        except StorageBroken as error:
+            if is_open:
+                self.context.after(START_AGAIN_S, _DeleteFiles(cluster=hosted.cluster, node=node))
+            else:
+                self.context.log.error("files left behind node=%s cluster=%s reason=%s", node, hosted.cluster, error)
 
     def _start(self, hosted: _Hosted, spec: NodeSpec) -> None:
         """Start the missing actors of a node."""

@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from raftyard.actors.errors import NotPermitted
+from raftyard.actors.errors import InvalidRequest, NotFound, NotPermitted
 from raftyard.api.client import Client
 
 from ..compose.file import WrongFile
@@ -79,7 +79,7 @@ def _find_named_volumes(
         return {}
     try:
         volumes = client.all("volumes", sizes="false")["results"]
-    except NotPermitted:
+    except (InvalidRequest, NotFound, NotPermitted):  # The server is older, or the token is for single stacks.
         return {}
     # The server notices new volumes of other programs only after a while.
     users: dict[str, list[str]] = {volume: [] for volume in (engine.list_volume_names() if engine else ())}

@@ -52,7 +52,7 @@ def yard(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Yard]:
         yield running
     finally:
         code, errors = running.stop()
-    assert code == 0, errors
+    assert code == (1 if sys.platform == "win32" else 0), errors  # Windows has no SIGTERM, and kills it.
     assert "Traceback" not in errors
 
 
@@ -184,6 +184,7 @@ def test_every_documented_line_works_in_its_order(yard: Yard) -> None:
         {"status": "ok", "id": "node_0", "address": f"localhost:{yard.base + 1}"},
     )
     assert until(lambda: is_free(yard.base + 1))
+    until(lambda: not (yard.folder / "data/0/node_0.sqlite").exists())
     after = until(lambda: whole(yard.get("/clusters/0/stats"), 144))
     check_cluster(after, [*address[1:], f"localhost:{yard.base + 99}"])
 

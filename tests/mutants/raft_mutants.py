@@ -8,6 +8,7 @@ import test_raft_pitfalls as pitfalls
 import test_raft_returning as returning
 import test_raft_snapshots as snapshots
 import test_sessions as sessions
+import test_storage_damage as damage
 from noticing import CHAOS, ORDER, REPLICATED, SERVED, Mutant, explored
 
 MUTANTS: dict[str, Mutant] = {
@@ -354,7 +355,7 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "leaves a torn tail in the file": (
         "load", "del self._file[end:]", "pass",
-        REPLICATED,
+        damage.test_a_simulated_disk_keeps_what_is_written_after_a_torn_tail,
     ),
     "grants pre-votes while it hears a leader": (
         "on_pre_vote_request", "and not _hears_leader(raft)", "",

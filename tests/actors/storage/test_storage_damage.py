@@ -15,6 +15,7 @@ from test_storage_contract import FRESH, write
 from raftyard.actors.raft.core import Restored
 from raftyard.actors.raft.events import HardState, Snapshot
 from raftyard.actors.storage.base import StorageBroken, StorageDamaged
+from raftyard.actors.storage.simulated import SimulatedStorage
 from raftyard.actors.storage.sqlite import SqliteStorage
 
 FLIPS = 150
@@ -68,6 +69,17 @@ def wal(path: Path) -> Path:
 def test_writes_of_a_killed_process_are_found_again(tmp_path: Path) -> None:
     contents = killed(tmp_path / "a.sqlite", tmp_path / "copy" / "a.sqlite")
     assert loaded(tmp_path / "copy" / "a.sqlite") == contents[-1]
+
+
+def test_a_simulated_disk_keeps_what_is_written_after_a_torn_tail() -> None:
+    for seed in range(5):
+        storage = SimulatedStorage(FRESH)
+        storage.load()
+        storage.write_many([write(1, 1)])
+        storage.lose_power(random.Random(seed))
+        storage.load()
+        storage.save(write(1, 2))
+        assert storage.load().terms == (2,)
 
 
 @pytest.mark.slow
