@@ -8,6 +8,7 @@ virtual time.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from copy import deepcopy
 from typing import Any, Protocol
 
 import msgspec
@@ -163,7 +164,7 @@ class SimulatedProxy:
         )
 
     def traffic(self) -> Mapping[PortKey, dict[str, Any]]:
-        return {key: counts for key, counts in self.counted.items() if key in self.served}
+        return {key: deepcopy(counts) for key, counts in self.counted.items() if key in self.served}
 
     def close(self) -> None:
         """See Proxy.close."""
