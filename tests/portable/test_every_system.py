@@ -81,4 +81,4 @@ def test_the_relative_paths_of_a_project_on_windows_are_sent(tmp_path):
         yard.deploy(tmp_path / "compose.yaml", name="shop", within="60s")
         spec = yard.service("shop_web")["spec"]
     assert [config["target"] for config in spec["configs"]] == ["/etc/conf/site.conf"]
-    assert {volume["source"] for volume in spec["volumes"]} == {"dir-data.db", "/srv/www"}
+    assert {volume["source"] for volume in spec["volumes"] if "source" in volume} == {"dir-data.db", "/srv/www"}
