@@ -81,7 +81,7 @@ class Others:
     def _repeat(self) -> None:
         while True:
             self._send()
-            time.sleep(_TELL_S - time.time() % _TELL_S)  # Waking up together with other work costs less.
+            time.sleep(_TELL_S)
 
     def _send(self) -> None:
         if self._socket is not None and self._message:
