@@ -110,7 +110,8 @@ def set_availability(cluster: HostCluster, wish: str) -> None:
 
 def test_an_upgrade_restarts_no_replica_and_loses_no_request(new_hosts: list[Host], released: str) -> None:
     hosts = new_hosts
-    cluster = HostCluster(hosts, program=released)
+    # That version ignores PUBLISH_HOST, so the upgrade would also move the ports to other addresses.
+    cluster = HostCluster(hosts, program=released, PUBLISH_HOST="")
     cluster.ask(hosts[0], "PUT", f"stacks/{NAME}", STACK)
     until(lambda: sum(len(replicas(host)) for host in hosts) == 4, PATIENCE_S)
     before = [replicas(host) for host in hosts]

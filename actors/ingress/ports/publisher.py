@@ -63,8 +63,8 @@ __all__ = [
 _LEAVING_S = 0.05
 _CHECK_S = 1.0
 _RETRY_S = 2.0
-_OFFER_S = 2.0
-"""Changes are sent at once."""
+_OFFER_S = 1.0
+"""Changes are sent at once. Other hosts must hear an offer within their SILENT_S, even if one is lost."""
 _RESTS_S, _RESTING_CHECK_S = 10.0, 2.0
 """While the proxy has no clients, polls are rarer and only read its counts, for this long."""
 _HEARD_S = 5.0
