@@ -25,6 +25,7 @@ ENDS = "'trap exit TERM; sleep 1000 & wait'"
 """At once, which process 1 of a container otherwise does not."""
 MACHINE = {
     "etc/docker/daemon.json": '{"storage-driver": "vfs"}',  # The machine's files are in an overlay already.
+    "usr/local/lib/systemd/system/docker.service.d/patience.conf": "[Service]\nRestartSec=2\nStartLimitBurst=30\n",
     "etc/pip.conf": "[global]\nno-index = true\nfind-links = /srv\n",
     "etc/resolv.conf": "nameserver 127.0.0.1\n",
 }
@@ -129,8 +130,11 @@ def test_an_installed_server_and_its_services_survive_a_restart(server: Machine)
     server.shell(f"raftyard service create db --image busybox:1 -- sh -c {ENDS}")
     until(lambda: running(server) == 2, PATIENCE_S)
     until(lambda: answers(server), PATIENCE_S)
+    # Raftyard gets no warning. Docker does, because version 20.10 does not always start again after it was killed.
+    server.shell("systemctl kill --signal STOP raftyard && systemctl stop docker.socket docker containerd")
     server.power_off()
     server.start()
+    server.shell("docker info || { journalctl --boot --unit docker --lines 40; false; }")
     until(lambda: answers(server), PATIENCE_S)
     until(lambda: running(server) == 2 and is_well(server), PATIENCE_S)
 
