@@ -1,0 +1,27 @@
+"""Messages about the conditions of a host: which of its parts do their work."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from .specs import Message
+
+HOST_CONDITIONS = "conditions"
+"""The name of the actor that collects the results of all probes in this process."""
+REPEAT_FAULT_S = 5.0
+"""A probe repeats its fault at least this often. A fault that is no longer repeated expires."""
+
+HostPart = Literal["engine", "disk", "routes", "proxy", "haproxy", "connector", "resolver", "firewall", "peers"]
+
+
+class ProbeResult(Message, frozen=True, kw_only=True, gc=False):
+    """From whoever probes a part of this host to HOST_CONDITIONS. A part that works only has to say so after a fault.
+
+    `subject` distinguishes results for the same part: the path of a disk, the kind of an engine, or the address of
+    another host.
+    """
+
+    part: HostPart
+    subject: str = ""
+    fault: str = ""
+    """What the probe saw, as a clause in lower case. Empty if the part works."""
