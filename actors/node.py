@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from .leader import ControlBeat, ControlLoop, ControlTick
 from .leader.answers.cluster import COPY, PLAN
 from .leader.answers.previews import PlanMore, Previews
-from .leader.answers.questions import UnknownQuestion, answer
+from .leader.answers.questions import UnknownQuestion, answer_question
 from .leader.answers.services import CALL
 from .leader.answers.state_copies import ForgetCopy
 from .member.member import Member, Observer
@@ -115,8 +115,8 @@ class Node(Member):
                 DescribeState: self._describe_state,
                 PlanRebalance: self._plan_rebalance,
                 TransferRequest: self._transfer,
-                PlanMore: self._plans.go_on,
-                ForgetCopy: self._plans.copies.forget,
+                PlanMore: self._plans.compute_step,
+                ForgetCopy: self._plans.copies.forget_copy,
             }
         )
 
@@ -281,7 +281,7 @@ class Node(Member):
         return None
 
     def _answer(self, question: Question) -> Any:
-        return answer(self.state, question, self.address_of, self.loop, self.cluster)
+        return answer_question(self.state, question, self.address_of, self.loop, self.cluster)
 
     def send_to_node(self, node: str, message: Message) -> None:
         """Send to a node's actor, through the link or directly if it is this one."""
@@ -344,12 +344,12 @@ class Node(Member):
 
         def read(error: str | None) -> None:
             if error is None and (asked.about == PLAN.about or (is_copy and asked.name is None)):
-                self._plans.ask(question)
+                self._plans.queue_plan(question)
                 return
             reply = NodeAnswer(ref=question.ref, node=self.node, error=error)
             try:
                 if error is None and is_copy:
-                    reply = replace(reply, value=self._plans.copies.part(int(asked.name or 0), asked.offset))
+                    reply = replace(reply, value=self._plans.copies.read_part(int(asked.name or 0), asked.offset))
                 elif error is None:
                     reply = replace(reply, value=self._answer(asked))
             except UnknownQuestion:
@@ -362,7 +362,7 @@ class Node(Member):
     def _plan_rebalance(self, request: PlanRebalance) -> None:
         def read(error: str | None) -> None:
             if error is None:
-                self._plans.ask(request)
+                self._plans.queue_plan(request)
             else:
                 self.context.send(request.reply_to, NodeAnswer(ref=request.ref, node=self.node, error=error))
 

@@ -8,11 +8,11 @@ from ...state import views
 from .kinds import QuestionKind, Source, Value
 
 
-def _state(source: Source, _: Question) -> Value:
+def _describe_state(source: Source, _: Question) -> Value:
     return views.state_view(source.state, source.address, source.cluster, source.now_ms)
 
 
-def _settings(source: Source, _: Question) -> responses.SettingsView:
+def _describe_settings(source: Source, _: Question) -> responses.SettingsView:
     settings = source.state.settings()
     view: responses.SettingsView = {"preemption": settings.preemption}
     if settings.replace_after_s:
@@ -20,7 +20,7 @@ def _settings(source: Source, _: Question) -> responses.SettingsView:
     return view
 
 
-STATE = QuestionKind("state", _state)
-SETTINGS = QuestionKind("settings", _settings)
+STATE = QuestionKind("state", _describe_state)
+SETTINGS = QuestionKind("settings", _describe_settings)
 PLAN = QuestionKind[Value]("plan")
 COPY = QuestionKind[Value | None]("copy")

@@ -21,10 +21,10 @@ from .kinds import QuestionKind, Source, Value
 from .notifying import receiver_problems
 from .standbys import database_problems
 
-MOST = 100
+MAX_PROBLEMS = 100
 
 
-def health(
+def assess_health(
     state: ClusterState,
     now_ms: int,
     without_engine: Collection[str],
@@ -33,10 +33,10 @@ def health(
     stuck: Mapping[str, str] | None = None,
     of_databases: Iterable[ProblemView] = (),
 ) -> dict[str, Any]:
-    """`{"problems": the worst ones, "count": the number of all, "activity": what is going on}`. `wall_ms` is the
+    """Return the worst `problems`, the `count` of all problems, and the cluster's `activity`. `wall_ms` is the
     time of day, if this node leads. `silent`: the nodes in their grace period, with its length. `stuck`: what keeps
-    backup jobs from ending, by volume. `of_databases`: the problems of those with standbys."""
-    activity = _activity(state)
+    backup jobs from ending, by volume. `of_databases`: the problems of databases with standbys."""
+    activity = _summarize_activity(state)
     found = [
         *node_problems(state, without_engine, activity),
         *(silence_problems(state, tuple(silent), ceil(min(silent.values()))) if silent else ()),
@@ -48,11 +48,11 @@ def health(
         *receiver_problems(state),
         *(still_simulated(state.services()) if state.node_table().has_real else ()),
     ]
-    return {"problems": by_severity(found)[:MOST], "count": len(found), "activity": activity}
+    return {"problems": by_severity(found)[:MAX_PROBLEMS], "count": len(found), "activity": activity}
 
 
-def _activity(state: ClusterState) -> Activity:
-    """The numbers and names for sentences about a cluster that is well."""
+def _summarize_activity(state: ClusterState) -> Activity:
+    """Collect the numbers and names for sentences about a cluster that is well."""
     services = state.services()
     running = sum(state.running_count(record.name) for record in services)
     return {
@@ -67,15 +67,15 @@ def _activity(state: ClusterState) -> Activity:
     }
 
 
-def _health(source: Source, _: Question) -> Value:
+def _describe_health(source: Source, _: Question) -> Value:
     loop = source.loop
     if loop is None:
-        return health(source.state, source.now_ms, ())
+        return assess_health(source.state, source.now_ms, ())
     silent, without_engine = loop.controllers.nodes.silent, tuple(loop.controllers.nodes.without_engine)
     stuck, of_databases = loop.controllers.backups.stuck_jobs(), database_problems(source.state, loop)
-    found = health(source.state, source.now_ms, without_engine, loop.term.wall_ms(), silent, stuck, of_databases)
+    found = assess_health(source.state, source.now_ms, without_engine, loop.term.wall_ms(), silent, stuck, of_databases)
     found["activity"]["spreading"] = loop.controllers.spreader.in_progress(source.state)
     return found
 
 
-HEALTH = QuestionKind("health", _health)
+HEALTH = QuestionKind("health", _describe_health)

@@ -10,7 +10,7 @@ from ...messages import Question
 from ...state.history.search import EventSelection, find_entries
 from ...state.machine import ClusterState
 from ...state.values.history import HistoryEntry
-from .kinds import Page, QuestionKind, Source, page
+from .kinds import Page, QuestionKind, Source, select_page
 
 PastEvent = tuple[int, str, str]
 """The time in ms since 1970 or 0, the kind, and the data as JSON."""
@@ -25,13 +25,13 @@ def list_history(state: ClusterState, question: Question) -> Page[PastEvent]:
     try:
         selection = msgspec.json.decode(question.name or "", type=EventSelection)
     except msgspec.DecodeError:
-        return page([], question, as_past_event)
-    return page(find_entries(chain(*state.event_history.sections.values()), selection), question, as_past_event)
+        return select_page([], question, as_past_event)
+    return select_page(find_entries(chain(*state.event_history.sections.values()), selection), question, as_past_event)
 
 
-def _open_problems(source: Source, _: Question) -> list[str]:
+def _list_open_problems(source: Source, _: Question) -> list[str]:
     return list(source.state.event_history.problems)
 
 
 HISTORY = QuestionKind("history", lambda source, question: list_history(source.state, question))
-OPEN_PROBLEMS = QuestionKind("open-problems", _open_problems)
+OPEN_PROBLEMS = QuestionKind("open-problems", _list_open_problems)

@@ -62,7 +62,7 @@ class Page(TypedDict, Generic[Shown]):
     results: list[Shown]
 
 
-def page(items: Sequence[Item], question: Question, show: Callable[[Item], Shown]) -> Page[Shown]:
-    """The items that the question selects."""
+def select_page(items: Sequence[Item], question: Question, show: Callable[[Item], Shown]) -> Page[Shown]:
+    """Return the items within the question's offset and limit, and count all items."""
     selected = items[question.offset : question.offset + question.limit]
     return {"metadata": {"count": len(items)}, "results": [show(item) for item in selected]}

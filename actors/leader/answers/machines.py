@@ -15,7 +15,7 @@ from ...state.tables.node_filters import places_left
 from ...state.values.needs import needs_of
 from ...state.values.records import NodeRecord, ServiceRecord
 from .kinds import QuestionKind, Source
-from .standbys import conditions, drained_members
+from .standbys import database_conditions, drained_members
 
 
 class KnownMachine(TypedDict):
@@ -27,7 +27,7 @@ class KnownMachine(TypedDict):
     facts: MachineFacts
 
 
-def _machines(source: Source, _: Question) -> list[KnownMachine]:
+def _list_machines(source: Source, _: Question) -> list[KnownMachine]:
     state, table = source.state, source.state.node_table()
     groups: dict[str, list[NodeRecord]] = {}
     for node in state.nodes():
@@ -37,8 +37,8 @@ def _machines(source: Source, _: Question) -> list[KnownMachine]:
     for name, (distribution, _running) in state.replica_counts().items():
         for node_name, count in distribution.items():
             replicas[table.engine_of(table.known(node_name).number)][name] += count
-    data = _data_by_engine(state)
-    databases = conditions(state, source.loop)
+    data = _group_volumes_by_engine(state)
+    databases = database_conditions(state, source.loop)
     silent = {} if source.loop is None else source.loop.controllers.nodes.silent
     found: list[KnownMachine] = []
     for engine, nodes in groups.items():
@@ -47,26 +47,29 @@ def _machines(source: Source, _: Question) -> list[KnownMachine]:
         is_ready = any(node.status == "ready" and node.name not in silent for node in nodes)
         own = data.get(engine, {})
         availabilities = [node.availability for node in nodes]
+        loss = _predict_loss(state, engine, alone, own) if is_ready else _describe_lost_machine(state, own)
         facts: MachineFacts = {
-            "availability": next(one for one in ("active", "drain", "pause") if one in availabilities),
+            "availability": min(availabilities, key=("active", "drain", "pause").index),
             "replicas": replicas[engine].total(),
-            "loss": _loss(state, engine, alone, own) if is_ready else _lost(state, own),
+            "loss": loss,
         }
         names = [node.name for node in nodes]
-        _add_databases(facts["loss"], databases.values(), names, is_ready=is_ready)
+        _add_databases_to_loss(loss, databases.values(), names, is_ready=is_ready)
         if facts["availability"] == "drain" and table.has_real:
-            facts |= _staying(source, names)
+            facts |= _list_staying_services(source, names)
         found.append({"engine": nodes[0].engine, "nodes": names, "is_ready": is_ready, "facts": facts})
     return found
 
 
-def _loss(state: ClusterState, engine: str, alone: list[ServiceRecord], data: dict[str, list[str]]) -> MachineLoss:
-    """`alone` have all their replicas on this engine. Each continues if there is room for one of them elsewhere.
-    `data` are its volumes with their services."""
+def _predict_loss(
+    state: ClusterState, engine: str, alone: list[ServiceRecord], data: dict[str, list[str]]
+) -> MachineLoss:
+    """Predict which services the loss of this engine would stop. `alone` have all their replicas on it, and each
+    continues if there is room for one replica elsewhere. `data` are the engine's volumes with their services."""
     table, room = state.node_table(), state.room()
     room.open = room.open & ~table.using(engine)
-    loss: MachineLoss = {"stops": [], "interrupts": [], "without_backup": _without_backup(state, data)}
-    for record in sorted(alone, key=lambda one: one.name):
+    loss: MachineLoss = {"stops": [], "interrupts": [], "without_backup": _volumes_without_backup(state, data)}
+    for record in sorted(alone, key=lambda service: service.name):
         needs = needs_of(record.spec)
         held = partial(state.held_by_node, record.name)
         most = places_left(state.volume_table(), record.located, room.fits(needs), held)
@@ -77,9 +80,11 @@ def _loss(state: ClusterState, engine: str, alone: list[ServiceRecord], data: di
     return loss
 
 
-def _add_databases(loss: MachineLoss, databases: Iterable[Condition], nodes: list[str], *, is_ready: bool) -> None:
-    """Those with standbys that have a member on these nodes."""
-    for database in [one for one in databases if one.on(nodes)]:
+def _add_databases_to_loss(
+    loss: MachineLoss, databases: Iterable[Condition], nodes: list[str], *, is_ready: bool
+) -> None:
+    """Add the databases with standbys that have a member on these nodes."""
+    for database in [database for database in databases if database.on(nodes)]:
         primary = database.primary
         if not (database.survives(nodes) if is_ready else database.is_served):
             loss["stops"] = sorted({*loss["stops"], database.service})
@@ -87,27 +92,28 @@ def _add_databases(loss: MachineLoss, databases: Iterable[Condition], nodes: lis
             loss.setdefault("fails_over", []).append(database.service)
 
 
-def _staying(source: Source, nodes: list[str]) -> MachineFacts:
-    """What stays on a drained machine."""
-    members = [one for node in nodes for one in drained_members(source.state, source.loop, node)]
-    spare = [one["service"] for one in members if one["role"] == "standby" and not one["waiting"]]
+def _list_staying_services(source: Source, nodes: list[str]) -> MachineFacts:
+    """List the services and standbys that stay on a drained machine."""
+    members = [member for node in nodes for member in drained_members(source.state, source.loop, node)]
+    spare = [member["service"] for member in members if member["role"] == "standby" and not member["waiting"]]
     stays = sorted({name for node in nodes for name in source.state.volumes.staying_on(node) if name not in spare})
     return {"stays": stays, "standbys": spare} if spare else {"stays": stays}
 
 
-def _lost(state: ClusterState, data: dict[str, list[str]]) -> MachineLoss:
-    """The same for a machine that does not respond."""
+def _describe_lost_machine(state: ClusterState, data: dict[str, list[str]]) -> MachineLoss:
+    """List the services that wait for the data of a machine that does not respond."""
     waiting = sorted({service for users in data.values() for service in users})
-    return {"stops": waiting, "interrupts": [], "without_backup": _without_backup(state, data)}
+    return {"stops": waiting, "interrupts": [], "without_backup": _volumes_without_backup(state, data)}
 
 
-def _without_backup(state: ClusterState, volumes: Iterable[str]) -> list[str]:
+def _volumes_without_backup(state: ClusterState, volumes: Iterable[str]) -> list[str]:
     backups = state.volumes.backups()
     return [name for name in volumes if name not in backups or backups[name].newest is None]
 
 
-def _data_by_engine(state: ClusterState) -> dict[str, dict[str, list[str]]]:
-    """The volumes that services use, each with these services. Those that standbys have copied depend on no engine."""
+def _group_volumes_by_engine(state: ClusterState) -> dict[str, dict[str, list[str]]]:
+    """Map each engine to its volumes in use, and each volume to its services. Omit volumes that standbys have copied,
+    because they depend on no single engine."""
     volumes = state.volume_table()
     found: dict[str, dict[str, list[str]]] = {}
     for name, users in state.volumes.users(sorted(volumes.places)).items():
@@ -118,4 +124,4 @@ def _data_by_engine(state: ClusterState) -> dict[str, dict[str, list[str]]]:
     return found
 
 
-MACHINES = QuestionKind("machines", _machines)
+MACHINES = QuestionKind("machines", _list_machines)

@@ -8,12 +8,12 @@ from ...state.machine import ClusterState
 from ...state.tables import gpus
 from ...state.values.needs import Needs
 from ...state.values.records import NodeRecord
-from .kinds import Page, QuestionKind, Source, Value, page
+from .kinds import Page, QuestionKind, Source, Value, select_page
 from .standbys import drained_members
 
 
-def _nodes(source: Source, question: Question) -> Page[Value]:
-    """A short description of each node, for clusters of thousands."""
+def _list_nodes(source: Source, question: Question) -> Page[Value]:
+    """Describe each node briefly, for clusters of thousands."""
 
     def show(node: NodeRecord) -> Value:
         return {
@@ -25,14 +25,14 @@ def _nodes(source: Source, question: Question) -> Page[Value]:
             "load": source.state.load_of(node.name),
         }
 
-    return page(source.state.nodes(), question, show)
+    return select_page(source.state.nodes(), question, show)
 
 
-def _node(source: Source, question: Question) -> responses.NodeFacts | None:
+def _describe_node(source: Source, question: Question) -> responses.NodeFacts | None:
     node = source.state.node(question.name or "")
     if node is None:
         return None
-    facts = _facts(source.state, node, source.now_ms)
+    facts = _gather_node_facts(source.state, node, source.now_ms)
     if "drain" in facts and (members := drained_members(source.state, source.loop, node.name)):
         facts["drain"]["databases"] = members
         facts["drain"]["replicas_left"] += sum(bool(member["waiting"]) for member in members)
@@ -42,8 +42,8 @@ def _node(source: Source, question: Question) -> responses.NodeFacts | None:
     return facts
 
 
-def _facts(state: ClusterState, node: NodeRecord, now_ms: int) -> responses.NodeFacts:
-    """The settings and resources of a node, and what is in use, at this time on the cluster clock."""
+def _gather_node_facts(state: ClusterState, node: NodeRecord, now_ms: int) -> responses.NodeFacts:
+    """Gather the settings and resources of a node, and what is in use, at this time on the cluster clock."""
     taken = state.node_table().taken(node.number)
     held = dict(gpus.held(Needs(more=tuple(taken.items()))))
     taken = {name: units for name, units in taken.items() if not name.startswith(gpus.DEVICE)}
@@ -81,5 +81,5 @@ def _facts(state: ClusterState, node: NodeRecord, now_ms: int) -> responses.Node
     return facts
 
 
-NODES = QuestionKind("nodes", _nodes)
-NODE = QuestionKind("node", _node)
+NODES = QuestionKind("nodes", _list_nodes)
+NODE = QuestionKind("node", _describe_node)

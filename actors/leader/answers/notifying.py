@@ -14,32 +14,34 @@ from ...state.machine import ClusterState
 from ...state.specs.secrets_in_text import secrets_of
 from .kinds import QuestionKind, Source, Value
 
-EARLIER = 2
-"""How many earlier versions count."""
+MAX_EARLIER_VERSIONS = 2
+"""The secrets of older versions are not searched for."""
 
 
 def secrets_of_services(state: ClusterState, services: Iterable[str]) -> tuple[str, ...]:
-    """The last output may come from an earlier version, for example before a rollback."""
+    """List the secrets of these services, also of their earlier versions: the last output may predate a rollback."""
     records = [record for name in services if (record := state.service(name)) is not None]
-    return secrets_of([spec for one in records for spec in (one.spec, *[spec for _, spec in one.earlier[-EARLIER:]])])
+    earlier = [spec for record in records for _, spec in record.earlier[-MAX_EARLIER_VERSIONS:]]
+    return secrets_of([*[record.spec for record in records], *earlier])
 
 
 def receiver_problems(state: ClusterState) -> Iterator[ProblemView]:
-    """Those that have not answered for some time, and are still being tried."""
+    """Report the receivers that have not answered for some time, and are still being tried."""
     notifying = state.notifying()
-    for one in notifying.receivers:
-        if one.problem and (one.is_heartbeat or any(one.name in waits.receivers for waits in notifying.waiting)):
-            yield problem("receiver-away", receiver=one.name, reason=sentence(one.problem))
+    for receiver in notifying.receivers:
+        is_tried = receiver.is_heartbeat or any(receiver.name in waits.receivers for waits in notifying.waiting)
+        if receiver.problem and is_tried:
+            yield problem("receiver-away", receiver=receiver.name, reason=sentence(receiver.problem))
 
 
-def _notifying(source: Source, _: Question) -> Value:
+def _describe_notifications(source: Source, _: Question) -> Value:
     value: Value = msgspec.to_builtins(source.state.notifying())
     return value
 
 
-def _secrets(source: Source, question: Question) -> tuple[str, ...]:
+def _list_secrets(source: Source, question: Question) -> tuple[str, ...]:
     return secrets_of_services(source.state, question.names)
 
 
-NOTIFYING = QuestionKind("notifying", _notifying)
-SECRETS = QuestionKind("secrets", _secrets)
+NOTIFYING = QuestionKind("notifying", _describe_notifications)
+SECRETS = QuestionKind("secrets", _list_secrets)

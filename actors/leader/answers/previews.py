@@ -25,20 +25,19 @@ from ..loop import ControlLoop
 from .cluster import COPY
 from .kinds import Value
 from .rebalancing import even_plan_view
-from .standby_plans import survival_with_standbys, with_standbys
-from .standbys import conditions
+from .standby_plans import plan_with_standbys, survival_with_standbys
+from .standbys import database_conditions
 from .state_copies import BackupCopies
 
 if TYPE_CHECKING:
     from ...scheduling.preview.effects import Planned, ServicePlanned
     from ...scheduling.preview.survival import Survival
 
-MOST_WAITING = 8
-"""The maximum number of plans in the queue. Each needs a copy of the state, so they are computed one after the other.
-"""
-SHOWN = 100
+MAX_WAITING_PLANS = 8
+"""Each plan needs a copy of the state, so plans are computed one after the other."""
+MAX_SHOWN = 100
 """The maximum number of services in an answer, and of nodes for each. Others are only counted."""
-STEPS_SHOWN = 20
+MAX_STEPS_SHOWN = 20
 
 
 class _Leader(LeadingNode, Protocol):
@@ -58,48 +57,48 @@ class Previews:
         self._slices: Generator[None, None, Value] | None = None
         self.copies = BackupCopies(leader)
 
-    def ask(self, asked: DescribeState | PlanRebalance) -> None:
+    def queue_plan(self, asked: DescribeState | PlanRebalance) -> None:
         """Compute the plan for this question when it is next in the queue."""
-        if len(self._waiting) >= MOST_WAITING:
-            self._answer(asked, {"busy": len(self._waiting)})
+        if len(self._waiting) >= MAX_WAITING_PLANS:
+            self._send_answer(asked, {"busy": len(self._waiting)})
             return
         self._waiting.append(asked)
         if len(self._waiting) == 1:
-            self._more()
+            self._schedule_step()
 
-    def go_on(self, _: PlanMore) -> None:
+    def compute_step(self, _: PlanMore) -> None:
         """Compute one step."""
         if not self._waiting:
             return
         if self._slices is None:
-            self._slices = self._make(self._waiting[0])
+            self._slices = self._compute_plan(self._waiting[0])
         try:
             next(self._slices)
         except StopIteration as end:
-            self._end(end.value)
+            self._finish_plan(end.value)
         except Exception as error:
             self._leader.context.log.exception("no plan made cluster=%s", self._leader.cluster)
-            self._end({"failed": repr(error)})
+            self._finish_plan({"failed": repr(error)})
         else:
-            self._more()
+            self._schedule_step()
 
-    def _end(self, value: Value) -> None:
+    def _finish_plan(self, value: Value) -> None:
         self._slices = None
-        self._answer(self._waiting.popleft(), value)
+        self._send_answer(self._waiting.popleft(), value)
         if self._waiting:
-            self._more()
+            self._schedule_step()
 
-    def _more(self) -> None:
+    def _schedule_step(self) -> None:
         self._leader.to_self(PlanMore())
 
-    def _answer(self, asked: DescribeState | PlanRebalance, value: Value) -> None:
+    def _send_answer(self, asked: DescribeState | PlanRebalance, value: Value) -> None:
         # Moves are only answered with a complete plan. After an error, the front door asks again.
         error = None if isinstance(asked, DescribeState) or "plan" in value else str(value)
         if asked.reply_to is not None:
             answer = NodeAnswer(ref=asked.ref, node=self._leader.node, value=value, error=error)
             self._leader.context.send(asked.reply_to, answer)
 
-    def _make(self, asked: DescribeState | PlanRebalance) -> Generator[None, None, Value]:
+    def _compute_plan(self, asked: DescribeState | PlanRebalance) -> Generator[None, None, Value]:
         # Imported on first use, because most servers are never asked for a plan.
         from ...scheduling.preview.effects import plan_slices
         from ...scheduling.preview.survival import survival_slices
@@ -110,46 +109,48 @@ class Previews:
             plan = yield from even_slices(leader.state, asked.max_moves)
             return even_plan_view(plan, leader.state, leader.address_of)
         if asked.question.about == COPY.about:
-            return (yield from self.copies.make())
+            return (yield from self.copies.copy_state())
         plan_request = asked.question.of
         assert plan_request is not None, "a question about a plan contains the plan request"
-        databases = conditions(leader.state, leader.loop)
+        databases = database_conditions(leader.state, leader.loop)
         leader.hold_applying()
         try:
             copy = yield from fork_slices(leader.state)
         finally:
             leader.go_on_applying()
+        term, now_ms, measured = leader.raft.term, self._now_ms(copy), self._measured_usage()
         if isinstance(plan_request, SurvivalPlanRequest):
-            survival = yield from survival_slices(copy, leader.raft.term, self._now_ms(copy), self._measured())
+            survival = yield from survival_slices(copy, term, now_ms, measured)
             survival = survival_with_standbys(survival, databases)
-            return survival_view(survival, leader.address_of) | {"voters": self._voters(1)}
+            return survival_view(survival, leader.address_of) | {"voters": self._count_voters(1)}
         known = copy.stack(plan_request.name) if isinstance(plan_request, StackPlanRequest) else None
         dangers = list_dangers(copy, plan_request) if isinstance(plan_request, StackPlanRequest) else []
-        planned = yield from plan_slices(copy, plan_request, leader.raft.term, self._now_ms(copy), self._measured())
-        value = plan_view(with_standbys(planned, plan_request, databases), leader.address_of)
+        planned = yield from plan_slices(copy, plan_request, term, now_ms, measured)
+        value = plan_view(plan_with_standbys(planned, plan_request, databases), leader.address_of)
         if isinstance(plan_request, StackPlanRequest) and planned.refusal is None:
             value["version"] = 0 if known is None else known.version
             value |= {"dangers": dangers} if dangers else {}
         if isinstance(plan_request, LossPlanRequest) and planned.refusal is None:
-            value["voters"] = self._voters(sum(v in plan_request.nodes for v in leader.raft.membership.names.voters))
+            voters = leader.raft.membership.names.voters
+            value["voters"] = self._count_voters(sum(voter in plan_request.nodes for voter in voters))
         return value
 
     def _now_ms(self, copy: ClusterState) -> int:
         loop = self._leader.loop
         return copy.clock_ms() if loop is None else loop.term.clock_ms()
 
-    def _measured(self) -> Measured | None:
+    def _measured_usage(self) -> Measured | None:
         loop = self._leader.loop
         return None if loop is None else loop.controllers.usage.measured
 
-    def _voters(self, lost: int) -> Value:
-        """Whether the remaining voters would be a majority."""
+    def _count_voters(self, lost: int) -> Value:
+        """Count the voters that would remain, and say whether they are a majority."""
         count = len(self._leader.raft.membership.voters)
         return {"count": count, "left": count - lost, "is_majority": count - lost > count // 2}
 
 
 def survival_view(survival: Survival, address: Address) -> Value:
-    """The report, ready for JSON."""
+    """Convert the report to values that are ready for JSON."""
     return {
         "index": survival.made_at,
         "summary": {
@@ -162,16 +163,16 @@ def survival_view(survival: Survival, address: Address) -> Value:
             {
                 "node": address(loss.node),
                 "waits": loss.waits,
-                "services": dict(loss.services[:SHOWN]),
+                "services": dict(loss.services[:MAX_SHOWN]),
             }
-            for loss in survival.losses[:SHOWN]
+            for loss in survival.losses[:MAX_SHOWN]
         ],
-        "not_looked_at": [address(node) for node in survival.unknown[:SHOWN]],
+        "not_looked_at": [address(node) for node in survival.unknown[:MAX_SHOWN]],
     }
 
 
 def plan_view(planned: Planned, address: Address) -> Value:
-    """The plan, ready for JSON. Long lists are shortened, with the number of omitted items."""
+    """Convert the plan to values that are ready for JSON. Shorten long lists, and count the omitted items."""
     if planned.refusal is not None:
         return {"refused": {"code": planned.refusal.code, "reason": planned.refusal.reason}}
     services, steps = planned.services, planned.steps
@@ -190,22 +191,22 @@ def plan_view(planned: Planned, address: Address) -> Value:
             "steps": len(steps),
             "takes_s": steps[-1].at_ms / 1_000 if steps else 0.0,
         },
-        "services": [_service(service, address) for service in services[:SHOWN]],
-        "services_not_shown": max(0, len(services) - SHOWN),
+        "services": [_planned_service_view(service, address) for service in services[:MAX_SHOWN]],
+        "services_not_shown": max(0, len(services) - MAX_SHOWN),
         "steps": [
             {
                 "at_s": step.at_ms / 1_000,
                 "starts": step.starts,
                 "stops": step.stops,
-                "services": list(step.services[:STEPS_SHOWN]),
+                "services": list(step.services[:MAX_STEPS_SHOWN]),
             }
-            for step in steps[:STEPS_SHOWN]
+            for step in steps[:MAX_STEPS_SHOWN]
         ],
         "is_complete": planned.is_complete,
     }
 
 
-def _service(service: ServicePlanned, address: Address) -> Value:
+def _planned_service_view(service: ServicePlanned, address: Address) -> Value:
     before, after = service.before, service.after
     view: Value = {
         "name": service.name,
@@ -223,9 +224,9 @@ def _service(service: ServicePlanned, address: Address) -> Value:
         for field in ("starts", "stops", "moves", "replaces", "keeps", "waits", "waited")
     }
     view["nodes"] = {
-        address(node): {"starts": starts, "stops": stops} for node, starts, stops in service.nodes[:SHOWN]
+        address(node): {"starts": starts, "stops": stops} for node, starts, stops in service.nodes[:MAX_SHOWN]
     }
-    view["nodes_not_shown"] = max(0, len(service.nodes) - SHOWN)
+    view["nodes_not_shown"] = max(0, len(service.nodes) - MAX_SHOWN)
     if service.preempted_by:
         view["preempted_by"] = dict(service.preempted_by)
     if before is None and after is not None:
@@ -236,6 +237,6 @@ def _service(service: ServicePlanned, address: Address) -> Value:
         view["waiting"] = {
             "replicas": service.waits,
             "summary": service.summary,
-            "nodes": {address(node): why for node, why in service.failed_filters[:SHOWN]},
+            "nodes": {address(node): why for node, why in service.failed_filters[:MAX_SHOWN]},
         }
     return view

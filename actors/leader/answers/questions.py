@@ -33,13 +33,14 @@ KINDS = {kind.about: kind for subject in _SUBJECTS for kind in vars(subject).val
 
 
 class UnknownQuestion(Exception):
-    """It comes from a host with a newer version."""
+    """The question comes from a host with a newer version."""
 
 
-def answer(
+def answer_question(
     state: ClusterState, question: Question, address: Address, loop: ControlLoop | None = None, cluster: str = "0"
 ) -> Any:
-    """Returns None if nothing has this name. `loop` adds what only a leader knows. Raises UnknownQuestion."""
+    """Answer the question from the state, or return None if nothing has the name that it asks about. `loop` adds what
+    only a leader knows. Raises UnknownQuestion."""
     kind = KINDS.get(question.about)
     if kind is None or kind.answer is None:
         raise UnknownQuestion(question.about)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def even_plan_view(plan: EvenPlan, state: ClusterState, address: Address) -> dict[str, Any]:
-    """`moves` for users, and `plan` for `StartRebalance`."""
+    """Describe a planned rebalance: `moves` is for users, and `plan` for `StartRebalance`."""
     return {
         "made_at": plan.made_at,
         "cost_before": plan.cost_before,
@@ -40,7 +40,7 @@ def _move_view(move: RebalanceMove, state: ClusterState, address: Address) -> di
 
 
 def rebalance_view(state: ClusterState, address: Address) -> dict[str, Any]:
-    """The progress of the last rebalance. The state is "none" if there was none yet."""
+    """Describe the progress of the last rebalance. The state is "none" if there was none yet."""
     known: Rebalance | None = state.rebalance()
     if known is None:
         return {"state": "none", "moves": []}
@@ -61,8 +61,8 @@ def rebalance_view(state: ClusterState, address: Address) -> dict[str, Any]:
     }
 
 
-def _rebalance(source: Source, _: Question) -> Value:
+def _describe_rebalance(source: Source, _: Question) -> Value:
     return rebalance_view(source.state, source.address)
 
 
-REBALANCE = QuestionKind("rebalance", _rebalance)
+REBALANCE = QuestionKind("rebalance", _describe_rebalance)

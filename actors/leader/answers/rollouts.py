@@ -16,7 +16,7 @@ from ...state.specs.service import ServiceSpec, is_same_template
 from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
 from .kinds import QuestionKind, Source
-from .services import add_ages, add_progress, summary
+from .services import add_ages, add_progress, summarize_service
 
 
 def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
@@ -24,7 +24,7 @@ def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
     return tuple([f"{service['version']} {service.get('log_index', 0)} {service['name']}" for service in services])
 
 
-def _rollout(source: Source, question: Question) -> dict[str, RolloutFacts | None]:
+def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFacts | None]:
     parts = [text.split(" ", 2) for text in question.names]
     changes = {name: (int(version), int(log_index)) for version, log_index, name in parts}
     return {name: _gather_facts(source, name, *change) for name, change in changes.items()}
@@ -35,7 +35,7 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
     record = state.service(name)
     if record is None:
         return None
-    view = cast(ServiceDetail, summary(state, record, source.cluster, now_ms, source.loop))
+    view = cast(ServiceDetail, summarize_service(state, record, source.cluster, now_ms, source.loop))
     add_progress(view, record, source, max_history=1)
     add_ages((view,), record, source.loop)
     replicas = state.desired_tasks(name)
@@ -84,7 +84,7 @@ def _is_scaling(before: ServiceSpec, after: ServiceSpec) -> bool:
     return before.replicas != after.replicas and replace(before, replicas=after.replicas) == after
 
 
-def _releases(source: Source, _: Question) -> list[Release]:
+def _list_releases(source: Source, _: Question) -> list[Release]:
     """List the updates whose answers to clients can be compared with those of a version that was running."""
     return [
         {
@@ -101,5 +101,5 @@ def _releases(source: Source, _: Question) -> list[Release]:
     ]
 
 
-ROLLOUT = QuestionKind("rollout", _rollout)
-RELEASES = QuestionKind("releases", _releases)
+ROLLOUT = QuestionKind("rollout", _describe_rollout)
+RELEASES = QuestionKind("releases", _list_releases)

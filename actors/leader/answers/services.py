@@ -17,41 +17,41 @@ from ...state.tables.exit_history import Exit, Past
 from ...state.values.records import ServiceRecord
 from ..loop import ControlLoop
 from . import usage
-from .kinds import Address, QuestionKind, Source, Value, page
-from .standbys import condition, standbys_view
+from .kinds import Address, QuestionKind, Source, Value, select_page
+from .standbys import database_condition, standbys_view
 
-NODES_SHOWN = 100
+MAX_NODES_SHOWN = 100
 """The maximum number of nodes with individual reasons in an answer. The totals cover all nodes."""
 
 
-def _services(source: Source, question: Question) -> responses.ServiceList:
+def _list_services(source: Source, question: Question) -> responses.ServiceList:
     def show(record: ServiceRecord) -> responses.ServiceSummary:
-        view = summary(source.state, record, source.cluster, source.now_ms, source.loop)
+        view = summarize_service(source.state, record, source.cluster, source.now_ms, source.loop)
         add_ages((view,), record, source.loop)
         return view
 
-    return page(source.state.services(), question, show)
+    return select_page(source.state.services(), question, show)
 
 
-def _service(source: Source, question: Question) -> responses.ServiceDetail | None:
+def _describe_service(source: Source, question: Question) -> responses.ServiceDetail | None:
     record = source.state.service(question.name or "")
     if record is None:
         return None
-    return _whole_service(source.state, record, source.address, source.cluster, source.now_ms, source.loop)
+    return _service_detail(source.state, record, source.address, source.cluster, source.now_ms, source.loop)
 
 
-def _call(source: Source, question: Question) -> Value | None:
+def _describe_call(source: Source, question: Question) -> Value | None:
     call = source.state.last_call() if question.name is None else source.state.call(question.name)
     return None if call is None else views.call_view(call, source.address, source.cluster)
 
 
-def _usage(source: Source, question: Question) -> responses.UsageHistoryView | None:
+def _describe_usage_history(source: Source, question: Question) -> responses.UsageHistoryView | None:
     return None if source.loop is None else source.loop.controllers.usage.history_view(question.limit)
 
 
-def _slots(source: Source, question: Question) -> Value | None:
-    """The slots that the next replicas of a service can have, or None for all. `number` distinguishes it from earlier
-    services with the same name."""
+def _list_next_slots(source: Source, question: Question) -> Value | None:
+    """List the slots that the next replicas of a service can have, or None for all. `number` distinguishes the service
+    from earlier ones with the same name."""
     state = source.state
     record, number = state.service(question.name or ""), state.volumes.data_number(question.name or "")
     if number is None:
@@ -65,7 +65,7 @@ def _slots(source: Source, question: Question) -> Value | None:
     return {"number": number, "slots": sorted(taken)}
 
 
-def summary(
+def summarize_service(
     state: ClusterState, record: ServiceRecord, cluster: str, now_ms: int, loop: ControlLoop | None
 ) -> responses.ServiceSummary:
     view = cast(responses.ServiceSummary, views.service_status(state, record, cluster, now_ms))
@@ -86,7 +86,7 @@ def summary(
     return view
 
 
-def _whole_service(
+def _service_detail(
     state: ClusterState,
     record: ServiceRecord,
     address: Address,
@@ -94,10 +94,10 @@ def _whole_service(
     now_ms: int,
     loop: ControlLoop | None,
 ) -> responses.ServiceDetail:
-    view = cast(responses.ServiceDetail, summary(state, record, cluster, now_ms, loop))
+    view = cast(responses.ServiceDetail, summarize_service(state, record, cluster, now_ms, loop))
     shares = state.load_distribution(record.name)
     view["load_distribution"] = {address(node): replicas for node, replicas in shares.items()}
-    waiting = explain(state, record.name, NODES_SHOWN, now_ms)
+    waiting = explain(state, record.name, MAX_NODES_SHOWN, now_ms)
     if waiting is not None:
         view["waiting"] = {
             "replicas": record.pending,
@@ -109,10 +109,10 @@ def _whole_service(
         view["placement"] = {
             "profile": record.spec.placement.profile or "spread",
             "nodes": {
-                address(one.node): {"affinity": one.affinity}
-                if one.score is None
-                else {"affinity": one.affinity, "score": one.score}
-                for one in compared
+                address(candidate.node): {"affinity": candidate.affinity}
+                if candidate.score is None
+                else {"affinity": candidate.affinity, "score": candidate.score}
+                for candidate in compared
             },
         }
     unmet = state.unmet(record.name)
@@ -123,7 +123,7 @@ def _whole_service(
         {"version": version, "spec": spec_view(spec, rules=state.rules)} for version, spec in reversed(record.earlier)
     ]
     add_ages((view, *view["earlier"]), record, loop)
-    usage.add_facts(view, state, record, loop)
+    usage.add_usage_and_schedule(view, state, record, loop)
     return view
 
 
@@ -134,12 +134,12 @@ def add_progress(view: responses.ServiceDetail, record: ServiceRecord, source: S
     if record.update is not None:
         view["update"]["waiting"] = why_update_waits(state, record.name, now_ms)
         view["update"]["replaced"] = len(state.desired_tasks(record.name).of_version(record.template))
-        database = condition(state, loop, record.name) if record.update.is_active else None
+        database = database_condition(state, loop, record.name) if record.update.is_active else None
         if database is not None and view["update"]["replaced"] < record.replicas:
             view["update"]["waiting"] = sentences.why_update_waits(database) or view["update"]["waiting"]
     exits = {exit.task: exit for exit in state.exits(record.name).values()}
     view["history"] = [
-        _past(past, address(nodes[past.node].name), now_ms, exits.get(past.task))
+        _past_task_view(past, address(nodes[past.node].name), now_ms, exits.get(past.task))
         for past in state.history(record.name, max_history)
     ]
 
@@ -147,7 +147,7 @@ def add_progress(view: responses.ServiceDetail, record: ServiceRecord, source: S
 def add_ages(
     views: Iterable[responses.ServiceSummary | responses.EarlierSpec], record: ServiceRecord, loop: ControlLoop | None
 ) -> None:
-    """Since when the service has or had these versions, and who has set them."""
+    """Add the age and the author of each of these versions of the service."""
     dates, authors = dict(record.dates), dict(record.authors)
     for view in views:
         if view["version"] in authors:
@@ -156,7 +156,7 @@ def add_ages(
             view["version_age_s"] = max(0, loop.term.wall_ms() - dates[view["version"]]) / 1_000
 
 
-def _past(past: Past, node: str, now_ms: int, exit: Exit | None) -> responses.PastTask:
+def _past_task_view(past: Past, node: str, now_ms: int, exit: Exit | None) -> responses.PastTask:
     view: responses.PastTask = {
         "slot": past.slot,
         "id": past.task,
@@ -170,8 +170,8 @@ def _past(past: Past, node: str, now_ms: int, exit: Exit | None) -> responses.Pa
     return view
 
 
-SERVICES = QuestionKind("services", _services)
-SERVICE = QuestionKind("service", _service)
-CALL = QuestionKind("call", _call)
-SLOTS = QuestionKind("slots", _slots)
-USAGE = QuestionKind("usage", _usage)
+SERVICES = QuestionKind("services", _list_services)
+SERVICE = QuestionKind("service", _describe_service)
+CALL = QuestionKind("call", _describe_call)
+SLOTS = QuestionKind("slots", _list_next_slots)
+USAGE = QuestionKind("usage", _describe_usage_history)

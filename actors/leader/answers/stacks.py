@@ -11,34 +11,36 @@ from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
 from ...state.values.records import Refused, StackRecord
-from .kinds import QuestionKind, Source, Value, page
-from .services import summary
+from .kinds import QuestionKind, Source, Value, select_page
+from .services import summarize_service
 
 
-def _stacks(source: Source, question: Question) -> responses.StackList:
-    return page(source.state.stacks(), question, lambda stack: _summary(source.state, stack))
+def _list_stacks(source: Source, question: Question) -> responses.StackList:
+    return select_page(source.state.stacks(), question, lambda stack: _summarize_stack(source.state, stack))
 
 
-def _stack(source: Source, question: Question) -> responses.StackDetail | None:
+def _describe_stack(source: Source, question: Question) -> responses.StackDetail | None:
     state = source.state
     stack = None if question.name is None else state.stack(question.name)
     if stack is None:
         return None
-    services = [summary(state, record, source.cluster, source.now_ms, source.loop) for record in stack.services]
-    return cast(responses.StackDetail, {**_summary(state, stack), "services": services})
+    services = [
+        summarize_service(state, record, source.cluster, source.now_ms, source.loop) for record in stack.services
+    ]
+    return cast(responses.StackDetail, {**_summarize_stack(state, stack), "services": services})
 
 
-def _document(source: Source, question: Question) -> Value | None:
+def _read_stack_document(source: Source, question: Question) -> Value | None:
     state = source.state
     stack = None if question.name is None else state.stack(question.name)
     if stack is None:
         return None
     document, variables = state.document_of(stack.name)
-    specs = {} if document else {one.name: spec_view(one.spec, rules=state.rules) for one in stack.services}
+    specs = {} if document else {record.name: spec_view(record.spec, rules=state.rules) for record in stack.services}
     return {"document": document, "variables": variables, "specs": specs}
 
 
-def _rollback(source: Source, question: Question) -> Value:
+def _preview_stack_rollback(source: Source, question: Question) -> Value:
     try:
         preview = source.state.preview_rollback(question.name or "")
     except Refused as refusal:
@@ -51,11 +53,11 @@ def _rollback(source: Source, question: Question) -> Value:
     return preview._asdict() | {"specs": specs} | ({"dangers": dangers} if dangers else {})
 
 
-def _dangers(source: Source, question: Question) -> list[responses.Danger]:
+def _list_deployment_dangers(source: Source, question: Question) -> list[responses.Danger]:
     return list_dangers(source.state, question.of) if isinstance(question.of, StackPlanRequest) else []
 
 
-def _summary(state: ClusterState, stack: StackRecord) -> responses.StackSummary:
+def _summarize_stack(state: ClusterState, stack: StackRecord) -> responses.StackSummary:
     return {
         "name": stack.name,
         "version": stack.version,
@@ -67,8 +69,8 @@ def _summary(state: ClusterState, stack: StackRecord) -> responses.StackSummary:
     }
 
 
-DANGERS = QuestionKind("dangers", _dangers)
-STACKS = QuestionKind("stacks", _stacks)
-STACK = QuestionKind("stack", _stack)
-STACK_DOCUMENT = QuestionKind("stack-document", _document)
-STACK_ROLLBACK = QuestionKind("stack-rollback", _rollback)
+DANGERS = QuestionKind("dangers", _list_deployment_dangers)
+STACKS = QuestionKind("stacks", _list_stacks)
+STACK = QuestionKind("stack", _describe_stack)
+STACK_DOCUMENT = QuestionKind("stack-document", _read_stack_document)
+STACK_ROLLBACK = QuestionKind("stack-rollback", _preview_stack_rollback)

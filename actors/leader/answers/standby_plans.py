@@ -14,13 +14,13 @@ from ...standbys.sentences import after_drain, after_loss
 from ...standbys.view import Condition
 
 
-def with_standbys(planned: Planned, request: PlanRequest, databases: Mapping[str, Condition]) -> Planned:
-    """`databases` are as they were before the change."""
-    services = [_service(one, request, databases.get(one.name)) for one in planned.services]
+def plan_with_standbys(planned: Planned, request: PlanRequest, databases: Mapping[str, Condition]) -> Planned:
+    """Correct the plan for these databases, which are described as they were before the change."""
+    services = [_correct_service(service, request, databases.get(service.name)) for service in planned.services]
     return replace(planned, services=tuple(services))
 
 
-def _service(service: ServicePlanned, request: PlanRequest, database: Condition | None) -> ServicePlanned:
+def _correct_service(service: ServicePlanned, request: PlanRequest, database: Condition | None) -> ServicePlanned:
     if database is None:
         return service
     if isinstance(request, DrainPlanRequest) and not service.moves:
@@ -35,7 +35,7 @@ def _service(service: ServicePlanned, request: PlanRequest, database: Condition 
 
 
 def survival_with_standbys(survival: Survival, databases: Mapping[str, Condition]) -> Survival:
-    """The loss of a member only counts if its database would stop."""
+    """Correct the report: the loss of a member only counts if its database would stop."""
     losses = []
     for loss in survival.losses:
         continuing = [name for name, database in databases.items() if database.survives([loss.node])]

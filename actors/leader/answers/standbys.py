@@ -15,8 +15,8 @@ from ...state.queries.standbys import placed_database
 from ..loop import ControlLoop
 
 
-def condition(state: ClusterState, loop: ControlLoop | None, service: str) -> Condition | None:
-    """None if the service has no standbys, or the leader has yet to look at it."""
+def database_condition(state: ClusterState, loop: ControlLoop | None, service: str) -> Condition | None:
+    """Return the condition of a database, or None if it has no standbys or the leader has yet to look at it."""
     watch = None if loop is None else loop.controllers.standbys.watches.get(service)
     if loop is None or watch is None or service not in state.database_table():
         return None
@@ -24,32 +24,33 @@ def condition(state: ClusterState, loop: ControlLoop | None, service: str) -> Co
     return condition_of(state, watch, now_ms, loop.term.shown_ms(), loop.controllers.nodes.silent)
 
 
-def conditions(state: ClusterState, loop: ControlLoop | None) -> dict[str, Condition]:
-    """Of all databases that should run, by service."""
-    found = [condition(state, loop, name) for name in state.database_table()]
-    return {one.service: one for one in found if one is not None and one.members[0].activity != "stopped"}
+def database_conditions(state: ClusterState, loop: ControlLoop | None) -> dict[str, Condition]:
+    """Return the conditions of all databases that should run, by service."""
+    found = filter(None, [database_condition(state, loop, name) for name in state.database_table()])
+    return {database.service: database for database in found if database.members[0].activity != "stopped"}
 
 
 def standbys_view(state: ClusterState, loop: ControlLoop | None, service: str) -> StandbysView | None:
-    found = condition(state, loop, service)
-    return None if found is None else _view(found)
+    found = database_condition(state, loop, service)
+    return None if found is None else _database_view(found)
 
 
 def standbys_views(state: ClusterState, loop: ControlLoop | None) -> dict[str, StandbysView]:
-    """For monitoring: those of the databases that should run, unless a new leader has yet to hear from them."""
-    return {name: _view(one) for name, one in conditions(state, loop).items() if one.is_known}
+    """Describe the databases that should run, for monitoring, unless a new leader has yet to hear from them."""
+    databases = database_conditions(state, loop)
+    return {name: _database_view(database) for name, database in databases.items() if database.is_known}
 
 
-def _view(database: Condition) -> StandbysView:
+def _database_view(database: Condition) -> StandbysView:
     return {
         "primary": None if database.primary is None else database.primary.node,
-        "members": [_member_view(one) for one in database.members],
+        "members": [_member_view(member) for member in database.members],
         "survives_failure": database.is_complete,
     }
 
 
 def show_standbys(services: list[dict[str, Any]], state: ClusterState, loop: ControlLoop) -> None:
-    """Add them to the services in the stats of a cluster."""
+    """Add standbys to the services in the stats of a cluster."""
     for view in services if loop.controllers.standbys.watches else ():
         if (standbys := standbys_view(state, loop, view["name"])) is not None:
             view["standbys"] = standbys
@@ -67,17 +68,17 @@ def _member_view(member: Member) -> MemberView:
 
 
 def database_problems(state: ClusterState, loop: ControlLoop | None) -> Iterator[ProblemView]:
-    for name, found in conditions(state, loop).items():
+    for name, found in database_conditions(state, loop).items():
         if placed_database(state.volume_table(), name) is not None:
             yield from standby_problems(found, has_clients=bool(state.service_table().known(name).spec.ports))
 
 
 def drained_members(state: ClusterState, loop: ControlLoop | None, node: str) -> list[DrainedMember]:
-    """The members on a draining node that do not simply continue on another node of its host."""
+    """List the members on a draining node that do not simply continue on another node of its host."""
     table, staying = state.node_table(), state.volumes.staying_on(node)
-    drained = [one.name for one in table.among(table.draining)]
+    drained = [record.name for record in table.among(table.draining)]
     found: list[DrainedMember] = []
-    for name, database in conditions(state, loop).items():
+    for name, database in database_conditions(state, loop).items():
         for member in database.on([node]) if name in staying else ():
             waiting = why_drain_waits(database, node, drained)
             if not waiting and next_to_move(state, state.database_table()[name]) == member.slot - 1:

@@ -29,7 +29,7 @@ class BackupCopies:
         self._data = b""
         self._timer: Timer | None = None
 
-    def make(self) -> Generator[None, None, dict[str, Any]]:
+    def copy_state(self) -> Generator[None, None, dict[str, Any]]:
         """Copy the state in steps, and return the first part. No entries are applied in the meantime."""
         leader = self._leader
         leader.hold_applying()
@@ -40,18 +40,18 @@ class BackupCopies:
             self._index, self._term, self._data = index, term, data
         finally:
             leader.go_on_applying()
-        return self._part(0)
+        return self._slice_copy(0)
 
-    def part(self, index: int, offset: int) -> dict[str, Any] | None:
-        """The bytes from `offset` on, or None if the copy of this index does not exist any more."""
-        return self._part(offset) if index == self._index and self._data else None
+    def read_part(self, index: int, offset: int) -> dict[str, Any] | None:
+        """Return the bytes from `offset` on, or None if the copy of this index does not exist any more."""
+        return self._slice_copy(offset) if index == self._index and self._data else None
 
-    def _part(self, offset: int) -> dict[str, Any]:
+    def _slice_copy(self, offset: int) -> dict[str, Any]:
         if self._timer is not None:
             self._timer.cancel()
         self._timer = self._leader.context.after(KEEP_S, ForgetCopy())
         data = self._data[offset : offset + PART_BYTES]
         return {"version": self._index, "term": self._term, "size": len(self._data), "data": data}
 
-    def forget(self, _: ForgetCopy) -> None:
+    def forget_copy(self, _: ForgetCopy) -> None:
         self._data = b""

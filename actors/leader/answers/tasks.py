@@ -10,7 +10,7 @@ from ...state.values.task_states import TaskState
 from .kinds import QuestionKind, Source
 
 
-def _tasks(source: Source, question: Question) -> responses.TaskList | None:
+def _list_tasks(source: Source, question: Question) -> responses.TaskList | None:
     state = source.state
     if question.name is not None and state.service(question.name) is None:
         return None
@@ -20,7 +20,7 @@ def _tasks(source: Source, question: Question) -> responses.TaskList | None:
     attempts = {service: restarts.attempts(state.restarts(service)) for service in services}
     shown = []
     for task in tasks:
-        view = _view(task, source)
+        view = _task_view(task, source)
         exit = exits[task.service].get(task.slot)
         if exit is not None:
             view["last_exit"] = {"id": exit.task, "exit_code": exit.code, "reason": exit.reason}
@@ -31,17 +31,17 @@ def _tasks(source: Source, question: Question) -> responses.TaskList | None:
     return {"metadata": {"count": count}, "results": shown}
 
 
-def _task(source: Source, question: Question) -> responses.TaskView | None:
+def _describe_task(source: Source, question: Question) -> responses.TaskView | None:
     name = question.name
     task = source.state.task(int(name)) if name and name.isdecimal() else None
     if task is None:
         return None
-    view = _view(task, source)
+    view = _task_view(task, source)
     view["is_simulated"] = source.state.is_simulated(task)
     return view
 
 
-def _view(task: TaskRecord, source: Source) -> responses.TaskView:
+def _task_view(task: TaskRecord, source: Source) -> responses.TaskView:
     view: responses.TaskView = {
         "id": task.id,
         "service": task.service,
@@ -65,5 +65,5 @@ def _view(task: TaskRecord, source: Source) -> responses.TaskView:
     return view
 
 
-TASKS = QuestionKind("tasks", _tasks)
-TASK = QuestionKind("task", _task)
+TASKS = QuestionKind("tasks", _list_tasks)
+TASK = QuestionKind("task", _describe_task)

@@ -13,27 +13,27 @@ if TYPE_CHECKING:
     from ..loop import ControlLoop
 
 
-def add_facts(
+def add_usage_and_schedule(
     view: ServiceDetail, state: ClusterState, record: ServiceRecord, loop: ControlLoop | None
 ) -> None:
-    """Empty if nothing about the service is measured or scheduled."""
+    """Add the service's usage, autoscaling and cron schedule, as far as it has them."""
     used = None if loop is None else loop.controllers.usage.of_service(record.name)
     if used is not None:
         view["usage"] = used.view()
     if record.spec.autoscale is not None:
-        view["autoscale"] = _autoscale(state, record, loop)
+        view["autoscale"] = _autoscale_view(state, record, loop)
     if record.spec.is_cron:
-        view["cron"] = _cron(state, record, loop)
+        view["cron"] = _cron_view(state, record, loop)
 
 
-def _cron(state: ClusterState, record: ServiceRecord, loop: ControlLoop | None) -> CronView:
+def _cron_view(state: ClusterState, record: ServiceRecord, loop: ControlLoop | None) -> CronView:
     cron = record.cron or CronStatus()
     value = cast(CronView, {} if loop is None else loop.controllers.cron.view(record))
     value |= {"last_run": None, "runs": cron.runs, "left_out": cron.left_out, "missed": cron.missed}
     if cron.run_ms is not None:
         now_ms = state.clock_ms() if loop is None else loop.term.shown_ms()
         value["last_run"] = {
-            "due": _shown(cron.run_ms, record.spec.time_zone),
+            "due": _format_due_time(cron.run_ms, record.spec.time_zone),
             "age_s": max(0, now_ms - cron.started_ms) / 1_000,
             "replicas": record.replicas,
             "completed": record.completed,
@@ -43,14 +43,14 @@ def _cron(state: ClusterState, record: ServiceRecord, loop: ControlLoop | None) 
     return value
 
 
-def _shown(wall_ms: int, zone: str) -> str:
+def _format_due_time(wall_ms: int, zone: str) -> str:
     try:
         return shown(wall_ms, zone)
     except WrongSchedule:
         return shown(wall_ms, "UTC")
 
 
-def _autoscale(state: ClusterState, record: ServiceRecord, loop: ControlLoop | None) -> AutoscaleView:
+def _autoscale_view(state: ClusterState, record: ServiceRecord, loop: ControlLoop | None) -> AutoscaleView:
     policy, last = record.spec.autoscale, record.scaled
     assert policy is not None
     now_ms = state.clock_ms() if loop is None else loop.term.shown_ms()

@@ -8,28 +8,28 @@ from ...standbys.view import Condition
 from ...state.specs.volumes import slot_with
 from ..volumes.backup_views import backup_summaries, backups_view
 from ..volumes.views import lost_with, volume_names, volume_view
-from .kinds import QuestionKind, Source, page
-from .standbys import conditions
+from .kinds import QuestionKind, Source, select_page
+from .standbys import database_conditions
 
 
-def _volumes(source: Source, question: Question) -> responses.VolumeList:
-    listed = page(volume_names(source.state), question, str)
-    return {"metadata": listed["metadata"], "results": _views(source, listed["results"])}
+def _list_volumes(source: Source, question: Question) -> responses.VolumeList:
+    listed = select_page(volume_names(source.state), question, str)
+    return {"metadata": listed["metadata"], "results": _summarize_volumes(source, listed["results"])}
 
 
-def _volume(source: Source, question: Question) -> responses.VolumeSummary | None:
+def _describe_volume(source: Source, question: Question) -> responses.VolumeSummary | None:
     name = question.name or ""
-    return _views(source, [name])[0] if name in volume_names(source.state) else None
+    return _summarize_volumes(source, [name])[0] if name in volume_names(source.state) else None
 
 
-def _views(source: Source, names: list[str]) -> list[responses.VolumeSummary]:
+def _summarize_volumes(source: Source, names: list[str]) -> list[responses.VolumeSummary]:
     state, loop = source.state, source.loop
     moves = None if loop is None else loop.controllers.moves
     users = state.volumes.users(names)
     views = [volume_view(state, name, users[name], source.address, moves) for name in names]
     for view in views:
         if state.volumes.has_vanished(view["name"], source.cluster):
-            _mark_missing(view)
+            _mark_copies_missing(view)
         if (kept_ms := state.volumes.kept_for_ms(view["name"], source.now_ms)) is not None:
             view["kept_for_s"], view["removed_service"] = kept_ms // 1_000, slot_with(view["name"])[0]
     if loop is not None:
@@ -37,38 +37,38 @@ def _views(source: Source, names: list[str]) -> list[responses.VolumeSummary]:
         for view in views:
             if view["name"] in backups:
                 view["backups"] = backups[view["name"]]
-    for database in conditions(state, loop).values():
-        _mark_foreign([view for view in views if view["name"] == database.volume], database)
+    for database in database_conditions(state, loop).values():
+        _unmark_foreign_copies([view for view in views if view["name"] == database.volume], database)
     return views
 
 
-def _mark_missing(view: responses.VolumeSummary) -> None:
+def _mark_copies_missing(view: responses.VolumeSummary) -> None:
     view["where"] = "missing"
     for copy in view["copies"]:
         if copy["data"] == "current":
             copy["is_missing"] = True
 
 
-def _mark_foreign(views: list[responses.VolumeSummary], database: Condition) -> None:
-    """The host of a standby may have a volume of the same name with the data of another database."""
-    foreign = [one.node for one in database.members if one.trouble == "foreign"]
+def _unmark_foreign_copies(views: list[responses.VolumeSummary], database: Condition) -> None:
+    """Remove `is_standby` from copies that have the volume's name, but the data of another database."""
+    foreign = [member.node for member in database.members if member.trouble == "foreign"]
     for copy in [copy for view in views for copy in view["copies"]]:
         if any(node in foreign for node in copy["nodes"]):
             copy.pop("is_standby", None)
 
 
-def _losses(source: Source, question: Question) -> list[str] | None:
+def _list_lost_volumes(source: Source, question: Question) -> list[str] | None:
     return lost_with(source.state, question.names)
 
 
-def _backups(source: Source, question: Question) -> responses.VolumeBackups | None:
+def _list_backups(source: Source, question: Question) -> responses.VolumeBackups | None:
     loop, name = source.loop, question.name or ""
     if loop is None:
         return backups_view(source.state, name, None, {})
     return backups_view(source.state, name, loop.term.wall_ms(), loop.controllers.backups.stuck_jobs())
 
 
-VOLUMES = QuestionKind("volumes", _volumes)
-VOLUME = QuestionKind("volume", _volume)
-LOSSES = QuestionKind("losses", _losses)
-BACKUPS = QuestionKind("volume-backups", _backups)
+VOLUMES = QuestionKind("volumes", _list_volumes)
+VOLUME = QuestionKind("volume", _describe_volume)
+LOSSES = QuestionKind("losses", _list_lost_volumes)
+BACKUPS = QuestionKind("volume-backups", _list_backups)

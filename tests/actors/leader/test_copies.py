@@ -27,7 +27,7 @@ class CopiedNode:
 
 
 def test_a_copy_keeps_its_index_if_a_snapshot_replaces_the_state_meanwhile() -> None:
-    slices = BackupCopies(CopiedNode()).make()
+    slices = BackupCopies(CopiedNode()).copy_state()
     next(slices)
     try:
         next(slices)

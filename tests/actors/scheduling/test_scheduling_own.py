@@ -5,7 +5,7 @@ from control_loop import ControlLoop
 from test_scheduling_plans import plan
 
 from raftyard.actors.leader.answers.previews import plan_view
-from raftyard.actors.leader.answers.questions import answer
+from raftyard.actors.leader.answers.questions import answer_question
 from raftyard.actors.messages import Question
 from raftyard.actors.parsing.specs import merge, read_spec
 from raftyard.actors.scheduling.preview.plan_requests import ServicePlanRequest
@@ -16,7 +16,7 @@ SECRET = {"target": "/run/secrets/db", "content": "hunter2", "mode": 256}
 
 
 def shown(loop, name="web"):
-    view = answer(loop.state, Question(about="service", name=name), lambda node: node)
+    view = answer_question(loop.state, Question(about="service", name=name), lambda node: node)
     return msgspec.json.decode(msgspec.json.encode(view))
 
 

@@ -3,7 +3,7 @@
 import pytest
 from control_loop import ControlLoop
 
-from raftyard.actors.leader.answers.questions import answer
+from raftyard.actors.leader.answers.questions import answer_question
 from raftyard.actors.messages import Question
 from raftyard.actors.state.queries.waiting_reasons import explain
 from raftyard.actors.state.tables import restarts
@@ -27,7 +27,7 @@ class Loop(ControlLoop):
 
     def shown(self, about, name="web"):
         question = Question(about=about, name=name)
-        return answer(self.state, question, lambda node: node)
+        return answer_question(self.state, question, lambda node: node)
 
 
 def test_a_container_goes_where_there_is_an_engine_and_a_process_where_there_are_processes():
