@@ -199,7 +199,7 @@ class Host(Actor):
         if self._proxy is not None:
             self.context.spawn(PortPublisher, PORT_PUBLISHER, self._proxy, tuple(engines), restart=ENGINES_RESTART)
         if self._websites is not None:
-            self.context.spawn(DomainPublisher, DOMAIN_PUBLISHER, self._websites, restart=ENGINES_RESTART)
+            self.context.spawn(DomainPublisher, DOMAIN_PUBLISHER, self._websites, self._hosts, restart=ENGINES_RESTART)
         if self._sender is not None:
             self.context.spawn(Notifier, NOTIFIER, self._sender, restart=ENGINES_RESTART)
         for name, arguments in engines.items():

@@ -65,6 +65,7 @@ class ViewPublisher(Controller):
             membership,
             clusters,
             children,
+            draining,
             drained,
             leader.state.hosts,
             leader.state.rules,

@@ -32,6 +32,7 @@ from raftyard.actors.ingress.domains.certbot import Certbot
 from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.haproxy_config import WebAddresses
 from raftyard.actors.ingress.domains.issuer import LocalIssuer
+from raftyard.actors.ingress.domains.lost_hosts import ask_lost_hosts
 from raftyard.actors.ingress.domains.publisher import Websites
 from raftyard.actors.ingress.domains.taken_ports import TakenPorts
 from raftyard.actors.ingress.ports.proxy_process import OTHER_FAMILY, ProxyProcess
@@ -194,6 +195,7 @@ def _websites(settings: Settings, runtimes: Runtimes, data: Path, owner: int | N
         http_port=http_port,
         https_port=https_port,
         taken_ports=TakenPorts(runtimes.folder / "web-ports-taken", addresses, runtimes.replica_ports),
+        ask_lost_hosts=partial(ask_lost_hosts, http_port=http_port),
     )
 
 

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import os
 import shutil
+import signal
 import sys
 import time
 from collections.abc import Iterator
+from contextlib import closing
+from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
@@ -61,6 +64,13 @@ def asked(running: Program, trusted: str = "") -> str:
     return body if status == 200 else ""
 
 
+def health(running: Program) -> tuple[int, bytes]:
+    with closing(HTTPConnection("127.0.0.1", running.port + 50)) as connection:
+        connection.request("GET", "/.well-known/raftyard/ready")
+        response = connection.getresponse()
+        return response.status, response.read()
+
+
 def test_a_domain_answers_while_the_program_is_killed_and_starts_again(running: Program) -> None:
     replica = running.data.parent / "replica.py"
     replica.write_text(REPLICA)
@@ -77,6 +87,11 @@ def test_a_domain_answers_while_the_program_is_killed_and_starts_again(running: 
     assert running.call("DELETE", "/certificates/shop.localhost")[0] == 200
     running.wait_for(lambda: asked(running) == "127.0.0.1")
     running.kill()
-    assert asked(running)
+    assert asked(running) and health(running) == (200, b"ready\n")
     running.start()
-    assert asked(running)
+    assert asked(running) and health(running) == (200, b"ready\n")
+    running.kill()
+    os.kill(int((running.data / ".proxy/lock").read_text()), signal.SIGKILL)
+    assert health(running)[1] == b"broken\n"
+    running.start()
+    running.wait_for(lambda: health(running) == (200, b"ready\n") and asked(running))

@@ -33,6 +33,14 @@ class Sites(Part):
         if self._directory.hosts.has_left:
             context.send(DOMAIN_PUBLISHER, HostLeft())
             return
-        context.send(DOMAIN_PUBLISHER, ClusterSites(cluster=self._cluster, sites=view.sites))
+        drained = None if self._certificates is None else self._list_drained_hosts(view)
+        context.send(DOMAIN_PUBLISHER, ClusterSites(cluster=self._cluster, sites=view.sites, drained_hosts=drained))
         if self._certificates is not None:
             self._certificates.publish(view, is_again=is_again)
+
+    def _list_drained_hosts(self, view: LeaderView) -> tuple[str, ...]:
+        if not view.draining:
+            return ()
+        table, draining = self._directory.hosts, set(view.draining)
+        active = {table.host_of(node) for node in view.nodes if node.name not in draining}
+        return tuple([host.id for host in view.hosts.all if host.id not in active])

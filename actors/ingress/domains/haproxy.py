@@ -7,6 +7,7 @@ DATA/.domains/       only its owner can read it
   haproxy.cfg        the configuration of the running process
   control-*          its socket
   routes             where each domain leads
+  readiness          what the health URL answers
   certificates       which file each domain uses
   NAME.pem           the certificate of a domain, with its key
   authority.crt      the certificate of the cluster's own authority, for users
@@ -32,7 +33,9 @@ from ...runtimes.updated_code import UpdateWatch
 from ...storage.durable_files import replace_file
 from ..daemon import DaemonFolder, detach, spawn, wait_until_ready
 from .haproxy_config import CERTIFICATES, WebAddresses, config_of, control_of
+from .haproxy_readiness import READINESS, decode_readiness, encode_readiness
 from .haproxy_routes import ROUTES, map_of, routes_in
+from .readiness import Readiness
 from .taken_ports import closed_addresses
 from .web_server import Route, WebServerAway, WebServerBroken
 
@@ -79,6 +82,7 @@ class HAProxy:
         self._updates = UpdateWatch("HAProxy")
         self._map: str | None = None
         """The routes that the process was given last. The file lacks them while the disk takes no writes."""
+        self._readiness = decode_readiness(self._read(READINESS))
         self.report_fault: Callable[[str], None] = lambda fault: None
 
     def served(self) -> tuple[Route, ...]:
@@ -96,11 +100,15 @@ class HAProxy:
                 refused = self._change_certificates(certificates)
             finally:
                 self._change_routes(map_of(routes))
+            self._write(READINESS, encode_readiness(self._readiness))  # The disk may have been full.
             self._updates.renew_if_outdated(self._pid, partial(self._renew, config))
             return refused
         self._close_strict(routes)
         self._daemon.create()
         self._write(ROUTES, map_of(routes))
+        if not self._pid:
+            self._readiness = Readiness()
+        self._write(READINESS, encode_readiness(self._readiness))
         self._map = None  # If this fails, either process may be the one that runs.
         refused = self._start_with(config, certificates)
         self._pid, self._map = self.pid(), map_of(routes)
@@ -108,6 +116,14 @@ class HAProxy:
         if fault := self._report_closed_addresses():
             raise WebServerBroken(fault)
         return refused
+
+    def readiness(self) -> Readiness:
+        return self._readiness
+
+    def set_readiness(self, readiness: Readiness) -> None:
+        self._tell(f"set map {READINESS} {encode_readiness(readiness).strip()}")
+        self._readiness = readiness
+        self._write(READINESS, encode_readiness(readiness))
 
     def is_running(self) -> bool:
         return process_exists(self._pid) if self._pid else False
@@ -120,7 +136,7 @@ class HAProxy:
         # Those that have been replaced end when their sockets are gone.
         for file in (*self._folder.glob("control-*"), *self._folder.glob("*.pem")):
             file.unlink(missing_ok=True)
-        for name in (_CONFIG, _NEXT, ROUTES, CERTIFICATES, _AUTHORITY):
+        for name in (_CONFIG, _NEXT, ROUTES, READINESS, CERTIFICATES, _AUTHORITY):
             (self._folder / name).unlink(missing_ok=True)
         return bool(pid)
 

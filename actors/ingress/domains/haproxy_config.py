@@ -9,6 +9,7 @@ from hashlib import sha256
 import msgspec
 
 from .haproxy_backends import AS_WILDCARD, answer, backends_of, scripts_of
+from .haproxy_readiness import ASKS_READY, BACKEND, READINESS
 from .haproxy_routes import ROUTES
 from .web_server import Route
 
@@ -45,7 +46,7 @@ def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool
         http="\n".join(_bind(host, addresses.http_port) for host in addresses.hosts),
         https="\n".join(f"{_bind(host, addresses.https_port)} {_TLS}" for host in addresses.hosts),
         rules="\n".join(f"  {rule}" for rule in rules),
-        backends=backends_of(routes, "var(txn.visitor)" if addresses.trusted_proxies else "src"),
+        backends=BACKEND + backends_of(routes, "var(txn.visitor)" if addresses.trusted_proxies else "src"),
     )
     return text.replace("CONTROL", f"control-{sha256(text.encode()).hexdigest()[:12]}", 1)
 
@@ -77,12 +78,15 @@ def _look_up(routes: Sequence[Route]) -> Iterator[str]:
         yield f"http-request set-var(txn.proof) str({PROOF_ELSEWHERE}/),map_beg({ROUTES}) if asks_proof !is_forwarded"
         yield "http-request set-var(txn.to) var(txn.proof) if is_proof"
         yield "http-request set-header X-Raftyard-Forwarded 1 if is_proof"
+    yield f"http-request set-var(txn.to) str(|0|{READINESS}) if {{ {ASKS_READY} }}"
+    yield "acl needs_no_tls var(txn.proof) -m found"
+    yield f"acl needs_no_tls {ASKS_READY}"
     yield f"{answer(404, 'No service answers here.')} unless is_found"
 
 
 def _directly(addresses: WebAddresses) -> Iterator[str]:
     """Headers that visitors could have forged are replaced."""
-    yield f"{_to_https(addresses.https_port)} unless {{ ssl_fc }} or is_proof"
+    yield f"{_to_https(addresses.https_port)} unless {{ ssl_fc }} or needs_no_tls"
     yield _DROP_FORWARDED
     yield from _DROP_OTHERS
     yield "http-request add-header X-Forwarded-For %[var(sess.client)]"
@@ -100,8 +104,8 @@ def _behind_proxies(addresses: WebAddresses) -> Iterator[str]:
     yield f"{_DROP_FORWARDED} unless is_trusted"
     yield from _DROP_OTHERS
     yield "acl has_scheme req.hdr(X-Forwarded-Proto) -m found"
-    yield f"{_to_https(443)} if has_scheme !{{ req.hdr(X-Forwarded-Proto,1) -m str -i https wss }} !is_proof"
-    yield f"{_to_https(addresses.https_port)} unless {{ ssl_fc }} or has_scheme or is_proof"
+    yield f"{_to_https(443)} if has_scheme !{{ req.hdr(X-Forwarded-Proto,1) -m str -i https wss }} !needs_no_tls"
+    yield f"{_to_https(addresses.https_port)} unless {{ ssl_fc }} or has_scheme or needs_no_tls"
     yield "http-request set-var(txn.visitor) var(sess.client)"
     without_port = r'regsub("^([0-9.]+):[0-9]+$|^[[](.*)[]].*","\1\2")'
     for hop in range(1, MOST_PROXIES + 1):

@@ -12,6 +12,8 @@ class ClusterSites(Message, frozen=True, kw_only=True, gc=False):
 
     cluster: str
     sites: tuple[Site, ...]
+    drained_hosts: tuple[str, ...] | None = None
+    """From cluster 0: the hosts whose nodes are all drained."""
 
 
 class KnownCertificates(Message, frozen=True, kw_only=True, gc=False):

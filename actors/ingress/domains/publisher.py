@@ -24,6 +24,7 @@ from ...state.values.certificates import CertificateRecord, best_for, without_ke
 from ...storage.disk_space import is_disk_full, is_disk_unwritable
 from ...system import Actor, Timer
 from ...system.backoff import Backoff
+from ...transport.host_table import HostTable
 from ...units import NS_PER_MS, NS_PER_S, ns_from_s
 from ..fault_reporter import FaultReporter
 from ..ports.proxy_interface import PortsOpen
@@ -31,6 +32,7 @@ from .haproxy_config import PROOF, PROOF_ELSEWHERE
 from .inherited_guards import inherited_sites
 from .issuer import Issuer
 from .messages import ClusterSites, HostLeft, KnownCertificates, NewCertificates, PublisherStarted
+from .readiness_watch import AskLostHosts, ReadinessWatch
 from .selection import Selection
 from .strict_routes import beside_guards, with_strictness
 from .taken_ports import TakenPorts
@@ -62,6 +64,7 @@ class Websites(msgspec.Struct, frozen=True, kw_only=True):
     http_port: int = 80
     https_port: int = 443
     taken_ports: TakenPorts | None = None
+    ask_lost_hosts: AskLostHosts | None = None
 
 
 class _Sent(NamedTuple):
@@ -81,9 +84,10 @@ class DomainPublisher(Actor):
 
     dedicated_thread = True
 
-    def __init__(self, settings: Websites) -> None:
+    def __init__(self, settings: Websites, hosts: HostTable | None = None) -> None:
         super().__init__()
         self._server = settings.server
+        self._readiness = ReadinessWatch(settings.server, hosts or HostTable(), settings.ask_lost_hosts)
         self._taken_ports = settings.taken_ports
         self._issuer = settings.issuer
         self._selection = Selection(uses_acme=bool(settings.issuer.port))
@@ -137,12 +141,8 @@ class DomainPublisher(Actor):
     def on_receive(self, message: Any) -> None:
         """Handle a message according to its class."""
         match message:
-            case ClusterSites() if message.sites != self._sites.get(message.cluster):
-                for site in self._sites.get(message.cluster, ()):
-                    if site not in message.sites:
-                        self._before.pop((site.domain, site.path), None)
-                self._sites[message.cluster] = message.sites
-                self._poll_after(0)
+            case ClusterSites():
+                self._note_sites(message)
             case KnownCertificates():
                 self._certificates = message
                 self._poll_after(0)
@@ -153,6 +153,7 @@ class DomainPublisher(Actor):
                 self._report_fault("")
                 self._report_routes("")
             case PortsOpen():
+                self._readiness.note_ports(message)
                 keys = [(port.cluster, port.service, port.port) for port in message.ports]
                 # While the proxy restarts, its ports have no number.
                 ports = {
@@ -169,6 +170,17 @@ class DomainPublisher(Actor):
                     self._timer = self.context.after_aligned(_POLL_S, _Poll())
                 else:
                     self._poll()
+        self._readiness.update_answer(self._served, self.context.now())
+
+    def _note_sites(self, message: ClusterSites) -> None:
+        if message.drained_hosts is not None:
+            self._readiness.drained = message.drained_hosts
+        if message.sites != self._sites.get(message.cluster):
+            for site in self._sites.get(message.cluster, ()):
+                if site not in message.sites:
+                    self._before.pop((site.domain, site.path), None)
+            self._sites[message.cluster] = message.sites
+            self._poll_after(0)
 
     def _poll_after(self, delay_s: float) -> None:
         """This also ends a rest."""
@@ -180,6 +192,8 @@ class DomainPublisher(Actor):
     def _poll(self) -> None:
         routes, known = self._routes(), self._certificates
         if known is None or not (routes or self._served or self._tried):
+            if self._served:
+                self._poll_after(_POLL_S)  # The health URL needs no leader.
             return
         domains = tuple(dict.fromkeys([route.domain for route in routes]))
         self._lacks = ""

@@ -14,6 +14,7 @@ import msgspec
 from ...state.specs.service import Domain
 from ...storage.host_disk import SimulatedDisk
 from ..simulated_daemon import SimulatedDaemon
+from .readiness import Readiness
 
 
 class Route(msgspec.Struct, frozen=True, kw_only=True, order=True):
@@ -57,6 +58,14 @@ class WebServer(Protocol):
         routes, the web server ends. Returns why it has refused certificates, by domain; the others are served."""
         ...
 
+    def readiness(self) -> Readiness:
+        """Return what the health URL was last told, also before a restart of this program. Cheap."""
+        ...
+
+    def set_readiness(self, readiness: Readiness) -> None:
+        """Change what the health URL answers."""
+        ...
+
     def is_running(self) -> bool:
         """Whether the process that the last `serve` has found still exists. Much cheaper than asking it."""
         ...
@@ -78,6 +87,7 @@ class SimulatedWebServer(SimulatedDaemon):
         self._disk = disk or SimulatedDisk()
         self.routes = routes
         self.certificates: Mapping[str, str] = {}
+        self._readiness = Readiness()
 
     def served(self) -> tuple[Route, ...]:
         return () if self._find_fault() else self.routes
@@ -95,6 +105,12 @@ class SimulatedWebServer(SimulatedDaemon):
         self.routes, self.certificates = routes, certificates
         return {}
 
+    def readiness(self) -> Readiness:
+        return self._readiness
+
+    def set_readiness(self, readiness: Readiness) -> None:
+        self._readiness = readiness
+
     def is_running(self) -> bool:
         return bool(self.routes) and not self.is_away
 
@@ -106,4 +122,4 @@ class SimulatedWebServer(SimulatedDaemon):
 
     def kill(self) -> None:
         super().kill()
-        self.routes, self.certificates = (), {}
+        self.routes, self.certificates, self._readiness = (), {}, Readiness()

@@ -75,6 +75,8 @@ class ProxyState(msgspec.Struct, frozen=True, kw_only=True):
     ports: tuple[PortStatus, ...] = ()
     leaving: tuple[Backend, ...] = ()
     gate: Gate | None = None
+    pulse: int = 0
+    """The port on loopback at which it shows that it works, if it has one."""
 
 
 class ProxyAway(Exception):
@@ -202,3 +204,7 @@ class PortsOpen(Message, frozen=True, kw_only=True, gc=False):
     """From the PortPublisher: where published ports can be reached on this machine."""
 
     ports: tuple[PortStatus, ...]
+    served_here: tuple[int, ...] = ()
+    """The numbers of those with a healthy replica on this host."""
+    pulse: int = 0
+    """See `ProxyState`."""

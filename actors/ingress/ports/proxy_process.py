@@ -82,6 +82,7 @@ class ProxyProcess:
         """That of the certificate of the gate."""
         self._gate: Gate | None = None
         """Where the proxy accepts clients from other hosts, in fact."""
+        self._pulse = 0
         self._admitted: tuple[str, ...] = ()
         self._notes = ""
         self._owners: dict[_Address, PortKey] = {}
@@ -135,7 +136,7 @@ class ProxyProcess:
         # A successor would not know which replicas are still finishing their requests.
         if self._folder is not None and self._is_complete and state.ports and not state.leaving:
             self._updates.renew_if_outdated(self._control.pid, self._renew)
-            return ProxyState(ports=self._statuses, gate=self._gate)
+            return ProxyState(ports=self._statuses, gate=self._gate, pulse=self._pulse)
         return state
 
     def traffic(self) -> dict[PortKey, dict[str, Any]]:
@@ -186,7 +187,7 @@ class ProxyProcess:
                 "memo": msgspec.json.encode(memo).decode(),
             }
         )
-        self._gate = None
+        self._gate, self._pulse = None, answer.get("pulse", 0)
         if answer["gate"] and gate is not None:
             _, number = answer["gate"]
             certificate = gate.certificate if self._encrypts() else ""
@@ -273,8 +274,8 @@ class ProxyProcess:
             # Nothing is published any more, so the process is not needed.
             self._ask({"ask": "end"})
             self.close()
-            self._gate = None
-        return ProxyState(ports=self._statuses, leaving=leaving, gate=self._gate)
+            self._gate, self._pulse = None, 0
+        return ProxyState(ports=self._statuses, leaving=leaving, gate=self._gate, pulse=self._pulse)
 
     # -- the process --------------------------------------------------------------------------------------------------
 

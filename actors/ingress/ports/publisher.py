@@ -365,9 +365,10 @@ class PortPublisher(Actor):
         opened here."""
         self._state, self._rests_until_ns = state, 0
         self._sample()
+        own = {port_key(port): port.backends for port in self._own()}
         if self.context.is_alive(DOMAIN_PUBLISHER):
-            self.context.send(DOMAIN_PUBLISHER, PortsOpen(ports=state.ports))
-        own = {port_key(port) for port in self._own()}
+            here = tuple([port.number for port in state.ports if own.get(port_key(port))])
+            self.context.send(DOMAIN_PUBLISHER, PortsOpen(ports=state.ports, served_here=here, pulse=state.pulse))
         failed = {port_key(port) for port in state.ports if port.problem and port_key(port) not in own}
         for name, sender in self._senders.items():
             named = {port_key(port) for port in sender.said.ports} | failed

@@ -21,6 +21,7 @@ second, stays small, and continues while the program restarts. `ingress/ports/` 
 #   loop.py          waits for all sockets
 #   next_replica.py  the replicas behind a port, and who gets the next client
 #   probes.py        which hosts and replicas do not answer
+#   pulse.py         tells HAProxy that this process works
 #   sticky.py        which replica a visitor with a sticky session gets
 #   traffic.py       counts what passes through a port
 #   unavailable.py   the page for visitors who get no replica

@@ -17,7 +17,8 @@ PROXY protocol. While none answers, clients are forwarded to other hosts (`elsew
 name. `gate` is where this host accepts theirs, for TCP and UDP; null changes nothing. Hosts with earlier
 versions are listed without a certificate. When the `rank` of a port rises, its service has a new primary, and the
 clients of all other replicas are reset; older versions ignore or omit it. `known_as` maps the IP
-addresses of gates to those by which all hosts know them, where these differ.
+addresses of gates to those by which all hosts know them, where these differ. Answers also have the port of
+`pulse.py` as `pulse`, except in older versions.
 """
 
 from __future__ import annotations
@@ -37,6 +38,7 @@ from .listeners import TRIES, PortProblem, StreamPort, open_sockets
 from .loop import IN
 from .next_replica import Address, Pass
 from .probes import ROUND_S
+from .pulse import open_pulse
 from .succession import PortKey, Predecessor, pass_client
 from .traffic import Traffic
 
@@ -64,6 +66,7 @@ class OpenPorts:
         """For clients from other hosts."""
         self._gate: HostGate | None = None
         self._memo = ""
+        self._pulse = 0
         shared.loop.every(_SWEEP_S, self._sweep, self._is_idle)
         shared.loop.every(ROUND_S, self.probe, self._is_idle)
 
@@ -80,6 +83,7 @@ class OpenPorts:
             if asked["gate"] is not None:
                 self._open_gate(asked["gate"])
                 self._shared.own_gate = ("", 0) if self._gate is None else self._gate.address
+            self._pulse = self._pulse or open_pulse(self._shared)  # Last, so that it takes no service's number.
             while self._inherited:
                 self._inherited.pop().close()
             while self._predecessors:
@@ -88,7 +92,7 @@ class OpenPorts:
             self._serve([], True)
             self._make_room()
         leaving = [address for port in self._all() for address in port.replicas.busy()]
-        return {"ports": ports, "leaving": leaving, "gate": self._gate and self._gate.address}
+        return {"ports": ports, "leaving": leaving, "gate": self._gate and self._gate.address, "pulse": self._pulse}
 
     def retire(self, program: socket.socket) -> None:
         """Send the program the sockets for a successor. New clients wait in their queues until it runs. Raises OSError

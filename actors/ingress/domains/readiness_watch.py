@@ -1,0 +1,84 @@
+"""Collects the facts for the health URL, and leaves the answer with the web server, which outlives this program."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from ...transport.host_table import HostTable
+from ...transport.interface import split
+from ..ports.proxy_interface import PortsOpen
+from .readiness import DRAINED, STARTING, HostFacts, LostHost, Readiness, judge_host
+from .web_server import Route, WebServer, WebServerAway
+
+MAX_STARTING_S = 15.0
+"""How long a new web server waits for the ports of its routes. A service without replicas never gets one."""
+ASK_LOST_S = 5.0
+"""How often lost hosts are asked. Before the first time, they have had this long to notice that they are alone."""
+_PARTS = ("proxy", "routes", "haproxy")
+
+AskLostHosts = Callable[[Sequence[tuple[str, int]]], tuple[LostHost, ...]]
+
+
+class ReadinessWatch:
+    """Part of the DomainPublisher, which sets `drained`."""
+
+    def __init__(self, server: WebServer, hosts: HostTable, ask_lost_hosts: AskLostHosts | None) -> None:
+        self._server, self._hosts, self._ask_lost_hosts = server, hosts, ask_lost_hosts
+        self.drained: tuple[str, ...] | None = None
+        """The IDs of drained hosts. None until there has been a leader."""
+        self._pulse: int | None = None
+        self._served_here: tuple[int, ...] | None = None
+        self._starting_until_s: float | None = None
+        self._lost: tuple[LostHost, ...] = ()
+        self._ask_at_s: float | None = None
+
+    def note_ports(self, ports: PortsOpen) -> None:
+        """Remember the proxy's last pulse while it restarts, so that the URL fails meanwhile."""
+        self._served_here = ports.served_here
+        if ports.pulse or not ports.ports:
+            self._pulse = ports.pulse
+
+    def update_answer(self, routes: Sequence[Route], now_s: float) -> None:
+        """Tell the web server what to answer. What is not known yet after a restart stays as it was."""
+        if not routes:
+            return
+        before, table = self._server.readiness(), self._hosts
+        ports = [route.port for route in routes if route.settings is None or not route.settings.redirect]
+        connected = table.connected
+        voters = [host.id for host in table.hosts.all if not host.is_worker and host.id != table.me]
+        heard = [host for host in voters if host in connected]
+        has_majority = 2 * (1 + len(heard)) > 1 + len(voters)
+        self._find_lost_hosts(now_s, has_majority=has_majority)
+        here = self._served_here
+        facts = HostFacts(
+            is_starting=self._is_starting(now_s, lacks_ports=before.answer == STARTING and not all(ports)),
+            is_drained=before.answer == DRAINED if self.drained is None else table.me in self.drained,
+            faulty_parts=self._faulty_parts(table.me),
+            has_substitute=any(host not in (self.drained or ()) and not self._faulty_parts(host) for host in heard),
+            has_majority=has_majority,
+            has_replicas=bool(connected) or here is None or not ports or any(port in here for port in ports),
+            lost=self._lost,
+        )
+        readiness = Readiness(judge_host(facts), before.pulse if self._pulse is None else self._pulse)
+        if readiness != before:
+            with suppress(WebServerAway, OSError):  # The DomainPublisher reports these faults.
+                self._server.set_readiness(readiness)
+
+    def _faulty_parts(self, host: str) -> tuple[str, ...]:
+        return tuple([one.part for one in self._hosts.conditions.get(host, ()) if one.part in _PARTS])
+
+    def _is_starting(self, now_s: float, *, lacks_ports: bool) -> bool:
+        self._starting_until_s = (self._starting_until_s or now_s + MAX_STARTING_S) if lacks_ports else None
+        return self._starting_until_s is not None and now_s < self._starting_until_s
+
+    def _find_lost_hosts(self, now_s: float, *, has_majority: bool) -> None:
+        if has_majority or self._ask_lost_hosts is None:
+            self._lost, self._ask_at_s = (), None
+        elif self._ask_at_s is None:
+            self._ask_at_s = now_s + ASK_LOST_S
+        elif now_s >= self._ask_at_s:
+            table, away = self._hosts, self._hosts.problems()
+            lost = [host.address for host in table.hosts.all if host.id in away]
+            gates = [(ip, split(address)[1] - 1) for address in lost for ip in table.routes.all_ips_of(address)]
+            self._lost, self._ask_at_s = self._ask_lost_hosts(gates), now_s + ASK_LOST_S
