@@ -61,9 +61,12 @@ class _Comparison:
             yield "service-removed", f"The service {service.name} is removed."
             successor = self._new_by_image.get(_repository(service.spec), "") if service.spec.image else ""
         mounts = {mount.target.rstrip("/"): mount for mount in self._specs[successor].volumes} if successor else {}
+        # A database whose data is outside its volume takes it along, because its members copy each other.
+        database = self._state.database_table().get(service.name)
+        corrected = mounts.get(database.data_mount) if database is not None and successor == service.name else None
         for mount in written_mounts(service.spec):
-            yield from self._compare_mount(service, mount, successor, mounts.get(mount.target.rstrip("/")))
-        if not service.spec.is_job:
+            yield from self._compare_mount(service, mount, successor, corrected or mounts.get(mount.target.rstrip("/")))
+        if not service.spec.is_job and corrected is None:
             yield from self._compare_anonymous_volumes(service, successor, mounts)
         for route in service.spec.domains:
             yield from self._compare_route(route, service, self._specs[successor].domains if successor else ())

@@ -46,6 +46,9 @@ class DriverReport(msgspec.Struct, frozen=True, kw_only=True):
     in_touch: a standby that does not stream reaches its primary, and makes progress. stalled: a primary cannot commit
     to its own disk. cramped: a second copy of its data would not fit. strays: it has a tablespace outside its volume.
     error: PostgreSQL's last one, unless it serves or streams.
+
+    starved: a standby has long received no WAL, not even the primary's heartbeat. space: `low` or `none` if its disk is
+    nearly or completely full.
     """
 
     group: str
@@ -59,6 +62,8 @@ class DriverReport(msgspec.Struct, frozen=True, kw_only=True):
     cramped: bool = False
     strays: bool = False
     error: str = ""
+    starved: bool = False
+    space: str = ""
 
     @property
     def commits(self) -> bool:
@@ -111,6 +116,8 @@ def read_report(text: bytes) -> DriverReport | None:
             cramped=words.get("cramped") == "1",
             strays=words.get("strays") == "1",
             error=_printable(words.get("error", "").replace("~", " ")),
+            starved=words.get("starved") == "1",
+            space=words.get("space", ""),
         )
     except ValueError:
         return None

@@ -17,7 +17,7 @@ from .election import MemberState, decide, order
 
 SILENT_MS = 2_000
 """A primary is replaced if its host has not answered for this long, and no standby hears from it either."""
-HANGS_MS = 30_000
+HANGS_MS = 20_000
 """The same if its container runs, but its driver says nothing."""
 UNREACHED_MS = {"serving": 4_000, "leading": 15_000}
 """The same if it runs in this state, and neither standby hears from it although both try."""
@@ -156,19 +156,26 @@ class Watch:
             self._unfit = None
 
     def _why_unable(self, primary: int, now_ms: int, *, is_paused: bool) -> str:
-        """Say why a primary whose driver answers cannot commit. Empty unless the standbys could do without it."""
+        """Say why a running primary cannot commit. Empty unless the standbys could do without it."""
         if self._is_unreached(primary, now_ms, is_paused=is_paused):
             return "no standby can reach its primary"
         epoch, own = self.database.group.epoch, self.report(primary, now_ms)
+        others = [self.report(member, now_ms, 2 * SILENT_MS) for member in range(MEMBERS) if member != primary]
+        # A disk that hangs can also silence the driver, or Raftyard on that host.
+        is_silent = self.report(primary, now_ms, 2 * SILENT_MS) is None and now_ms - self.since_ms >= SILENT_MS
+        if is_silent and not is_paused and all(one and one.starved and one.said.epoch == epoch for one in others):
+            return "its primary neither reports nor commits"
         if own is None or own.said.epoch != epoch:
             return ""
         if own.said.state == "busy" and self._crashed[0] != epoch:
             self._crashed = epoch, now_ms
-        others = [self.report(member, now_ms, 2 * SILENT_MS) for member in range(MEMBERS) if member != primary]
         if not all(other and other.said.state in ("following", "sealed") for other in others):
             return ""
         if own.said.state == "busy" and now_ms - self._crashed[1] >= RECOVERS_MS:
             return "its primary has crashed, and has not recovered yet"
+        # Heartbeats reuse old WAL files, so they succeed while no table can grow.
+        if own.space == "none" and not any(other and other.space for other in others):
+            return "the disk of its primary is full"
         return "its primary cannot write to its disk" if own.stalled else ""
 
     def _note_failure(self, primary: int, now_ms: int) -> None:

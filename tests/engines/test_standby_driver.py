@@ -435,6 +435,7 @@ def test_the_drivers_database_and_roles_are_repaired(arbiter: Arbiter) -> None:
     primary, standby = arbiter.primary, arbiter.others()[0]
     for damage in (
         "alter role raftyard password 'from a dump'",
+        "alter role raftyard valid until '2001-01-01' connection limit 0",
         "drop database raftyard_standbys with (force)",
         "alter role raftyard_standbys nologin; drop database raftyard_standbys with (force)",
     ):
@@ -445,6 +446,73 @@ def test_the_drivers_database_and_roles_are_repaired(arbiter: Arbiter) -> None:
         assert primary.report.state == "serving"
     hand_over(arbiter)
     assert arbiter.primary.sql(ROWS) == "1"
+
+
+@long
+def test_the_users_settings_and_prepared_transactions_do_not_hinder_a_handover(members: list[Member]) -> None:
+    for member in members:
+        member.run("-c", "max_prepared_transactions=2")
+    arbiter = Arbiter(members)
+    arbiter.form()
+    former = arbiter.primary
+    former.sql("alter system set synchronous_standby_names = ''; alter system set hot_standby = off")
+    former.sql("select pg_reload_conf(); create table rows as select 1 as n")
+    assert former.sql("show synchronous_standby_names") == "ANY 1 (raftyard)"
+    former.sql("begin; lock rows; insert into rows values (2); prepare transaction 'open'")
+    defaults = ("default_transaction_read_only = on", "statement_timeout = 400")
+    former.sql("".join(f"alter role all set {default};" for default in defaults))
+    hand_over(arbiter)
+    allow = "set statement_timeout = 0; set default_transaction_read_only = off"
+    assert arbiter.primary.sql(f"{allow}; commit prepared 'open'; {ROWS}") == "1 2"
+
+
+@long
+def test_the_driver_needs_no_other_superuser_to_undo_a_lockout(arbiter: Arbiter) -> None:
+    primary = arbiter.primary
+    primary.sh('sed -i "1i local all all reject" "$PGDATA/pg_hba.conf"')
+    until(lambda: primary.try_sql(ROWS) is None)
+    primary.sql("alter role raftyard_standbys nologin; alter database raftyard_standbys allow_connections false")
+    is_open = "select rolcanlogin and datallowconn from pg_roles r join pg_database on datdba = r.oid"
+    until(lambda: primary.sql(f"{is_open} where datname = 'raftyard_standbys'") == "t")
+    hand_over(arbiter)
+
+
+@long
+def test_a_standby_copies_a_primary_whose_clients_have_taken_all_connections(members: list[Member]) -> None:
+    founder, second, _ = members
+    for member in (founder, second):
+        member.run("-c", "max_connections=4")  # The driver has one, and three are reserved for superusers.
+    arbiter = Arbiter(members)
+    arbiter.found(founder)
+    arbiter.follow(second)
+
+
+@long
+def test_a_former_primary_keeps_no_wal_for_the_users_slots(arbiter: Arbiter) -> None:
+    former = arbiter.primary
+    former.sql("alter system set wal_level = logical")
+    arbiter.replace_primary(*arbiter.members)
+    former.sql("select pg_create_logical_replication_slot('changes', 'pgoutput')")
+    hand_over(arbiter)
+    assert former.try_sql("select count(*) from pg_replication_slots") == "0"
+
+
+@long
+@pytest.mark.parametrize("command", ["stop --mode smart --no-wait", "restart --timeout 3"])
+def test_a_primary_is_sealed_after_pg_ctl(arbiter: Arbiter, command: str) -> None:
+    arbiter.primary.sh(f"/usr/bin/setpriv --reuid=postgres pg_ctl {command} --log /tmp/rival || :")
+    arbiter.expect(arbiter.primary, "sealed")
+    assert arbiter.primary.sh("find /tmp -name rival") == ""
+    arbiter.replace_primary(*arbiter.members)
+    assert arbiter.primary.sql(ROWS) == "1"
+
+
+@long
+def test_a_mistake_in_a_configuration_file_does_not_stop_the_primary(arbiter: Arbiter) -> None:
+    primary = arbiter.primary
+    primary.sh('cd "$PGDATA" && echo "wrok_mem = 8MB" >>postgresql.conf && echo "# edited" >>pg_hba.conf')
+    stored = "\\c raftyard_standbys\nselect position('# edited' in content) > 0 from raftyard.client_rules"
+    until(lambda: primary.sql(stored) == "t")
 
 
 @long
@@ -473,7 +541,6 @@ def test_tablespaces_reach_the_standbys_and_their_copies(arbiter: Arbiter) -> No
 @long
 def test_the_next_primary_has_the_edited_client_rules(arbiter: Arbiter) -> None:
     former = arbiter.primary
-    former.wait_for_reports(4)
     former.sh('sed -i "1i host template1 all all reject" "$PGDATA/pg_hba.conf"')
     until(lambda: former.try_sql(r"\c template1", former.container.address) is None)
     hand_over(arbiter)
@@ -487,9 +554,12 @@ def test_a_primary_whose_heartbeat_waits_says_so_and_continues(arbiter: Arbiter)
     session = primary.sql("select min(pid) from pg_stat_activity where application_name = 'raftyard_standbys'")
     primary.sh(f"kill -STOP {session}")
     primary.expect(lambda report: "stalled=1" in report.words)
+    for standby in arbiter.others():
+        standby.expect(lambda report: report.words == ("streams=1", "starved=1"))
     primary.wait_for_reports(14)
     primary.sh(f"kill -CONT {session}")
     primary.expect(lambda report: report.state == "serving" and "stalled=1" not in report.words)
+    standby.expect(lambda report: report.words == ("streams=1",))
 
 
 @long
@@ -520,7 +590,7 @@ def test_small_disks_are_filled_neither_by_wal_nor_by_copies(members: list[Membe
     primary.sql("checkpoint")
     before = copies(late)
     late.container.unpause()
-    late.expect(lambda report: {"cramped=1", "trouble=copy"} <= set(report.words))
+    late.expect(lambda report: {"cramped=1", "trouble=copy", "space=low"} <= set(report.words))
     assert copies(late) == before
     late.sh(f"rm {filler}")
     until(lambda: late.try_sql(ROWS) == "23")

@@ -17,6 +17,7 @@ next_event() {
         closed) [ "$sender" != "$session" ] || session='' ;;
         hung) [ -z "$server" ] || [ "$sender" != "$postmaster" ] || abandon_server ;;
         disk) note_disk "$sender" "$detail" ;;
+        space) space=$sender ;;
     esac
     report
 }

@@ -45,6 +45,9 @@ read_pid_file() {
 
 is_ready() { read_pid_file && [ "$status" = ready ]; }
 
+# Somebody else has asked for that. A smart shutdown would refuse clients, and wait for the driver's session for ever.
+is_shutting_down() { read_pid_file && [ "$status" = stopping ]; }
+
 signal() {
     postmaster=''
     read_pid_file

@@ -15,14 +15,15 @@ copy_messages() {
 
 set_error() { error=$(printf %.300s "$1" | tr -s ' ' '~' | tr -c '!-[]-~' '?'); }
 
-# Also sets $message to the unchanged line, if there is a new one.
+print_messages() (
+    tail -n 200 $RUN/messages
+    # With logging_collector, they are in a file.
+    cd "$PGDATA" && read -r _ file <current_logfiles && tail -n 200 "$file"
+) 2>/dev/null
+
 read_error() {
     message=$(
-        {
-            tail -n 200 $RUN/messages
-            # With logging_collector, they are in a file.
-            cd "$PGDATA" && read -r _ file <current_logfiles && tail -n 200 "$file"
-        } 2>/dev/null | LC_ALL=C grep -aoE '(FATAL|PANIC|pg_basebackup: error|psql: error): .*' |
+        print_messages | LC_ALL=C grep -aoE '(FATAL|PANIC|pg_basebackup: error|psql: error): .*' |
             LC_ALL=C grep -avE "$HARMLESS" | tail -n 1
     )
     [ -z "$message" ] || set_error "$message"

@@ -1,9 +1,9 @@
 # Creates the driver's roles and database, and repairs them after a user has dropped them or restored a dump.
 
-role_digest='' # Of the role raftyard, when it was last known to be right.
+role_digest='' # Of these roles and that database, when they were last known to be right.
 
-ROLE_DIGEST="select coalesce((select md5(a::text) || has_database_privilege(oid, '$DRIVER', 'connect')
-    from pg_authid a where rolname = 'raftyard'), 'none') as answer"
+ROLE_DIGEST="select md5(concat(array_agg((a, datallowconn, datconnlimit, datacl) order by rolname))) as answer
+    from pg_authid a, pg_database where rolname in ('raftyard', '$DRIVER') and datname = '$DRIVER'"
 
 open_superuser_session() {
     superuser=${POSTGRES_USER:-$(cat "${POSTGRES_USER_FILE:-/dev/null}")}
@@ -23,10 +23,11 @@ create_roles() {
     ask "select format('create role %I', name) from unnest(array['raftyard', '$DRIVER']) name
             where to_regrole(name) is null \\gexec
         alter role $DRIVER login superuser password null;
-        alter role raftyard login replication password '$password';
+        alter role raftyard login replication password '$password' valid until 'infinity' connection limit -1;
         select 'drop database $DRIVER' from pg_database where datname = '$DRIVER' and datconnlimit = -2 \\gexec
         select 'create database $DRIVER owner $DRIVER template template0'
             where not exists (select from pg_database where datname = '$DRIVER') \\gexec
+        alter database $DRIVER allow_connections true connection limit -1;
         grant connect on database $DRIVER to raftyard;
         $ROLE_DIGEST" && role_digest=$answer
 }

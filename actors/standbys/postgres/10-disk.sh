@@ -2,6 +2,7 @@
 
 cramped='' # A second copy of the data would not fit.
 strays=''  # A tablespace is outside the volume.
+space=''   # `low` below 64 MiB, and `none` if less than 1 MiB was free twice in a row.
 
 free_kib() { stat -f -c '%a %S' "$volume" | { read -r blocks size && echo $((blocks * size / 1024)); }; }
 
@@ -28,10 +29,20 @@ has_lost_tablespace() {
 }
 
 watch_disk() {
-    while sleep 5; do
+    rounds=0 free=65536
+    while sleep 4; do
+        before=$free free=$(free_kib)
+        if [ "$free" -lt 1024 ] && [ "$before" -lt 1024 ]; then
+            echo space none
+        elif [ "$free" -lt 65536 ]; then
+            echo space low
+        else
+            echo space
+        fi
+        rounds=$((rounds + 1))
+        [ $((rounds % 8)) = 1 ] || continue
         if [ -d "$OWN/new" ] || has_room_for_copy; then room=enough; else room=cramped; fi
         if has_stray_tablespace; then echo "disk $room strays"; else echo "disk $room"; fi
-        sleep 25
     done
 }
 
@@ -41,8 +52,10 @@ note_disk() {
 }
 
 # A standby ends at a CREATE TABLESPACE whose directory the user has only made on the primary.
+# The error's context is the same in all languages, but terse logs omit it.
 provide_tablespace() {
-    case $message in 'FATAL: '*' directory "/'*'" does not exist') ;; *) return ;; esac
+    message=$(print_messages | LC_ALL=C grep -aoE '(Tablespace/CREATE: [0-9]+|FATAL:  directory) "/.*"' | tail -n 1)
+    [ -n "$message" ] || return 0
     place=${message#*\"} && place=${place%\"*}
     if [ ! -e "$place" ] && mkdir -p "$place" && give_to_server "$place" && patiently sync -f "$place"; then
         say "created $place for a tablespace"

@@ -36,9 +36,10 @@ seal() {
     esac
 }
 
-# The server has read the file, and the plain image must not find it.
+# The server has read standby.signal, and the plain image must not find it. Without postmaster.opts, `pg_ctl restart`
+# only stops the server, instead of starting one that is not sealed.
 note_start() {
-    [ -n "$has_started" ] || { rm -f "$PGDATA/standby.signal" && has_started=1; }
+    [ -n "$has_started" ] || { rm -f "$PGDATA/standby.signal" "$PGDATA/postmaster.opts" && has_started=1; }
 }
 
 settle() {

@@ -12,6 +12,19 @@ choose_wal_bound() {
     if [ -z "$users_wal_bound" ] && grep -qsxF "$PLAIN_WAL_BOUND" "$PGDATA/postgresql.auto.conf"; then bounds_wal=1; fi
 }
 
+# ALTER SYSTEM RESET ALL removes the founder's setting.
+keep_wal_bounded() {
+    ask "select source as answer from pg_settings where name = 'max_slot_wal_keep_size'" || return 0
+    [ "$answer" != default ] || bounds_wal=1
+}
+
+# Their clients cannot reach a standby, so the slots that users have made on a former primary would keep WAL for ever.
+drop_users_slots() {
+    ask "select coalesce(string_agg(slot_name, ' '), '') as answer, count(pg_drop_replication_slot(slot_name))
+        from pg_replication_slots where not active" || return 0
+    [ -z "$answer" ] || say "dropped replication slots that only a primary can serve: $answer"
+}
+
 # Slots exist only on the primary of this epoch, so no standby can stream from any other. Lost ones are renewed.
 renew_slots() {
     ask "select pg_drop_replication_slot(slot_name) from pg_replication_slots

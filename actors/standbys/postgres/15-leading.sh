@@ -49,10 +49,15 @@ serve() {
     admit clients
     reload && has_started=1 && become serving
     store_client_rules
+    keep_wal_bounded
 }
 
 keep_serving() {
-    [ ! "${users_hba:-$PGDATA/pg_hba.conf}" -nt $RUN/hba.conf ] || { admit clients && reload && store_client_rules; }
+    rules=${users_hba:-$PGDATA/pg_hba.conf}
+    if [ -e "$rules" ] && [ ! $RUN/hba.conf -nt "$rules" ]; then # Some shells only compare whole seconds.
+        # `reload` would wait in vain while postgresql.conf has a mistake.
+        admit clients && signal HUP && store_client_rules
+    fi
     count_standbys
     [ $state != serving ] || maintain
 }
@@ -78,7 +83,7 @@ maintain() {
     has_passed 2 $maintained || return 0
     maintained=$ticks
     ask "select pg_logical_emit_message(true, 'raftyard', '') as answer" || { repair_roles; return; }
-    case $lags in *,*) ;; *) repair_roles ;; esac
+    repair_roles
     drop_costly_slots
     renew_slots
 }

@@ -4,6 +4,8 @@ source=''           # The address from which the server is told to stream.
 written_password='' # That in $RUN/password.
 streams=''          # It hears from the primary.
 in_touch=''         # It does not, but reaches the primary, and has recently made progress.
+received='' fed=0   # How much it has received, and since when.
+starved=''          # Not even a heartbeat has arrived for STALL_S.
 replayed=''         # How far it had replayed when it last did not stream.
 progressed=0        # When it last received, stored or replayed something.
 replied=-99         # When the primary last answered a question,
@@ -45,7 +47,7 @@ attach() {
     [ "$line" = "$ordered_line" ] || { line=$ordered_line && remember; }
     write_password
     rm -f $RUN/requests
-    source=$address progressed=$ticks replied=-99 slot_used=-99
+    source=$address progressed=$ticks replied=-99 slot_used=-99 received=''
     become following
     set_source "$address"
     signal HUP || become busy
@@ -55,7 +57,7 @@ attach() {
 PROGRESS="select case when pg_is_wal_replay_paused() then 'paused'
     when exists (select from pg_stat_wal_receiver where status = 'streaming'
         and last_msg_receipt_time <> last_msg_send_time and last_msg_receipt_time > now() - interval '1.4 s')
-        then 'streams'
+        then concat('streams:', pg_last_wal_receive_lsn())
     when exists (select from pg_stat_activity where backend_type in ('startup', 'walreceiver')
         and wait_event_type = 'IO' and lower(wait_event) <> 'walread') then 'writes'
     else pg_last_wal_replay_lsn()::text end as answer"
@@ -64,7 +66,7 @@ keep_following() {
     ask "$PROGRESS" || answer=closed
     case $answer in
         paused) end_job && stop INT && raise_limits "$@" ;;
-        streams) end_job && note_streaming ;;
+        streams:*) note_received "$answer" && end_job && note_streaming ;;
         closed)
             # Without a session, only the primary can tell.
             if has_passed 3 $slot_used; then streams=''; else note_streaming; fi
@@ -77,6 +79,12 @@ keep_following() {
             stay_in_touch
             ;;
     esac
+}
+
+note_received() {
+    [ -n "$received" ] || drop_users_slots
+    [ "$1" = "$received" ] || received=$1 fed=$ticks
+    if has_passed $STALL_S $fed; then starved=1; else starved=''; fi
 }
 
 note_streaming() { streams=1 in_touch='' doubts=0 progressed=$ticks trouble='' failed_copies=0; }

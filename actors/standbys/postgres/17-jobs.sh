@@ -5,13 +5,15 @@ next_attempt=0        # No question is asked before this time.
 
 OWN_SLOT='pg_replication_slots where not pg_is_in_recovery() and slot_name'
 
-# It has a process group, because pg_basebackup has a child.
+# It has a process group, because pg_basebackup has a child. Questions use replication connections too, which remain
+# available when clients have taken all others.
 start_job() {
     program=$1 && shift
+    if [ "$program" = psql ]; then replication=database; else replication=true; fi
     PGPASSWORD=$password setsid "$bin/$program" -w "$@" -d "host=$address port=$port user=raftyard dbname=$DRIVER
         application_name=raftyard_copy connect_timeout=10 keepalives_idle=5 keepalives_interval=5 keepalives_count=4
         options='-ctcp_keepalives_idle=5 -ctcp_keepalives_interval=5 -ctcp_keepalives_count=4 -ctcp_user_timeout=60s
-        -cstatement_timeout=0'" >$RUN/output 2>&5 3>&- 4>&- 5>&- &
+        -cstatement_timeout=0' replication=$replication" >$RUN/output 2>&5 3>&- 4>&- 5>&- &
     job=$! job_address=$address
 }
 

@@ -31,6 +31,7 @@ step() {
     if [ -n "$server" ] && ! runs "$server"; then
         if [ -n "$is_measuring" ]; then note_measurement; else note_exit "$@"; fi
     fi
+    case $state in serving | following) ! is_shutting_down || stop INT ;; esac
     [ -z "$new_order" ] || take_order
     [ $state:$verb != empty:found ] || found "$@"
     [ -n "$server" ] || [ $state = empty ] || start "$@"

@@ -98,9 +98,9 @@ class DatabaseHosts(ClusterHosts):
         """Ask a host that runs, and is not cut off."""
         return self.ask(self.up()[0], message)
 
-    def deploy(self, standbys: int = 2, **changes: Any) -> None:
+    def deploy(self, standbys: int = 2, **changes: Any) -> Any:
         """See `shop`. This does not wait for the replicas."""
-        self.request(ChangeStack(stack="shop", body=shop(standbys, **changes)))
+        return self.request(ChangeStack(stack="shop", body=shop(standbys, **changes)))
 
     def protect(self, **changes: Any) -> str:
         """Deploy the database, wait until it is complete, and return the host of its primary."""

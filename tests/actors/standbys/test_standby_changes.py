@@ -280,6 +280,6 @@ def test_a_database_outside_its_volume_keeps_its_standbys_until_it_has_moved(mon
         hosts.protect(volumes=wrong)
         with pytest.raises(Conflict, match="is not in the volume shop_data"):
             hosts.deploy(0, volumes=wrong)
-        hosts.deploy()
+        assert "dangers" not in hosts.deploy()
         hosts.soon(lambda: not hosts.database().data_mount, 60)
         hosts.deploy(0)

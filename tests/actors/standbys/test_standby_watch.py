@@ -11,6 +11,7 @@ from raftyard.actors.state.values.standbys import Database, Group, apply
 
 STREAMS, TRIES, BUSY = "following 0 - streams=1", "following 0 -", "busy 0 -"
 STALLED = "serving 0 - lags=2:0,3:0 stalled=1"
+FULL, STARVED = "serving 0 - lags=2:0,3:0 space=none", f"{STREAMS} starved=1"
 MORE, LESS = "sealed 30 0:0,1:10", "sealed 20 0:0,1:10"
 
 
@@ -37,7 +38,9 @@ class Leader:
         return self.watch.database.group.primary
 
 
-@pytest.mark.parametrize("reports", [(STALLED, STREAMS, STREAMS), (BUSY, TRIES, TRIES)])
+@pytest.mark.parametrize(
+    "reports", [(STALLED, STREAMS, STREAMS), (BUSY, TRIES, TRIES), (FULL, STREAMS, STREAMS), (None, STARVED, STARVED)]
+)
 def test_a_primary_that_cannot_commit_is_replaced_although_it_has_the_most(reports: tuple[str, ...]) -> None:
     leader = Leader()
     assert leader.primary_after(5, *reports) is None
@@ -49,6 +52,13 @@ def test_a_primary_that_cannot_commit_is_replaced_although_it_has_the_most(repor
     "reports", [(STALLED, STREAMS, None), (BUSY, TRIES, "empty 0 -"), ("serving 0 -", TRIES, f"{TRIES} in_touch=1")]
 )
 def test_a_primary_stays_if_its_standbys_are_missing_or_slow(reports: tuple[str, ...]) -> None:
+    assert Leader().primary_after(30, *reports) == 0
+
+
+@pytest.mark.parametrize(
+    "reports", [(FULL, STREAMS, f"{STREAMS} space=low"), (None, STARVED, STREAMS), ("serving 0 -", STARVED, STARVED)]
+)
+def test_a_primary_stays_if_no_other_member_would_do_better(reports: tuple[str, ...]) -> None:
     assert Leader().primary_after(30, *reports) == 0
 
 
