@@ -193,6 +193,7 @@ class Orchestrator(Actor):
                 under=under,
                 ports=settings.ports,
                 observe=settings.observe,
+                open_dns=None if settings.websites is None else settings.websites.open_dns,
                 host=settings.host,
                 capacity=settings.capacity,
                 queue_limit=settings.queue_limit,

@@ -1189,6 +1189,52 @@ class ClusterBackupView(TypedDict):
     """Why the last attempt has failed."""
 
 
+class DnsRecordView(TypedDict):
+    """Where DNS sends the visitors of a name."""
+
+    name: str
+    type: str
+    zone: str
+    """Empty if the name is in no managed zone."""
+    addresses: list[str]
+    wanted: list[str]
+    """Differs from `addresses` while a change is pending."""
+    is_managed: bool
+    note: str
+    """Why it is left alone, or cannot be created."""
+    ttl_s: NotRequired[int]
+
+
+class DnsZoneView(TypedDict):
+    """A zone whose records the cluster manages."""
+
+    name: str
+    provider: str
+    is_private: bool
+    is_read: bool
+    """Whether the current leader knows its records."""
+    problem: str
+    """Why its records may be out of date."""
+
+
+class DnsHostView(TypedDict):
+    """A host that serves domains."""
+
+    nodes: list[str]
+    addresses: list[str]
+    states: dict[str, str]
+    """For each address that records may get: `ready`, `failing`, `down` or `returning`."""
+
+
+class DnsList(TypedDict):
+    """The records of domains. Empty on a single host without zones."""
+
+    metadata: Metadata
+    results: list[DnsRecordView]
+    zones: list[DnsZoneView]
+    hosts: list[DnsHostView]
+
+
 class RegistryLoginView(TypedDict):
     """A registry from which all hosts pull images with the same login."""
 

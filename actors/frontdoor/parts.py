@@ -13,6 +13,7 @@ from .clusters.backups import ClusterBackupSchedule
 from .clusters.nested_nodes import NestedNodes
 from .clusters.registry import ChildClusters, ClusterRegistry
 from .clusters.state_copies import StateCopies
+from .dns.part import Dns
 from .domains.certificates import Certificates
 from .domains.domain_list import DomainLists
 from .domains.domains import Domains
@@ -65,7 +66,8 @@ class Parts:
         notes, domains = DeploymentNotes(shared, offer), Domains(shared, offer)
         storage = StorageFailures(shared)
         without_nodes = HostsWithoutNodes(shared)
-        health = Health(shared, replicas, domains, storage, without_nodes, plain_http=settings.plain_http)
+        dns = Dns(shared, settings.open_dns if is_first else None)
+        health = Health(shared, replicas, domains, dns, storage, without_nodes, plain_http=settings.plain_http)
         metrics, removal_checks = Metrics(shared, engines, offer.cluster), RemovalChecks(shared)
         certificates = Certificates(shared) if is_first else None
         others = OtherClusters(shared, offer.own_ports)
@@ -104,7 +106,7 @@ class Parts:
         if is_first:
             admission = Admission(shared)
             self.all += [admission, HostRemoval(shared, admission, removal_checks), Introductions(shared)]
-            self.all += [Peers(shared), without_nodes, ClusterBackupSchedule(shared)]
+            self.all += [Peers(shared), without_nodes, ClusterBackupSchedule(shared), dns]
             self.all += [Tokens(shared, settings.tokens or TokenTable()), ClusterRegistry(shared, home)]
         self.all += [self.links, Sites(shared, offer.cluster, certificates)]
         if certificates is not None:

@@ -101,6 +101,8 @@ class ClusterSettings(msgspec.Struct, frozen=True, kw_only=True):
     """Which other hosts there are: a HostTable. None: this process is the only one."""
     tokens: Any = None
     """In cluster 0: the TokenTable that REST reads."""
+    open_dns: Any = None
+    """As in Websites."""
     is_older: bool = False
     """Whether this host joins now, and the cluster existed before."""
     keeps_history: bool = False

@@ -8,6 +8,7 @@ from ..scheduling.preview.plan_requests import PlanRequest
 from ..state.nodes.hosts import Hosts
 from ..state.specs.domains import Site
 from ..state.values.commands import CreateCluster, RemoveCluster, ReplaceCluster
+from ..state.values.dns import DnsState
 from ..state.values.records import Happening, TokenRecord
 from .nested import ChildCluster
 from .specs import NOBODY, Author, ClusterSpec, Message, NodeSpec
@@ -95,6 +96,8 @@ class LeaderView(Message, frozen=True, kw_only=True, gc=False):
     """By the `host_id` of nodes, as far as these have reported them."""
     backup_pause_ms: tuple[int, int] | None = None
     """In cluster 0: a backup of the state is due outside of these two times, in ms since 1970."""
+    dns: DnsState = DnsState()
+    """In cluster 0, without credentials."""
 
 
 class ServicesWait(Message, frozen=True, kw_only=True, gc=False):

@@ -36,14 +36,18 @@ def source_address(other: str) -> str:
 
 def main_address() -> str:
     """Return the lasting address of the interface with the default route, IPv4 first. Empty if that is not known."""
-    for version in ("-4", "-6"):
-        for route in _ask_ip(version, "route", "show", "default"):
-            device = route.get("nexthops", [route])[0].get("dev", "")
-            links = _ask_ip(version, "address", "show", "dev", device, "scope", "global")
-            entries = [entry for link in links for entry in link.get("addr_info", ())]
-            if lasting := [entry["local"] for entry in entries if "local" in entry and not entry.get("temporary")]:
-                return str(route.get("prefsrc", lasting[0]))
-    return ""
+    return (lasting_addresses(4) or lasting_addresses(6) or [""])[0]
+
+
+def lasting_addresses(version: int) -> list[str]:
+    """List the addresses of the interface with the default route, the preferred one first, without temporary ones."""
+    for route in _ask_ip(f"-{version}", "route", "show", "default"):
+        device = route.get("nexthops", [route])[0].get("dev", "")
+        links = _ask_ip(f"-{version}", "address", "show", "dev", device, "scope", "global")
+        entries = [entry for link in links for entry in link.get("addr_info", ())]
+        if lasting := [entry["local"] for entry in entries if "local" in entry and not entry.get("temporary")]:
+            return list(dict.fromkeys([route.get("prefsrc", lasting[0]), *lasting]))
+    return []
 
 
 def _ask_ip(*words: str) -> Any:

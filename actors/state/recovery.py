@@ -18,6 +18,7 @@ from .tables.volume_places import tasks_with
 from .values.changes import Change
 from .values.cluster_backups import ClusterBackups
 from .values.commands import AddNode, Command, RemoveCluster, RemoveNode
+from .values.dns import DnsState
 from .values.notifications import Notifying
 from .values.records import NodeRecord
 from .values.volume_backups import SshKey
@@ -70,6 +71,7 @@ def keep_one_host(
     volumes.directories.clear()
     volumes.without_data = find_waiting(state._tables)
     state.hosts = Hosts()
+    state._tables.dns = state._tables.dns.without_hosts()
     for id, cluster in state._clusters.items():
         here = tuple([msgspec.structs.replace(node, host_id="") for node in cluster.nodes])
         state._clusters[id] = msgspec.structs.replace(cluster, nodes=here)
@@ -108,7 +110,7 @@ def prepare_new_machine(state: ClusterState, now_ms: int, *, is_trial: bool) -> 
             awaits_restore=True,
         )
     if is_trial:
-        tables.is_trial, tables.cluster_backups, tables.notifying = True, None, Notifying()
+        tables.is_trial, tables.cluster_backups, tables.notifying, tables.dns = True, None, Notifying(), DnsState()
 
 
 def share_labels(state: ClusterState) -> None:

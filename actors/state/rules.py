@@ -132,3 +132,6 @@ class Rules(IntEnum):
     """A database whose data is outside its named volume cannot lose its standbys (`services/standby_checks.py`)."""
     USERS_STEER_STANDBYS = 13
     """Users can change the primary of a database, and rebuild a standby."""
+
+    DNS_IS_MANAGED = 14
+    """The state has DNS zones, and the addresses at which hosts serve domains (`domains/dns.py`)."""

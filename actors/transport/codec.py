@@ -15,6 +15,7 @@ import msgspec
 from .. import messages as m
 from ..messages import drills, groups as g
 from ..messages.conditions import ShareConditions
+from ..messages.dns import AskAboutDns
 from ..messages.host import ShareRoutes
 from ..raft.events import PeerMessage
 from ..requests import TransferRequest
@@ -39,6 +40,7 @@ MESSAGES: tuple[type, ...] = (
     m.StorageFailing,
     ShareConditions,
     ShareRoutes,
+    AskAboutDns,
     m.IntroduceHost,
     m.AskAnswerCounts,
     *(m.OrderMembers, m.MembersReport),

@@ -12,12 +12,13 @@ import msgspec
 
 from .. import messages as m
 from ..messages.conditions import ShareConditions
+from ..messages.dns import AskAboutDns
 from ..state.services.nested import LIVES
 from ..state.values import commands as c
 
 _ALLOWED = frozenset(
     {
-        *(m.NodeAnswer, m.LinkStatus, m.LinksCut, m.OfferPorts, m.ResendEvents, ShareConditions),
+        *(m.NodeAnswer, m.LinkStatus, m.LinksCut, m.OfferPorts, m.ResendEvents, ShareConditions, AskAboutDns),
         *(m.DescribeNode, m.DescribeLink, m.PlanRebalance, m.ReadOutput, m.DescribeReplicas, m.DescribeDomains),
         *(m.ReceiveVolume, m.VolumeChunk, m.ChunksTaken, m.CopyEnded, m.FindImage, m.SendImage),
     }

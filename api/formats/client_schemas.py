@@ -16,7 +16,7 @@ _TAGS = {
     "nodes": ("", "majority"),
     "hosts": ("machines",),
     "links": ("connections",),
-    "domains": ("certificates",),
+    "domains": ("certificates", "dns"),
     "access": ("tokens", "whoami", "registries"),
     "monitoring": ("health", "healthz", "readyz", "metrics", "events", "receivers"),
     "server": ("clock", "openapi.json"),

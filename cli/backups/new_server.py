@@ -26,8 +26,8 @@ from ..errors import Failed
 from ..install.here import install_here
 from ..install.machine import check_machine
 from ..install.settings_file import cipher_of
-from ..install.settings_text import line_of
 from ..installed_paths import DATA, SETTINGS, UNIT, USER
+from ..settings_text import line_of
 from ..system_command import run
 from .files import read_cluster, write_clusters
 from .hosts import Copy, Replay

@@ -13,6 +13,7 @@ from raftyard.api.client import Client
 from ..client.declaring import pairs, with_client
 from ..errors import Failed, Invalid
 from ..installed_paths import DATA, HOME, SETTINGS, UNIT
+from ..settings_text import variables_in
 from .dependencies import Consent, look_for_dependencies, missing_packages
 from .here import install_here
 from .listening import with_translated_addresses
@@ -21,7 +22,6 @@ from .new_host import add_host
 from .remote import MISSING
 from .removal import other_hosts, remove_installation
 from .settings_file import checked, edited_settings
-from .settings_text import variables_in
 from .shared_settings import unpack_shared_settings
 from .upgrade import upgrade_hosts
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 
-from .settings_text import is_wrong, variables_in, with_lines, with_setting
+from ..settings_text import is_wrong, variables_in, with_lines, with_setting
 
 _QUOTED = r"""'([^']*)'|(?<!\\)"((?:\\.|[^"\\])*)["]"""
 _VALUE = rf"[ \t]*(?P<quoted>(?:(?:{_QUOTED})[ \t]*)*)(?P<plain>(?:\\.|[^\\\n])*)"

@@ -18,12 +18,12 @@ from ..client.connection import connect
 from ..client.installed_server import installed_client, settings_of_installed_server
 from ..client.server_address import is_here
 from ..errors import Failed, failed_by
+from ..settings_text import with_setting
 from .dependencies import Consent
 from .first_start import INVITATION, TOKEN, invite
 from .here import install_here
 from .machine import ANSWER_S, wait_until_joined
 from .remote import install_there, missing_there, read_there
-from .settings_text import with_setting
 from .shared_settings import pack_shared_settings
 
 _MARK = "raftyard: "

@@ -11,11 +11,11 @@ from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Failed
 from ..installed_paths import COMMAND, CURRENT, FIRST_START, REJECTED, SETTINGS, UNIT
+from ..settings_text import variables_in, with_lines, with_setting
 from ..system_command import run
 from .machine import StartFailed, is_service_active, restart_service
 from .program import replace_link
 from .settings_file import running_variables
-from .settings_text import variables_in, with_lines, with_setting
 
 
 @contextmanager

@@ -13,7 +13,7 @@ from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Invalid
 from ..installed_paths import ENVIRONMENT, SETTINGS
-from .settings_text import line_of, variables_in
+from ..settings_text import line_of, variables_in
 
 
 def write_environment(settings: Path, environment: Path) -> None:

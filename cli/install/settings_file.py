@@ -19,8 +19,8 @@ from raftyard.server.settings import Settings, load
 
 from ..errors import Invalid
 from ..installed_paths import DATA, ENVIRONMENT, HOME, SETTINGS, UNIT
+from ..settings_text import variables_in, with_setting
 from .earlier_settings import with_values_kept
-from .settings_text import variables_in, with_setting
 
 if TYPE_CHECKING:
     from raftyard.actors.storage.encryption import Cipher

@@ -13,7 +13,7 @@ from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Failed
 from ..installed_paths import HOME, SETTINGS
-from .settings_text import line_of, variables_in
+from ..settings_text import line_of, variables_in
 
 SHARED = (
     *("CERTIFICATES", "CERTIFICATES_ROOT", "WEB_PORTS", "TRUSTED_PROXIES"),

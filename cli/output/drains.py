@@ -17,6 +17,7 @@ from raftyard.actors.problems.words import counted, some
 from raftyard.api.client import Client
 
 from ..errors import Failed
+from .leaving_visitors import LeavingVisitors
 from .printing import Answer
 from .rollout import EVERY_S, LATE, Screen, Standing
 from .screen import interruptible
@@ -63,11 +64,14 @@ def follow_drains(client: Client, drains: list[Drain], timeout_s: float) -> None
     """Print the progress, and then what a reboot would stop. Raises Failed if a drain fails or takes too long."""
     until, screen = time.monotonic() + timeout_s, Screen()
     waiting = {drain.label: "no answer from the cluster" for drain in drains}
+    visitors = {drain.label: LeavingVisitors(drain.node, time.monotonic()) for drain in drains}
     while True:
         with suppress(Unavailable):  # During an election there is no response, but the drain is in the log.
             nodes, tasks = client.nodes(), client.all("tasks")["results"]
             stays = {drain.node: _staying(client, drain, nodes) for drain in drains}
             waiting = {drain.label: "; ".join(_missing(client, drain, tasks, stays[drain.node])) for drain in drains}
+            for label, why in _wait_for_visitors(client, nodes, visitors):
+                waiting[label] = "; ".join(filter(None, (waiting[label], why)))
             if not any(waiting.values()):
                 break
             screen.show(tuple([Standing(service=label, text=why or "drained") for label, why in waiting.items()]))
@@ -77,12 +81,25 @@ def follow_drains(client: Client, drains: list[Drain], timeout_s: float) -> None
         time.sleep(EVERY_S)
     drained = [node for node in nodes if node["id"] in stays]
     for drain in drains:
-        _report(drain, stays[drain.node], [*_in_the_way(client, drain, nodes, drained)])
+        _report(drain, stays[drain.node], [*_in_the_way(client, drain, nodes, drained)], visitors[drain.label].staying)
     standbys = Counter([one["service"] for left in stays.values() for one in left.members if one["role"] == "standby"])
     for service in [service for service, count in standbys.items() if count > 1]:
         click.echo(f"Reboot them one after the other: {service} needs two of its three hosts.")
     if lost := _lost_majority(nodes, drained):
         click.echo(lost)
+
+
+def _wait_for_visitors(
+    client: Client, nodes: list[Answer], visitors: dict[str, LeavingVisitors]
+) -> Iterator[tuple[str, str]]:
+    """Only cluster 0 decides whether a host takes visitors."""
+    if client.cluster != "0" or len({node.get("host_id") for node in nodes}) == 1:
+        return
+    with suppress(NotFound):  # The server has an older version.
+        dns = client.ask_server("GET", "dns")
+        drained = [node["id"] for node in nodes if node["stats"].get("availability") == "drain"]
+        drained += [leaving.node for leaving in visitors.values()]  # A busy node may not have answered.
+        yield from [(label, leaving.wait_for(dns, drained, time.monotonic())) for label, leaving in visitors.items()]
 
 
 def _staying(client: Client, drain: Drain, nodes: list[Answer]) -> Staying:
@@ -151,7 +168,7 @@ def _in_the_way(client: Client, drain: Drain, nodes: list[Answer], drained: list
                 yield node["id"] if cluster == client.cluster else f"{node['id']} of cluster {cluster}"
 
 
-def _report(drain: Drain, stays: Staying, others: list[str]) -> None:
+def _report(drain: Drain, stays: Staying, others: list[str], domains: list[str]) -> None:
     primaries = [one["service"] for one in stays.members if one["role"] == "primary"]
     if stays.services or primaries or others:
         click.echo(f"{drain.label} is drained, but a reboot would stop:")
@@ -163,6 +180,8 @@ def _report(drain: Drain, stays: Staying, others: list[str]) -> None:
         click.echo(f"  the primary of {service}, which stays because the hosts of its standbys are drained, too")
     if others:
         click.echo(f"  the replicas of {some(others)}, on the same machine")
+    if domains:
+        click.echo(f"DNS still sends visitors of {some(domains, 'domain')} there; they would fail while it is off.")
     for service in [one["service"] for one in stays.members if one["role"] == "standby"]:
         moves = "; no other host can take it" if drain.moves_volumes else ""
         click.echo(f"A standby of {service} stays on {drain.label} with its data{moves}.")

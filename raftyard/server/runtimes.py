@@ -52,6 +52,7 @@ from .setting_values import ALL_ADDRESSES
 from .settings import Settings, published_at
 
 if TYPE_CHECKING:
+    from raftyard.actors.dns.interface import DnsWorld
     from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 
 FOLDER = ".runtimes"
@@ -196,7 +197,14 @@ def _websites(settings: Settings, runtimes: Runtimes, data: Path, owner: int | N
         https_port=https_port,
         taken_ports=TakenPorts(runtimes.folder / "web-ports-taken", addresses, runtimes.replica_ports),
         ask_lost_hosts=partial(ask_lost_hosts, http_port=http_port),
+        open_dns=partial(_open_dns, data, host, http_port, settings.public_host or ""),
     )
+
+
+def _open_dns(data: Path, address: str, http_port: int, public: str) -> DnsWorld:
+    from raftyard.actors.dns.live import LiveDns
+
+    return LiveDns(data, address, http_port, public)
 
 
 def _is_own(address: str) -> bool:

@@ -45,7 +45,7 @@ class Cluster:
         return {"mode": "replicated", "replicas": 1, "completed": 0}
 
     def ask_server(self, *_: str) -> dict[str, Any]:
-        return {"results": []}
+        return {"results": [], "zones": [], "hosts": []}
 
 
 def follow(cluster: Any, timeout_s: float = 60, *, moves_volumes: bool = False) -> None:
@@ -91,3 +91,11 @@ def test_tables_show_the_hostname_before_the_node_which_remains_the_name() -> No
     assert NODES.lines(cluster.nodes())[1].split()[:2] == ["host0", "node_0"]
     assert NODES.names(cluster.nodes()) == ["node_0", "node_1", "node_2"]
     assert TASKS.lines(with_node_names(cluster, [task("web", 2)]))[1].split()[:3] == ["web.1", "host2", "node_2"]
+
+
+def test_a_drain_waits_for_visitors_to_leave() -> None:
+    cluster = Cluster([])
+    hosts = [{"nodes": [node["id"]], "addresses": [], "states": {}} for node in cluster.nodes()]
+    cluster.ask_server = lambda *_: {"results": [], "zones": [], "hosts": hosts}
+    with pytest.raises(Failed, match="giving load balancers 15 s to notice"):
+        follow(cluster, timeout_s=0)

@@ -11,7 +11,7 @@ from raftyard.cli.install import settings_file, shared_settings
 from raftyard.cli.install.earlier_settings import with_values_kept
 from raftyard.cli.install.rollback import with_variables
 from raftyard.cli.install.service_environment import write_environment
-from raftyard.cli.install.settings_text import variables_in, with_setting
+from raftyard.cli.settings_text import variables_in, with_setting
 
 
 @pytest.mark.parametrize(

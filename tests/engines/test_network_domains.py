@@ -57,7 +57,7 @@ class Authority:
     """pebble on a host of its own, with a name server that resolves every name to one address. Its certificates are
     valid for `valid_s`."""
 
-    def __init__(self, host: NetworkHost, valid_s: int) -> None:
+    def __init__(self, host: NetworkHost, valid_s: int, resolver: str = "127.0.0.1:8053") -> None:
         self.host = host
         self.root = host.folder / "authority.pem"
         host.shell(
@@ -75,7 +75,7 @@ class Authority:
         }
         (host.folder / "pebble.json").write_text(json.dumps({"pebble": config}))
         names = "pebble-challtestsrv -http01 '' -https01 '' -tlsalpn01 '' -defaultIPv6 '' -dns01 127.0.0.1:8053"
-        self._programs = [self._start(names), self._start("pebble -config pebble.json -dnsserver 127.0.0.1:8053")]
+        self._programs = [self._start(names), self._start(f"pebble -config pebble.json -dnsserver {resolver}")]
 
     def _start(self, command: str) -> subprocess.Popen[bytes]:
         with (self.host.folder / "log").open("ab") as log:

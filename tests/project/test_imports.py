@@ -16,7 +16,7 @@ LAYERS = """
     cluster  replicated
     frontdoor
     host
-    node  replicas  notifications
+    node  replicas  notifications  dns
     ingress  node_parts
     runtimes
     leader  member

@@ -6,6 +6,7 @@ from raftyard.actors.messages import conditions
 from raftyard.actors.problems.conditions import TroubledHost, condition_problems
 from raftyard.actors.problems.crashes import Loop
 from raftyard.actors.problems.deployments import notes_on
+from raftyard.actors.problems.dns import provider_problem
 from raftyard.actors.problems.domains import PENDING, certificate_problems, domain_problems, refusal_problems
 from raftyard.actors.problems.engines import engine_problems
 from raftyard.actors.problems.kinds import problem
@@ -325,6 +326,25 @@ EXAMPLES = {
         "guard-pending", service="shop", where=" on 10.0.0.1"
     ),
     "The certificate of shop.test has expired.": certificate(),
+    "DNS sends visitors of shop.test to 192.0.2.1, which does not answer.": problem(
+        "dns-dead-host", domains="shop.test", address="192.0.2.1"
+    ),
+    "The DNS records of shop.test cannot be updated: Invalid token.": provider_problem("shop.test", "Invalid token"),
+    "192.0.2.1 is left out of DNS, because no other host reaches its HTTP port.": problem(
+        "dns-withdrawn", address="192.0.2.1"
+    ),
+    "The DNS records of shop.test leave out node_1, for lack of a public address.": problem(
+        "dns-no-address", zone="shop.test", names="node_1"
+    ),
+    "The DNS records of shop.test are not managed, because they also point at other machines.": problem(
+        "dns-mixed", domains="shop.test"
+    ),
+    "The DNS records of shop.test have a long TTL, so visitors would keep using a failed host.": problem(
+        "dns-long-ttl", domains="shop.test", ttl=60
+    ),
+    "DNS sends all visitors of shop.test to one host, so they depend on it.": problem(
+        "dns-one-host", domains="shop.test"
+    ),
     "HAProxy refuses the certificate of shop.test: unable to load it.": refusal_problems(
         [{"name": "shop.test", "domain": "shop.test", "problem": "unable to load it"}]
     )[0],

@@ -62,6 +62,8 @@ def refusal(refused: Mapping[str, Any], cluster: str, name: str = "", path: str 
             return NotFound(reason, hint="list them with `raftyard token list`")
         case "unknown-receiver":
             return NotFound(reason, hint="list them with `raftyard notify list`")
+        case "unknown-zone":
+            return NotFound(reason, hint="list them with `raftyard dns list`")
         case "unknown-registry":
             return NotFound(reason, hint="list them with `raftyard registry list`")
         case "unknown-node":

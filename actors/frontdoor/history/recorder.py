@@ -22,7 +22,7 @@ _ALL_ENTRIES = 1 << 62
 _REMEMBERED = frozenset(
     {
         *("decision", "leader-elected", "leader-stepped-down", "leader-missing", "leader-found"),
-        *("link-cut", "link-restored", "link-changed"),
+        *("link-cut", "link-restored", "link-changed", "dns-changed"),
     }
 )
 

@@ -23,6 +23,7 @@ from ...system import Promise
 from ..base.machine_names import hostnames_in
 from ..base.part import Part, PartContext, handles, kept
 from ..base.questions import Answers
+from ..dns.part import Dns
 from ..domains.domains import Domains
 from ..nodes.hosts_without_nodes import HostsWithoutNodes
 from ..replicas.details import ReplicaDetails
@@ -46,6 +47,7 @@ class Health(Part):
         shared: PartContext,
         replicas: ReplicaDetails,
         domains: Domains,
+        dns: Dns,
         storage: StorageFailures,
         without_nodes: HostsWithoutNodes,
         *,
@@ -53,7 +55,7 @@ class Health(Part):
     ) -> None:
         super().__init__(shared)
         self._replicas, self._domains, self._storage = replicas, domains, storage
-        self._without_nodes = without_nodes
+        self._dns, self._without_nodes = dns, without_nodes
         self._plain_http = plain_http
         self._started_s = 0.0
 
@@ -135,11 +137,12 @@ class Health(Part):
 
     def _gather(self) -> Promise:
         """What is Found by asking the leader, then the engines and web servers."""
-        of_leader = self._door.context.promise()
+        of_leader, of_dns = self._door.context.promise(), self._dns.problems()
         asked = self._questions.ask_leader(HEALTH())
         asked.on_settled(lambda answer: of_leader.keep(self._with_storage(self._of_leader(answer))))
         with_engines = of_leader.then(lambda found: self._replicas.problems().then(partial(_with_more, found)))
-        return with_engines.then(lambda found: self._domains.problems().then(partial(_with_more, found)))
+        with_dns = with_engines.then(lambda found: of_dns.then(partial(_with_more, found)))
+        return with_dns.then(lambda found: self._domains.problems().then(partial(_with_more, found)))
 
     def _ask_others(self) -> Promise:
         """The health of other clusters, by ID. Those that do not answer in time are omitted, because they may just be

@@ -32,6 +32,12 @@ class NewCertificates(Message, frozen=True, kw_only=True, gc=False):
     unused: tuple[str, ...] = ()
 
 
+class RecordsPending(Message, frozen=True, kw_only=True, gc=False):
+    """From the front door of cluster 0: the DNS records of these new domains are about to be created."""
+
+    domains: tuple[str, ...]
+
+
 class HostLeft(Message, frozen=True, kw_only=True, gc=False):
     """From the front door of cluster 0: this host is not part of the cluster any more, and serves no domains."""
 

@@ -9,6 +9,7 @@ It has its own thread, because both are other processes that may take time to an
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -31,7 +32,14 @@ from ..ports.proxy_interface import PortsOpen
 from .haproxy_config import PROOF, PROOF_ELSEWHERE
 from .inherited_guards import inherited_sites
 from .issuer import Issuer
-from .messages import ClusterSites, HostLeft, KnownCertificates, NewCertificates, PublisherStarted
+from .messages import (
+    ClusterSites,
+    HostLeft,
+    KnownCertificates,
+    NewCertificates,
+    PublisherStarted,
+    RecordsPending,
+)
 from .readiness_watch import AskLostHosts, ReadinessWatch
 from .selection import Selection
 from .strict_routes import beside_guards, with_strictness
@@ -50,6 +58,8 @@ _KNOWN_S = 15.0
 _STORED_S = 5.0
 """How long a new certificate may take until it is in the log. After that, it is sent again: authorities only issue a
 few for the same domain per week."""
+_RECORDS_S = 15.0
+"""How long an authority is not asked for a domain whose DNS records are being created."""
 _LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
@@ -65,6 +75,8 @@ class Websites(msgspec.Struct, frozen=True, kw_only=True):
     https_port: int = 443
     taken_ports: TakenPorts | None = None
     ask_lost_hosts: AskLostHosts | None = None
+    open_dns: Callable[[], Any] | None = None
+    """Returns the `DnsWorld`, which is only loaded when it is needed."""
 
 
 class _Sent(NamedTuple):
@@ -99,6 +111,7 @@ class DomainPublisher(Actor):
         """None until there is a leader. Hosts that only run replicas get none, and serve no domains."""
         self._unstored: dict[str, _Sent] = {}
         """New certificates that are not in the log yet, by domain."""
+        self._records_due_s: dict[str, float] = {}
         self._served: tuple[Route, ...] = ()
         self._served_sites: dict[str, tuple[Site, ...]] = {}
         self._tried: tuple[Route, ...] = ()
@@ -146,6 +159,8 @@ class DomainPublisher(Actor):
             case KnownCertificates():
                 self._certificates = message
                 self._poll_after(0)
+            case RecordsPending() if self._issuer.port:
+                self._records_due_s |= dict.fromkeys(message.domains, self.context.now() + _RECORDS_S)
             case HostLeft():
                 self._certificates, self._sites, self._served = None, {}, ()
                 with suppress(OSError):  # It has ended, and only its files remain.
@@ -302,7 +317,9 @@ class DomainPublisher(Actor):
         self._send_again(domains, known, now_ns)
         if "" in self._unstored:
             return {}  # The authority has to be known first.
-        wanted = [name for name in domains if name not in self._unstored]
+        self._records_due_s = {name: at_s for name, at_s in self._records_due_s.items() if at_s > self.context.now()}
+        early = [name for name in self._records_due_s if best_for(name, known, int(now_s * 1000)) is None]
+        wanted = [name for name in domains if name not in self._unstored and name not in early]
         obtained = self._issuer.obtain(wanted, self._selection.for_issuer(known), now_s)
         unused = tuple(
             [
@@ -316,7 +333,7 @@ class DomainPublisher(Actor):
             new = NewCertificates(certificates=obtained.certificates, unused=unused)
             self.context.send(cluster_actor("0"), new)
         self._lacks = self._lacks or obtained.lacks
-        return obtained.problems
+        return obtained.problems | dict.fromkeys(early, PENDING)
 
     def _send_again(self, domains: tuple[str, ...], known: tuple[CertificateRecord, ...], now_ns: int) -> None:
         """New certificates, unless the log has them or others by now. It may have had no leader."""

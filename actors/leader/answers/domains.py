@@ -1,4 +1,4 @@
-"""The leader's answers about domains. The list of certificates contains private keys."""
+"""The leader's answers about domains. Certificates and DNS zones contain secrets."""
 
 from __future__ import annotations
 
@@ -18,5 +18,11 @@ def _count_running_replicas(source: Source, question: Question) -> dict[str, int
     return {name: counts[name][1] if name in counts else 0 for name in question.names}
 
 
+def _find_dns_zone(source: Source, question: Question) -> Value | None:
+    zone: Value | None = msgspec.to_builtins(source.state.domains.dns().find_zone(question.name or ""))
+    return zone
+
+
 RUNNING = QuestionKind("running", _count_running_replicas)
 CERTIFICATES = QuestionKind("certificates", _list_certificates)
+DNS_ZONE = QuestionKind("dns-zone", _find_dns_zone)

@@ -35,6 +35,7 @@ def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ..
             taken = (_held_by_others if is_recorded else older_ownership.held_by_others)(tables, command)
             if taken is not None:
                 raise _refused(f"{taken}, which does not belong to stack {name}")
+            _check_dns_names(tables, command)
         case c.RollBackStack():
             pass  # The deployment that it amounts to is judged (`services/rollbacks.py`).
         case c.RemoveStack(name=name):
@@ -59,6 +60,15 @@ def _check_inherited_data(tables: ClusterTables, command: c.PutStack) -> None:
         is_foreign = removed is not None and removed.stack != command.name and tables.services.find(name) is None
         if is_foreign and anonymous_places(tables, name):
             raise _refused(f"the data of the removed service {name}, which did not belong to stack {command.name}")
+
+
+def _check_dns_names(tables: ClusterTables, command: c.PutStack) -> None:
+    """Raise Refused if a deployment adds a domain whose DNS records the cluster would then write."""
+    own = {domain.name for service in tables.services.of_stack(command.name) for domain in service.spec.domains}
+    for name in [domain.name for _, spec in command.services for domain in spec.domains]:
+        if name not in own and (zone := tables.dns.zone_of(name)) is not None:
+            what = f"adding {name} to the managed DNS zone {zone.name}"
+            raise Refused("no-right", f"{what} needs the right admin; this token lacks it")
 
 
 def _held_by_others(tables: ClusterTables, command: c.PutStack) -> Holding | None:

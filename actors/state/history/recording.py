@@ -33,7 +33,7 @@ UNRECORDED = frozenset(
 _CHANGES = (
     *("service-set", "service-removed", "stack-", "node-added", "node-removed", "node-updated", "host-", "cluster-"),
     *("token-", "settings-", "registry-", "receiver-", "volume-used", "volume-removed", "volume-moved"),
-    *("volume-restored", "volume-expired"),
+    *("volume-restored", "volume-expired", "dns-zone-"),
 )
 _OF_NODES = ("node-down", "node-ready", "node-degraded", "node-broken", "node-healthy")
 _PROBLEMS = ("problem-", "leader-", *_OF_NODES, "primary-elected", "volume-missing", "link-")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ..specs.domains import Site
 from ..tables.cluster_tables import ClusterTables
 from ..values.certificates import CertificateRecord
+from ..values.dns import DnsState
 
 
 class DomainQueries:
@@ -20,3 +21,7 @@ class DomainQueries:
     def certificates(self) -> tuple[CertificateRecord, ...]:
         """The certificates of domains, with their keys."""
         return self._tables.certificates
+
+    def dns(self) -> DnsState:
+        """The DNS zones, with their credentials, and the addresses of hosts."""
+        return self._tables.dns

@@ -16,6 +16,7 @@ from ..specs.service import Simulated
 from ..values.certificates import CertificateRecord
 from ..values.changes import Change
 from ..values.cluster_backups import ClusterBackups
+from ..values.dns import DnsState
 from ..values.needs import NeedsTable, needs_of
 from ..values.notifications import Notifying
 from ..values.number_runs import Ints, Mask
@@ -89,6 +90,7 @@ class ClusterTables:
         """In the order of their names."""
         self.certificates: tuple[CertificateRecord, ...] = ()
         """In the order of their names."""
+        self.dns = DnsState()
         self.logins: tuple[RegistryLogin, ...] = ()
         """In the order of their registries."""
         self.former_stacks: tuple[str, ...] = ()

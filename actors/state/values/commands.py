@@ -21,6 +21,7 @@ from ..specs.constraints import Machine
 from ..specs.placeholders import needs_newer_nodes
 from ..specs.service import NEWER_IN_SPECS, NestedCluster, ServiceSpec
 from .certificates import CertificateRecord
+from .dns import DnsZone, WebHost
 from .history import HistoryEntry, ProblemChange
 from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
@@ -39,6 +40,8 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("RecordHistory", "HistoryEntry", "ProblemChange", "Authored.at_ms"), int(Rules.HISTORY_IS_KEPT)),
     "SetNodeStatus.health": int(Rules.HOSTS_HAVE_CONDITIONS),
     **dict.fromkeys(("RecordClusterBackup", "StopClusterBackups"), int(Rules.CLUSTERS_HAVE_BACKUPS)),
+    **dict.fromkeys(("StoreDnsZone", "ForgetDnsZone", "ClaimDnsRecords", "DnsZone"), int(Rules.DNS_IS_MANAGED)),
+    **dict.fromkeys(("RecordWebHost", "WebHost"), int(Rules.DNS_IS_MANAGED)),
     "ReplaceJoinSecret.for_workers": 6,
     "Observe.engine": 7,
     "Observe.since": 7,
@@ -870,6 +873,32 @@ class RemoveCertificates(msgspec.Struct, frozen=True, kw_only=True, array_like=T
     digests: tuple[str, ...]
 
 
+class StoreDnsZone(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="store-dns-zone"):
+    """Manage the records of the domains in this zone (`dns.py`)."""
+
+    zone: DnsZone
+
+
+class ForgetDnsZone(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="forget-dns-zone"):
+    """Stop managing a zone. Its records stay as they are."""
+
+    name: str
+
+
+class ClaimDnsRecords(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="claim-dns-records"):
+    """Replace the names and addresses that count as ours in a zone."""
+
+    zone: str
+    names: tuple[str, ...]
+    addresses: tuple[str, ...]
+
+
+class RecordWebHost(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="record-web-host"):
+    """A host names the addresses at which it serves domains."""
+
+    host: WebHost
+
+
 class StoreLogin(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="store-login"):
     """All hosts pull images with this login (`registry_logins.py`)."""
 
@@ -994,6 +1023,10 @@ Command = (
     | Authored
     | StoreCertificate
     | RemoveCertificates
+    | StoreDnsZone
+    | ForgetDnsZone
+    | ClaimDnsRecords
+    | RecordWebHost
     | StoreLogin
     | RemoveLogin
     | AddReceiver

@@ -1,4 +1,4 @@
-"""The text of the settings of an installed server, which python-dotenv reads, as it does every `.env` of a server."""
+"""The text of a file with settings, which python-dotenv reads, as it does every `.env` of a server."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from collections.abc import Callable
 
 from dotenv.parser import Binding, parse_stream
 
-from ..errors import Invalid
-from ..installed_paths import SETTINGS
+from .errors import Invalid
+from .installed_paths import SETTINGS
 
 _NAME = re.compile(r"[A-Za-z_]\w*", re.ASCII)
 _PLAIN = re.compile(r"[^\s\\'\"#]*")
 
 
-def variables_in(text: str) -> dict[str, str]:
+def variables_in(text: str, file: object = SETTINGS) -> dict[str, str]:
     """Raises Invalid for a line that would have no effect."""
     found = {}
     for one in parse_stream(io.StringIO(text)):
@@ -23,7 +23,7 @@ def variables_in(text: str) -> dict[str, str]:
             before = one.original.string.removesuffix(one.original.string.lstrip())
             line = one.original.line + before.count("\n")
             # Without its text, which may contain a token.
-            raise Invalid(f"{SETTINGS}:{line}: expected NAME=VALUE; close its quotes, or begin a comment with #")
+            raise Invalid(f"{file}:{line}: expected NAME=VALUE; close its quotes, or begin a comment with #")
         if one.key is not None:
             found[one.key] = one.value or ""
     return found

@@ -1,0 +1,98 @@
+"""The `DnsWorld` of a live server: its interfaces, its resolver, and the providers."""
+
+from __future__ import annotations
+
+import socket
+import subprocess
+import sys
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from http.client import HTTPConnection, HTTPException
+from ipaddress import ip_address
+from pathlib import Path
+
+import msgspec
+
+from ..ingress.domains.readiness import READY_PATH
+from ..portable.ip_addresses import is_own, is_private, lasting_addresses
+from ..state.values.dns import DnsZone, WebHost
+from .interface import Exchange
+from .packages import NotInstalled, ProviderPackages
+from .plans import RecordSet
+from .providers import PROVIDERS, hide_credentials, provider_arguments
+
+PROBE_S = 1.8
+READ_S, WRITE_S = 25.0, 3.0
+"""How long a provider may take to list a zone, and for each change."""
+MAX_PROBES = 32
+MAX_PROBLEM = 400
+_PROGRAM = Path(__file__).with_name("octodns_program.py")
+
+
+class LiveDns:
+    """The web server listens at `address` and `http_port`. `public` is the setting PUBLIC_HOST."""
+
+    def __init__(self, data: Path, address: str, http_port: int, public: str) -> None:
+        self._packages = ProviderPackages(data.resolve() / ".dns")
+        self._address, self._http_port, self._public = address, http_port, public
+
+    def find_addresses(self, peer: str) -> WebHost:
+        found = [self._address]
+        if self._address in ("0.0.0.0", "::"):
+            # A floating address is listed after the host's own in IPv4. In IPv6, they cannot be told apart.
+            ipv6 = [address for address in lasting_addresses(6) if not is_private(address)]
+            found = [peer, *lasting_addresses(4)[:1], *(ipv6 if len(ipv6) == 1 else ())]
+        addresses = []
+        for text in (self._public, *found):
+            with suppress(ValueError):
+                addresses.append(str(ip_address(text)))
+        translated = addresses[0] if self._public and not is_own(self._public) else ""
+        return WebHost(addresses=tuple(dict.fromkeys(addresses)), translated=translated)
+
+    def probe(self, addresses: Sequence[str]) -> dict[str, int]:
+        with ThreadPoolExecutor(MAX_PROBES) as threads:
+            return dict(zip(addresses, threads.map(self._ask_health_url, addresses), strict=True))
+
+    def _ask_health_url(self, address: str) -> int:
+        with suppress(OSError, HTTPException), closing(HTTPConnection(address, self._http_port, PROBE_S)) as connection:
+            connection.request("GET", READY_PATH)
+            return connection.getresponse().status
+        return 0
+
+    def resolve(self, names: Sequence[str]) -> dict[str, tuple[str, ...]]:
+        return {name: _look_up(name) for name in names}
+
+    def exchange(self, zone: DnsZone, expected: Sequence[RecordSet], changes: Sequence[RecordSet]) -> Exchange:
+        """The credentials are passed through a pipe, so no process list contains them."""
+        limit_s = READ_S + WRITE_S * len(changes)
+        try:
+            order = {
+                "paths": self._packages.provide(zone.provider),
+                "provider": PROVIDERS[zone.provider].class_path,
+                "arguments": provider_arguments(zone),
+                "zone": zone.name,
+                "expected": expected,
+                "changes": changes,
+                "limit_s": limit_s,
+            }
+            command, data = [sys.executable, "-P", str(_PROGRAM)], msgspec.json.encode(order)
+            ended = subprocess.run(command, input=data, capture_output=True, timeout=limit_s, check=False)
+            answer = msgspec.json.decode(ended.stdout, type=Exchange)
+        except NotInstalled as error:
+            return Exchange(problem=str(error))
+        except subprocess.TimeoutExpired:
+            return Exchange(problem=f"the provider does not answer within {limit_s:g} s")
+        except OSError as error:
+            return Exchange(problem=f"octoDNS cannot be started: {error.strerror}")
+        except msgspec.DecodeError:
+            return Exchange(problem=f"octoDNS has failed with exit code {ended.returncode}")
+        problem = " ".join(hide_credentials(answer.problem, zone).split()).replace("; ", ", ")
+        return msgspec.structs.replace(answer, problem=problem[:MAX_PROBLEM].rstrip("."))
+
+
+def _look_up(name: str) -> tuple[str, ...]:
+    with suppress(OSError, UnicodeError):
+        found = socket.getaddrinfo(name.replace("*", "raftyard-wildcard"), None, type=socket.SOCK_STREAM)
+        return tuple(sorted({str(entry[4][0]) for entry in found}))
+    return ()

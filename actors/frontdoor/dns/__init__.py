@@ -1,0 +1,1 @@
+"""Requests about DNS, and the upkeep of records. Only `part.py` is loaded until a cluster needs more."""

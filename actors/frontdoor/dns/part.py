@@ -1,0 +1,83 @@
+"""Receives everything about DNS. It starts a `DnsManager` once there is a zone, or domains on several hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from ...errors import Conflict, Unavailable
+from ...messages import LeaderView, NodeAnswer
+from ...messages.dns import AskAboutDns
+from ...requests import AddDnsZone, DescribeDns, RemoveDnsZone
+from ...responses import DnsList, Done
+from ...state.rules import Rules
+from ...state.values.commands import ForgetDnsZone
+from ...system import Promise
+from ..base.part import Part, PartContext, handles, kept
+
+if TYPE_CHECKING:
+    from ...dns.interface import DnsWorld
+    from .manager import DnsManager
+
+
+class Dns(Part):
+    """`open_world` is None if this server serves no domains, and in further clusters."""
+
+    def __init__(self, shared: PartContext, open_world: Callable[[], DnsWorld] | None) -> None:
+        super().__init__(shared)
+        self._shared, self._open_world = shared, open_world
+        self._manager: DnsManager | None = None
+
+    def viewed(self, view: LeaderView) -> None:
+        is_possible = self._open_world is not None and view.rules >= Rules.DNS_IS_MANAGED
+        is_needed = view.dns.zones or (view.sites and len(view.hosts.all) > 1)
+        if self._manager is not None or (is_possible and is_needed):
+            self._start_manager(view).follow_view(view)
+
+    def _start_manager(self, view: LeaderView) -> DnsManager:
+        if self._open_world is None:
+            raise Conflict("this server serves no domains", hint="start it with --runtime container")
+        if self._manager is None:
+            from .manager import DnsManager
+
+            self._manager = DnsManager(self._shared, self._open_world(), view)
+        return self._manager
+
+    def problems(self) -> Promise:
+        """List the problems that the leader's host knows. They never wait for a resolver or a provider."""
+        return kept([]) if self._manager is None else self._manager.ask_leader("problems").then(lambda of: of or [])
+
+    @handles(AskAboutDns)
+    def answer(self, message: AskAboutDns) -> None:
+        value = None if self._manager is None else self._manager.describe(message.about)
+        self._door.context.send(message.reply_to, NodeAnswer(ref=message.ref, node=message.name, value=value))
+
+    @handles(DescribeDns)
+    def describe(self, _: DescribeDns) -> Promise:
+        def answered(found: DnsList | None) -> DnsList:
+            if found is None:
+                raise Unavailable("the leader's host does not answer", hint="try again")
+            return found
+
+        self._need_view()
+        if self._manager is None:
+            return kept(DnsList(metadata={"count": 0}, results=[], zones=[], hosts=[]))
+        return self._manager.ask_leader("records").then(answered)
+
+    @handles(AddDnsZone)
+    def add(self, request: AddDnsZone) -> Promise:
+        from .adding import add_zone
+
+        self._directory.hosts.check_controls(self._door.id)
+        return add_zone(self._start_manager(self._need_view()).base, request)
+
+    @handles(RemoveDnsZone)
+    def remove(self, request: RemoveDnsZone) -> Promise:
+        name = request.zone.lower().removesuffix(".")
+        done: Done = {"status": "ok", "name": name}
+        return self._sender.change(ForgetDnsZone(name=name), request.by).then(lambda _: done)
+
+    def _need_view(self) -> LeaderView:
+        if self._door.view is None:
+            raise self._claims.no_leader()
+        return self._door.view

@@ -1,0 +1,18 @@
+"""What the front doors of cluster 0 ask each other about DNS."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from .specs import Message
+
+Subject = Literal["probes", "records", "problems"]
+
+
+class AskAboutDns(Message, frozen=True, kw_only=True, gc=False):
+    """Ask a host, called `name` in its `NodeAnswer`. Only the leader's host knows records and problems."""
+
+    ref: int
+    reply_to: str
+    name: str
+    about: Subject
