@@ -20,6 +20,7 @@ TOGETHER = {"messages": 350_000, "programs": 80, "servers": 1}
 ALSO_SLOW = ("browser", "campaign", "engines")
 SLOW_FILE = re.compile(rf"^pytestmark = .*mark\.({'|'.join(('slow', *ALSO_SLOW))})\b", re.MULTILINE)
 SERVER = re.compile(r"\brun\.py\b|raftyard\W+(serve|init|join)\b")
+LONGEST = re.findall(r"^\w\S+", (Path(__file__).parents[1] / "longest.txt").read_text("utf-8"), re.MULTILINE)
 EVERYTHING = ".venv/bin/pip install -e '.[test-all]' && .venv/bin/pytest --all"
 
 
@@ -72,6 +73,8 @@ class Tiers:
         for item in items:
             if any(item.get_closest_marker(name) for name in ALSO_SLOW):
                 item.add_marker(pytest.mark.slow)
+            if item.get_closest_marker("slow") and item.nodeid.removeprefix("tests/").startswith(tuple(LONGEST)):
+                item.add_marker(pytest.mark.longest)
         if is_quick_run(self._config):
             self._config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("slow")])
             items[:] = [item for item in items if not item.get_closest_marker("slow")]
