@@ -181,6 +181,24 @@ class StandbysView(TypedDict):
     """Whether it would continue after the failure of any one host."""
 
 
+class UpgradeView(TypedDict):
+    """The last major upgrade of a database with standbys, to this image and volume."""
+
+    phase: Literal["checking", "copying", "switching", "completed", "failed", "reverted"]
+    """checking: the old version still serves. copying, switching: clients are refused. failed: the old version
+    continues."""
+    image: str
+    volume: str
+    reason: str | None
+    """Why it has failed."""
+    former_volume: str | None
+    """The volume that the database has left in its last upgrade or revert."""
+    switched_ms: int | None
+    """When it did so, since 1970."""
+    edits: str | None
+    """What a Compose file from before that needs."""
+
+
 class PastEventView(TypedDict):
     """An event in the history. Texts in `data` are cut to their first line, and `nodes` replaces `runs`."""
 
@@ -276,6 +294,7 @@ class ServiceSummary(TypedDict):
     domains: NotRequired[list[DomainView]]
     standbys: NotRequired[StandbysView]
     """Only for a database with standbys. They count as its replicas."""
+    upgrade: NotRequired[UpgradeView]
 
 
 class EarlierSpec(TypedDict):

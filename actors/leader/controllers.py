@@ -18,6 +18,7 @@ from .progress_events import ProgressEvents
 from .services.autoscaler import Autoscaler
 from .services.cron import Cron
 from .services.image_preparation import ImagePreparation
+from .services.major_upgrades import MajorUpgrades
 from .services.planner import Planner
 from .services.spare_images import SpareImages
 from .services.spreader import Spreader
@@ -46,6 +47,7 @@ class Controllers:
         self.add(NodeRoles(term))
         reports = self.add(ReportQueue(term))
         self.standbys = self.add(Standbys(term))
+        self.add(MajorUpgrades(term, self.standbys))
         self.add(DirectorySearch(term))
         self.moves = self.add(VolumeMoves(term, images))
         self.spreader = self.add(Spreader(term, lambda: self.nodes.silent))

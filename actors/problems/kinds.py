@@ -290,6 +290,18 @@ KINDS: Mapping[str, Kind] = {
         reason="After a failure, a replica may need that room to become a standby again. Free some disk space.",
         command=INSPECT,
     ),
+    "upgrade-checking": Kind(
+        severity="notice",
+        sentence="{service} is preparing its upgrade to {image}.",
+        reason="It serves clients until the checks have passed.",
+        command=INSPECT,
+    ),
+    "upgrade-copying": Kind(
+        severity="error",
+        sentence="{service} refuses clients while it is upgraded to {image}.",
+        reason="Wait until its data is copied, or keep the old version: `raftyard service upgrade {service} --cancel`.",
+        command=INSPECT,
+    ),
     "standby-limits": Kind(
         severity="notice",
         sentence="{service} keeps a higher max_connections, or a similar limit, than its settings ask for.",

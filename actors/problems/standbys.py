@@ -9,6 +9,7 @@ from typing import Any
 from ..responses import ProblemView
 from ..standbys.sentences import causes
 from ..standbys.view import Condition, Member
+from ..state.values.major_upgrades import Upgrade
 from .kinds import problem
 
 
@@ -32,6 +33,12 @@ def standby_problems(database: Condition, *, has_clients: bool = False) -> Itera
         yield problem("standby-room", service=database.service, nodes=cramped, where=" and ".join(cramped))
     if any(one.trouble == "limits" for one in database.members):
         yield problem("standby-limits", service=database.service)
+
+
+def upgrade_problem(upgrade: Upgrade) -> ProblemView:
+    if upgrade.refuses_clients:
+        return problem("upgrade-copying", service=upgrade.service, image=upgrade.target.image) | {"stops": "service"}
+    return problem("upgrade-checking", service=upgrade.service, image=upgrade.target.image)
 
 
 def _no_primary(database: Condition) -> ProblemView | None:

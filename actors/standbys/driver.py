@@ -26,7 +26,8 @@ MAX_TEXT = 300
 
 class MemberOrder(msgspec.Struct, frozen=True, kw_only=True):
     """An order with everything that the driver needs for it. `address` is that of the primary, if it is known.
-    rebuilds: the member deletes its data instead, and then has a new disk ID."""
+    rebuilds: the member deletes its data instead, and then has a new disk ID. upgrade: the verb that a major
+    upgrade gives it instead."""
 
     group: str
     member: int
@@ -34,6 +35,7 @@ class MemberOrder(msgspec.Struct, frozen=True, kw_only=True):
     address: str
     password: str
     rebuilds: bool = False
+    upgrade: str = ""
 
 
 class DriverReport(msgspec.Struct, frozen=True, kw_only=True):
@@ -48,7 +50,7 @@ class DriverReport(msgspec.Struct, frozen=True, kw_only=True):
     error: PostgreSQL's last one, unless it serves or streams.
 
     starved: a standby has long received no WAL, not even the primary's heartbeat. space: `low` or `none` if its disk is
-    nearly or completely full.
+    nearly or completely full. upgrade: its step in a major upgrade.
     """
 
     group: str
@@ -64,6 +66,7 @@ class DriverReport(msgspec.Struct, frozen=True, kw_only=True):
     error: str = ""
     starved: bool = False
     space: str = ""
+    upgrade: str = ""
 
     @property
     def commits(self) -> bool:
@@ -90,7 +93,7 @@ def _printable(text: str) -> str:
 
 
 def order_line(given: MemberOrder) -> bytes:
-    order, verb = given.order, "rebuild" if given.rebuilds else given.order.verb
+    order, verb = given.order, "rebuild" if given.rebuilds else given.upgrade or given.order.verb
     line = ",".join([f"{epoch}:{start}" for epoch, start in order.line])
     words = given.group, order.disk, given.member + 1, order.epoch, verb, given.address or "-", line or "-"
     return f"{' '.join(map(str, words))} {given.password}\n".encode()
@@ -115,6 +118,7 @@ def read_report(text: bytes) -> DriverReport | None:
             stalled=words.get("stalled") == "1",
             cramped=words.get("cramped") == "1",
             strays=words.get("strays") == "1",
+            upgrade=words.get("upgrade", ""),
             error=_printable(words.get("error", "").replace("~", " ")),
             starved=words.get("starved") == "1",
             space=words.get("space", ""),

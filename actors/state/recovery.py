@@ -9,7 +9,7 @@ import msgspec
 from .machine import ClusterState
 from .nodes.hosts import Hosts
 from .rules import Rules
-from .services import standbys
+from .services import major_upgrades, standbys
 from .specs.backups import VolumeBackup
 from .specs.volumes import LOST, Volume, is_anonymous
 from .tables.volume_backups import BackupRecord
@@ -33,6 +33,11 @@ def keep_one_host(
     service, which may be new. Of further clusters, only `clusters` are kept. With `awaits_data`, no named volume or
     directory starts empty, even if it has no backups."""
     nodes, volumes = state._tables.nodes, state._tables.volumes
+    for upgrade in state.upgrade_table().active():
+        # Its volume stays, because the upgrade may have been completed after this state was saved.
+        reason = f"the cluster was restored; if the upgrade had finished, the newest data is in {upgrade.target.volume}"
+        change = Change(state.applied_index, 0, "", False, state.rules)
+        major_upgrades.abandon_upgrade(state._tables, change, upgrade, reason)
     first = nodes.present()[0].host_id
     kept = [spec.name for spec in replicas] or [one.name for one in nodes.present() if one.host_id == first]
     changes: list[Command] = [spec for spec in replicas if state.node(spec.name) is None]

@@ -135,3 +135,5 @@ class Rules(IntEnum):
 
     DNS_IS_MANAGED = 14
     """The state has DNS zones, and the addresses at which hosts serve domains (`domains/dns.py`)."""
+    DATABASES_ARE_UPGRADED = 14
+    """A database with standbys can get a new major version (`services/major_upgrades.py`)."""

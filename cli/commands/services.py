@@ -19,11 +19,11 @@ from ..output.deployment_notes import finish
 from ..output.printing import Answer, Rows
 from ..output.rollout import follow_services, with_wait
 from ..output.service_settings import settings_of
-from ..output.standbys import standbys_of
+from ..output.standbys import describe_upgrade, standbys_of
 from ..output.tables import SERVICES, TASKS
 from ..stacks.logs import logs
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
-from .standbys import rebuild_standby, switchover
+from .standbys import rebuild_standby, revert_upgrade, switchover, upgrade
 
 _SCALED = re.compile(r"(?P<name>.+)=(?P<replicas>\d{1,9})", re.ASCII)
 
@@ -46,6 +46,8 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
     yield f"{shown['running']} of {shown['replicas']} replicas running, {shown['pending']} pending"
     if "standbys" in shown:
         yield from standbys_of(shown["standbys"])
+    if "upgrade" in shown:
+        yield describe_upgrade(shown["upgrade"])
     if "pull" in shown:
         yield f"pulling {shown['pull']['image']}: {shown['pull']['percent']} %"
     for port in shown.get("ports", ()):
@@ -199,6 +201,8 @@ def _restart(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s
 
 service.add_command(switchover)
 service.add_command(rebuild_standby)
+service.add_command(upgrade)
+service.add_command(revert_upgrade)
 add_actions(
     service,
     "services",

@@ -146,21 +146,26 @@ def _move(client: Client, name: str, node: str | None, is_cancelled: bool, is_de
 @volume.command("remove")
 @name_of("volumes")
 @click.option("--node", metavar="NODE", help="Delete only the copy on this node.")
+@click.option("--all-copies", is_flag=True, help="Delete the copies on all nodes.")
 @accept_loss
 @with_client
-def _remove(client: Client, name: str, node: str | None, accept_loss: bool) -> None:
+def _remove(client: Client, name: str, node: str | None, all_copies: bool, accept_loss: bool) -> None:
     """Delete the data of a volume. Deleting the last copy requires --accept-loss.
 
     For a host directory, Raftyard only stops tracking it; the files are not deleted.
     """
-    copies = client.ask("GET", _path(name))["copies"]
-    nodes = [copy["nodes"][0] for copy in copies if copy["nodes"]]
-    if node is None and len(nodes) != 1:
+    if all_copies and (node or not accept_loss):
+        raise click.UsageError("--all-copies needs --accept-loss, and cannot be combined with --node")
+    shown = client.ask("GET", _path(name))
+    if all_copies and shown["services"]:
+        raise Failed(f"{name} is the volume of {some(shown['services'], 'service')}; delete single copies with --node")
+    nodes = [copy["nodes"][0] for copy in shown["copies"] if copy["nodes"]]
+    if node is None and len(nodes) != 1 and not (all_copies and nodes):
         raise Failed(f"{name} has copies on {', '.join(nodes) or 'no node'}; choose one with --node")
-    node = node or nodes[0]
-    client.ask("DELETE", f"{_path(name)}/nodes/{node}", accept_loss="true" if accept_loss else None)
-    forgotten = f"{name} forgotten on {node}; its files stay there until you delete them"
-    click.echo(forgotten if is_directory(name) else f"{name} deleted on {node}")
+    for chosen in [node] if node else nodes:
+        client.ask("DELETE", f"{_path(name)}/nodes/{chosen}", accept_loss="true" if accept_loss else None)
+        forgotten = f"{name} forgotten on {chosen}; its files stay there until you delete them"
+        click.echo(forgotten if is_directory(name) else f"{name} deleted on {chosen}")
 
 
 def _path(name: str) -> str:

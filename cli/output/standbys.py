@@ -6,6 +6,12 @@ from collections.abc import Iterator
 
 from .printing import Answer
 
+UPGRADE_PHASES = {
+    "checking": "checking the image, the space and the schema, while the old version serves",
+    "copying": "copying the data to the new version and its standbys; clients are refused",
+    "switching": "switching to the new version",
+}
+
 
 def standbys_of(standbys: Answer) -> Iterator[str]:
     """A line for each member, the primary first, and one about the next failure."""
@@ -21,6 +27,12 @@ def standbys_of(standbys: Answer) -> Iterator[str]:
         yield "another failure would stop it"
     elif any(member["state"] not in ("stopped", "unknown") for member in standbys["members"]):
         yield "it has no primary that accepts writes"
+
+
+def describe_upgrade(upgrade: Answer) -> str:
+    phase = upgrade["phase"]
+    detail = f": {upgrade['reason']}" if phase == "failed" else f"; in older Compose files, {upgrade['edits']}"
+    return f"upgrade to {upgrade['image']}: {UPGRADE_PHASES.get(phase, phase + detail)}"
 
 
 def _size(size: int) -> str:

@@ -41,11 +41,12 @@ class Database:
             "x-raftyard": {"standbys": 2},
         }
         self.volume: dict[str, Any] = {}
+        self._client_image = image
 
     def deploy(self) -> None:
         """With the current `service` and `volume`."""
         writer = {
-            "image": self.service["image"],
+            "image": self._client_image,
             "environment": {"PGPASSWORD": "secret"},
             "entrypoint": ["sh", "-c", WRITER],
             "volumes": ["acks:/acks"],
@@ -53,7 +54,8 @@ class Database:
             "restart": "always",
             "deploy": {"mode": "global"},
         }
-        stack = {"services": {"db": self.service, "writer": writer}, "volumes": {"data": self.volume, "acks": {}}}
+        volumes = {self.service["volumes"][0].partition(":")[0]: self.volume, "acks": {}}
+        stack = {"services": {"db": self.service, "writer": writer}, "volumes": volumes}
         self.ask("PUT", "stacks/shop", stack)
 
     def open(self) -> None:

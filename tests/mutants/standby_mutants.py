@@ -18,7 +18,7 @@ STANDBYS: dict[str, Mutant] = {
         changes.test_a_member_that_returns_to_its_old_copy_does_not_vote_before_it_has_caught_up,
     ),
     "leaves the volume with the former primary": (
-        "decide", "_place_volume(volumes, database, engine)", "pass",
+        "decide", "place_volume(volumes, database, engine)", "pass",
         changes.test_a_database_with_data_gets_standbys_and_loses_them_after_a_failover,
     ),
     "replaces a primary whose standbys still hear it": (

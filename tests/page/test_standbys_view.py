@@ -43,4 +43,11 @@ def test_the_primary_and_its_standbys_are_shown(visit, pictures):
         page.get_by_role("button", name="Rebuild standby…").click()
         page.get_by_role("button", name="Delete and copy").click()
         expect(page.get_by_text("The standby of shop_db on node_0 is being rebuilt")).to_be_visible()
+        with served.lock:
+            served.hosts.soon(lambda: served.hosts.database().rebuilding is None and served.hosts.is_complete())
+            served.hosts.run(1)
+        page.get_by_role("button", name="Upgrade…").click()
+        page.get_by_role("dialog").get_by_label("Image").fill("postgres:18")
+        page.get_by_role("button", name="Upgrade", exact=True).click()
+        expect(standbys).to_contain_text("Upgrade to postgres:18: ")
         page.goto("about:blank")

@@ -109,6 +109,7 @@ def database(primary=None, first=None, second=None, **facts):
 
 
 BACKUP = {"service": "db", "volume": "shop_data"}
+UPGRADE = {"service": "shop_db", "image": "postgres:18"}
 EXAMPLES = {
     "Raftyard cannot write on 10.0.0.2: the disk of /var/lib/raftyard is read-only.": condition(
         "disk", "the disk of /var/lib/raftyard is read-only", "/var/lib/raftyard"
@@ -137,6 +138,8 @@ EXAMPLES = {
     )[0],
     "Raftyard does not hear from the primary of shop_db: node_0 is down.": database(DOWN)[0],
     "The data of shop_db is not in its volume shop_data.": database(data_mount="/var/lib/postgresql/data")[0],
+    "shop_db is preparing its upgrade to postgres:18.": problem("upgrade-checking", **UPGRADE),
+    "shop_db refuses clients while it is upgraded to postgres:18.": problem("upgrade-copying", **UPGRADE),
     "shop_db has a tablespace outside its volume shop_data.": database({"strays": True})[0],
     "shop_db has no room for a second copy of its data on node_0.": database({"cramped": True})[0],
     "shop_db keeps a higher max_connections, or a similar limit, than its settings ask for.": database(

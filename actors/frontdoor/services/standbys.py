@@ -1,12 +1,13 @@
-"""Changes the primary of a database, or rebuilds a standby, if the leader says that its members are ready for that."""
+"""Changes the primary of a database, rebuilds a standby or begins an upgrade, if the members are ready for that."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
 from ...errors import Conflict, InvalidRequest, command_line
 from ...leader.answers.services import SERVICE
-from ...requests import RebuildStandby, SwitchPrimary
+from ...requests import RebuildStandby, SwitchPrimary, UpgradeDatabase
 from ...responses import MemberView, ServiceDetail, StandbysView
 from ...state.values import commands
 from ...system import Promise
@@ -42,8 +43,23 @@ class Standbys(Part):
             raise InvalidRequest("the node is missing", path="$.node", hint="name the node of a standby")
         return self._steer(request, command)
 
+    @handles(UpgradeDatabase)
+    def upgrade_database(self, request: UpgradeDatabase) -> Promise:
+        def command(database: StandbysView) -> commands.Command:
+            if not database["survives_failure"]:
+                raise self._not_now(request.service, "can only be upgraded while both standbys stream")
+            return commands.UpgradeDatabase(name=request.service, image=request.image, mount=request.mount)
+
+        if not re.fullmatch(r"\w[\w.:/@-]{0,500}", request.image, re.ASCII) or request.image.isdigit():
+            raise InvalidRequest("the image is missing or invalid", path="$.image", hint="name one such as postgres:18")
+        if request.mount and not re.fullmatch(r"/\w[\w./-]{0,500}", request.mount):
+            raise InvalidRequest("the mount is invalid", path="$.mount", hint="name a path such as /var/lib/postgresql")
+        return self._steer(request, command)
+
     def _steer(
-        self, request: SwitchPrimary | RebuildStandby, command: Callable[[StandbysView], commands.Command]
+        self,
+        request: SwitchPrimary | RebuildStandby | UpgradeDatabase,
+        command: Callable[[StandbysView], commands.Command],
     ) -> Promise:
         name = request.service
 

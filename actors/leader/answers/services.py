@@ -18,7 +18,7 @@ from ...state.values.records import ServiceRecord
 from ..loop import ControlLoop
 from . import usage
 from .kinds import Address, QuestionKind, Source, Value, select_page
-from .standbys import database_condition, standbys_view
+from .standbys import database_condition, standbys_view, upgrade_view
 
 MAX_NODES_SHOWN = 100
 """The maximum number of nodes with individual reasons in an answer. The totals cover all nodes."""
@@ -80,6 +80,8 @@ def summarize_service(
         view["image_has_volumes"] = True
     if (standbys := standbys_view(state, loop, record.name)) is not None:
         view["standbys"] = standbys
+    if (upgrade := state.upgrade_table().get(record.name)) is not None:
+        view["upgrade"] = upgrade_view(upgrade)
     lookup = record.lookup
     if lookup is not None:
         view["image_check"] = {"state": "checking" if lookup.nodes else "failed", "message": lookup.problem}

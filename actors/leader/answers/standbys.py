@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from ...problems.standbys import standby_problems
-from ...responses import DrainedMember, MemberView, ProblemView, StandbysView
+from ...problems.standbys import standby_problems, upgrade_problem
+from ...responses import DrainedMember, MemberView, ProblemView, StandbysView, UpgradeView
 from ...standbys.leaving import next_to_move
 from ...standbys.sentences import why_drain_waits
 from ...standbys.view import Condition, Member, condition_of
 from ...state.machine import ClusterState
 from ...state.queries.standbys import placed_database
+from ...state.values.major_upgrades import Upgrade
 from ..loop import ControlLoop
 
 
@@ -56,6 +57,19 @@ def show_standbys(services: list[dict[str, Any]], state: ClusterState, loop: Con
             view["standbys"] = standbys
 
 
+def upgrade_view(upgrade: Upgrade) -> UpgradeView:
+    switch = upgrade.switch
+    return {
+        "phase": upgrade.phase,
+        "image": upgrade.target.image,
+        "volume": upgrade.target.volume,
+        "reason": upgrade.reason or None,
+        "former_volume": None if switch is None else switch.former.volume,
+        "switched_ms": None if switch is None else switch.at_ms,
+        "edits": None if switch is None else switch.describe_edits(),
+    }
+
+
 def _member_view(member: Member) -> MemberView:
     return {
         "slot": member.slot,
@@ -69,8 +83,11 @@ def _member_view(member: Member) -> MemberView:
 
 
 def database_problems(state: ClusterState, loop: ControlLoop | None) -> Iterator[ProblemView]:
+    upgrades = state.upgrade_table().active()
+    yield from map(upgrade_problem, upgrades)
+    explained = [upgrade.successor for upgrade in upgrades]
     for name, found in database_conditions(state, loop).items():
-        if placed_database(state.volume_table(), name) is not None:
+        if name not in explained and placed_database(state.volume_table(), name) is not None:
             yield from standby_problems(found, has_clients=bool(state.service_table().known(name).spec.ports))
 
 

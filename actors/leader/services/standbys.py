@@ -5,6 +5,7 @@ from __future__ import annotations
 from ...messages import MembersReport, OrderMembers
 from ...standbys.driver import MemberOrder
 from ...standbys.leaving import leaving_members, next_to_move
+from ...standbys.upgrading import UpgradeWatch
 from ...standbys.watch import SILENT_MS, Watch
 from ...state.rules import Rules
 from ...state.tables.tasks import Task
@@ -28,6 +29,8 @@ class Standbys(Controller):
         super().__init__(term)
         self.watches: dict[str, Watch] = {}
         """By service."""
+        self.upgrades: list[UpgradeWatch] = []
+        """The major upgrades that are active in this round."""
         self._tasks: dict[str, dict[int, Task]] = {}
         """The tasks that should run, by service and member."""
         self._sent: dict[str, tuple[_Orders, int]] = {}
@@ -63,12 +66,15 @@ class Standbys(Controller):
             watch.keep_only([task.id for task in tasks.values()])
             if was_busy:
                 watch.since_ms = now_ms
+        self.upgrades = [UpgradeWatch(upgrade, self.watches, now_ms) for upgrade in state.upgrade_table().active()]
         self._send_orders(now_ms)
 
     def _send_orders(self, now_ms: int) -> None:
         table, by_node = self.leader.state.node_table(), dict[str, _Orders]()
         for name, watch in self.watches.items():
             orders = watch.orders(now_ms)
+            for upgrade in self.upgrades:
+                orders = {member: upgrade.adapt_order(name, order) for member, order in orders.items()}
             for member, task in self._tasks[name].items():
                 node = table.records[task.node].name
                 by_node[node] = (*by_node.get(node, ()), (task.id, orders.get(member)))

@@ -65,6 +65,8 @@ class SimulatedMember:
         self._copied_ns: int | None = None
         """When the current copy will be complete."""
         self._is_foreign = False
+        self._upgrade = ""
+        """Its step in a major upgrade."""
 
     def _new_disk(self) -> str:
         return f"{self._network.new_number():08x}"
@@ -96,6 +98,7 @@ class SimulatedMember:
             "copies=1": self._copied_ns is not None,
             f"lags={','.join(lags)}": self.state == "serving" and bool(lags),
             "trouble=foreign": self._is_foreign,
+            f"upgrade={self._upgrade}": bool(self._upgrade),
         }
         more = [word for word, applies in words.items() if applies]
         return " ".join([data.group or "-", data.disk, str(data.epoch), self.state, at, *more])
@@ -119,6 +122,10 @@ class SimulatedMember:
                 self._store(claims=True, line=FIRST)
                 self._append()
                 self._become("busy")
+            case "empty", "rehearse":
+                self._upgrade = "ready"
+            case "empty", "import" if order is not None:
+                self._import(order.address)
             case "sealed", "lead" if order is not None:
                 self._promote(order)
             case "leading" | "serving", _:
@@ -146,7 +153,15 @@ class SimulatedMember:
         if order.epoch > self.data.epoch:
             self.stop(is_clean=self.data.epoch == 0 or (bool(self._standbys) and order.verb != "follow"))
             self._store(epoch=order.epoch)
+        if order.verb in ("lead", "share", "export"):
+            self._upgrade, order = order.verb.removeprefix("lead"), order._replace(verb="lead")
         self._order = order
+
+    def _import(self, address: str) -> None:
+        old = self._network.members.get(address)
+        if isinstance(old, SimulatedMember) and self._network.reaches(self._host, old._host):
+            self._store(claims=True, line=FIRST, records=old.data.records)
+            self._become("busy")
 
     def _discard_data(self) -> None:
         self.stop(is_clean=False)
@@ -206,14 +221,16 @@ class SimulatedMember:
 
     def _serve(self, offset: int) -> None:
         """Clients learn of the records up to this offset."""
-        if self.state != "serving" or (self._waiting and self._waiting[0] <= offset):
+        if self._upgrade == "export":
+            self.state = "serving"
+        elif self.state != "serving" or (self._waiting and self._waiting[0] <= offset):
             self._ledger.show(f"the member on {self._host}", self.data.records, offset)
             self._ledger.acknowledged += len([one for one in self._waiting if one <= offset])
             self.state, self._waiting = "serving", [one for one in self._waiting if one > offset]
 
     def write(self) -> None:
         """A client commits, if the member admits it."""
-        if self.state == "serving" and not self._is_paused:
+        if self.state == "serving" and not self._is_paused and self._upgrade != "export":
             self._waiting.append(self._append())
             if self.data.epoch == 0:
                 self._serve(len(self.data.records))

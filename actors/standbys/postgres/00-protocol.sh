@@ -9,6 +9,7 @@
 # Order    GROUP DISK MEMBER EPOCH VERB ADDRESS LINE PASSWORD    VERB is found, seal, lead, follow or rebuild.
 # Report   GROUP DISK EPOCH STATE OFFSET LINE [NAME=VALUE…]      DriverReport in ../driver.py explains the names.
 #
+# The files 19-upgrade-*.sh have four more verbs, for major upgrades.
 # A LINE such as 0:0,1:2400,4:9100 lists the epochs of a history, each with the WAL offset at which it began.
 #
 #   empty       has no data of this group

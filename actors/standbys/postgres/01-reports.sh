@@ -37,7 +37,7 @@ report() {
     if [ $state = sealed ]; then text="$offset $line"; else text='0 -'; fi
     text="$group $disk $epoch $state $text${streams:+ streams=1}${copies:+ copies=1}${lags:+ lags=$lags}"
     text="$text${in_touch:+ in_touch=1}${stalled:+ stalled=1}${cramped:+ cramped=1}${strays:+ strays=1}"
-    text="$text${starved:+ starved=1}${space:+ space=$space}${error:+ error=$error}"
+    text="$text${starved:+ starved=1}${space:+ space=$space}${error:+ error=$error}${upgrade:+ upgrade=$upgrade}"
     if [ -n "$trouble" ]; then text="$text trouble=$trouble"; else text="$text${limits:+ trouble=limits}"; fi
     [ -n "$may_report" ] && [ "$text" != "$reported" ] || return 0
     tell "$text"

@@ -45,7 +45,7 @@ check_data() {
         read -r written_by <"$file"
         [ "$written_by" != "$version" ] || break
         give_up "the data is from PostgreSQL $written_by, and the image has $version; use an image of version" \
-            "$written_by, or remove the standbys and their volumes, upgrade, and add them again"
+            "$written_by, and then run 'raftyard service upgrade SERVICE IMAGE'"
     done
 }
 

@@ -22,7 +22,7 @@ open_superuser_session() {
 create_roles() {
     ask "select format('create role %I', name) from unnest(array['raftyard', '$DRIVER']) name
             where to_regrole(name) is null \\gexec
-        alter role $DRIVER login superuser password null;
+        alter role $DRIVER login superuser password $(print_driver_password);
         alter role raftyard login replication password '$password' valid until 'infinity' connection limit -1;
         select 'drop database $DRIVER' from pg_database where datname = '$DRIVER' and datconnlimit = -2 \\gexec
         select 'create database $DRIVER owner $DRIVER template template0'

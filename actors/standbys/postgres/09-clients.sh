@@ -5,6 +5,7 @@ admit() {
     {
         echo "local $DRIVER,template1,postgres $DRIVER trust"
         echo "host replication,$DRIVER raftyard all scram-sha-256"
+        print_sharing_rules
         [ "$1" = clients ] || echo "host all all all reject"
         cat "${users_hba:-$PGDATA/pg_hba.conf}"
     } >$RUN/hba.new

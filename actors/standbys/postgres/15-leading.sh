@@ -53,6 +53,7 @@ serve() {
 }
 
 keep_serving() {
+    apply_sharing
     rules=${users_hba:-$PGDATA/pg_hba.conf}
     if [ -e "$rules" ] && [ ! $RUN/hba.conf -nt "$rules" ]; then # Some shells only compare whole seconds.
         # `reload` would wait in vain while postgresql.conf has a mistake.

@@ -7,7 +7,8 @@ member='' verb='' address=- ordered_line=- password='' # The words of the one th
 is_order() {
     [ $# = 8 ] || return 1
     case $1$8 in *[!0-9a-f]*) return 1 ;; esac
-    case $3:$5 in [123]:found | [123]:seal | [123]:lead | [123]:follow | [123]:rebuild) ;; *) return 1 ;; esac
+    case $3 in [123]) ;; *) return 1 ;; esac
+    case $5 in found | seal | lead | follow | rebuild | share | export | rehearse | import) ;; *) return 1 ;; esac
     case $4 in *[!0-9]*) return 1 ;; esac
     case $6$7 in *[!0-9a-f.:,-]*) return 1 ;; esac
 }
@@ -26,6 +27,7 @@ take_order() {
     [ "$2" = "$disk" ] && [ "$4" -ge "$epoch" ] || return 0
     [ "$4" = "$epoch" ] || begin_epoch "$4" "$5"
     member=$3 verb=$5 address=$6 ordered_line=$7 password=$8
+    case $verb in share | export) sharing=$verb verb=lead ;; *) sharing='' ;; esac
     slots=$(printf 'raftyard_%.32s_%s_' "$group" "$epoch")
     [ "$address" = - ] || [ "$address" = "$job_address" ] || end_job
 }

@@ -39,12 +39,14 @@ step() {
         if [ -z "$is_alone" ]; then seal "$@"; elif renew_slots; then serve; else repair_roles; fi
     fi
     case $state:$verb in
+        empty:rehearse) rehearse "$@" ;;
+        empty:import) import_database "$@" ;;
         sealed:lead) promote ;;
         leading:*) lead ;;
         serving:*) keep_serving ;;
         empty:follow | sealed:follow | following:*) follow "$@" ;;
     esac
-    review_errors
+    [ "$upgrade" = failed ] || review_errors
     report
 }
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..specs.service import wanted_runtime
 from ..tables import exit_history
-from ..tables.databases import DatabaseTable
+from ..tables.databases import DatabaseTable, UpgradeTable
 from ..tables.nodes import NodeTable, Room
 from ..tables.reserved_room import Returning
 from ..tables.volumes import VolumeTable
@@ -44,6 +44,10 @@ class NodeQueries(TaskQueries):
     def database_table(self) -> DatabaseTable:
         """Return the databases with standbys. Must not be changed."""
         return self._tables.databases
+
+    def upgrade_table(self) -> UpgradeTable:
+        """Return the major upgrades of databases. Must not be changed."""
+        return self._tables.upgrades
 
     def with_grace_period(self) -> Mask:
         """The nodes whose replicas are not replaced as soon as they are silent. Must not be changed."""

@@ -95,7 +95,7 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, s
 def check_spec(tables: ClusterTables, command: c.PutService) -> None:
     """Raises Refused if the service cannot have this spec."""
     service = tables.services.find(command.name)
-    _check_version(command.name, service, command.version)
+    check_version(command.name, service, command.version)
     if service is not None and service.spec.mode != command.spec.mode:
         raise Refused("mode", cannot_become(command.name, service.spec.mode, command.spec.mode))
     if (
@@ -157,7 +157,7 @@ def cannot_become(name: str, mode: str, other: str) -> str:
 
 def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBackService) -> Outcome:
     service = tables.services.known(command.name)
-    _check_version(command.name, service, command.version)
+    check_version(command.name, service, command.version)
     keeps_count = bool(tables.rules)
     if command.to_version is None:
         if service.previous is None:
@@ -189,7 +189,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
     before = service.spec.simulate
     updates.roll_back(service, change, tables.clock_ms, keeps_count=keeps_count)
     tables.tell_load(change, service, before)
-    _after(tables, change, service)
+    finish_change(tables, change, service)
     return Outcome(services=True, version=service.version)
 
 
@@ -207,7 +207,7 @@ def _had_other_image(service: Service, version: int) -> bool:
 def restart_service(tables: ClusterTables, change: Change, command: c.RestartService) -> Outcome:
     """Replace all replicas without changing anything else."""
     service = tables.services.known(command.name)
-    _check_version(command.name, service, command.version)
+    check_version(command.name, service, command.version)
     if start_replicas(tables, change, service):
         return Outcome(services=True, version=service.version)
     if simulation.is_kept(tables, service):
@@ -228,12 +228,12 @@ def restart(tables: ClusterTables, change: Change, service: Service) -> None:
         simulation.end(service)
     else:
         updates.renew(service, change, tables)
-    _after(tables, change, service)
+    finish_change(tables, change, service)
 
 
 def stop_or_start_service(tables: ClusterTables, change: Change, command: c.StopService | c.StartService) -> Outcome:
     service = tables.services.known(command.name)
-    _check_version(command.name, service, command.version)
+    check_version(command.name, service, command.version)
     if service.spec.cluster is not None:
         reason = f"{command.name} is a cluster, which would lose its data"
         raise Refused("invalid", f"{reason}; stop the services in it instead")
@@ -263,7 +263,7 @@ def _steer(
     tables: ClusterTables, change: Change, command: c.PauseUpdate | c.ResumeUpdate, *, goes_on: bool
 ) -> Outcome:
     service = tables.services.known(command.name)
-    _check_version(command.name, service, command.version)
+    check_version(command.name, service, command.version)
     if service.update is None or service.update.completed_ms is not None:
         raise Refused("no-update", f"{command.name} is not being updated")
     if service.update.is_active == goes_on:
@@ -278,7 +278,7 @@ def _steer(
 
 def remove_service(tables: ClusterTables, change: Change, command: c.RemoveService) -> Outcome:
     service = tables.services.known(command.name)
-    _check_version(command.name, service, command.version)
+    check_version(command.name, service, command.version)
     older_ownership.remember_stack(tables, service)
     if not is_temporary(service.spec):
         removals.keep_deployment(tables, service.stack, change.index)
@@ -340,7 +340,7 @@ def set_spec(
     elif not is_scaling:
         updates.go_on(service, change, tables.clock_ms)
     tables.tell_load(change, service, before)
-    _after(tables, change, service)
+    finish_change(tables, change, service)
 
 
 def _only_scales(before: ServiceSpec, spec: ServiceSpec) -> bool:
@@ -348,7 +348,7 @@ def _only_scales(before: ServiceSpec, spec: ServiceSpec) -> bool:
     return msgspec.structs.replace(before, replicas=spec.replicas, autoscale=spec.autoscale) == spec
 
 
-def _after(tables: ClusterTables, change: Change, service: Service) -> None:
+def finish_change(tables: ClusterTables, change: Change, service: Service) -> None:
     service.date(change.at_ms, change.author)
     if not service.is_looking:
         service.lookup = None  # The problem of an earlier deployment does not concern this change.
@@ -361,7 +361,7 @@ def _after(tables: ClusterTables, change: Change, service: Service) -> None:
     change.emit("service-set", service=service.name, replicas=wanted, version=service.version)
 
 
-def _check_version(name: str, service: Service | None, wanted: int | None) -> None:
+def check_version(name: str, service: Service | None, wanted: int | None) -> None:
     present = 0 if service is None else service.version
     if wanted is None or wanted == present:
         return

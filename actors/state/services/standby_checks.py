@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Mapping
 
+from ..rules import Rules
 from ..specs.service import ServiceSpec, is_temporary
-from ..specs.volumes import Owner, volumes_of
+from ..specs.volumes import Owner, staying_mounts, volumes_of
 from ..tables.cluster_tables import ClusterTables
+from ..values.major_upgrades import major_version
 from ..values.records import Refused
 from ..values.standbys import MEMBERS
-
-_MAJOR = re.compile(r"(?:^|/)(?:postgres|postgis):(\d{1,3})|[:-]pg(\d{1,3})")
-"""In `postgres:17-alpine`, `postgis/postgis:17-3.5` and `pgvector/pgvector:pg17`."""
 
 
 def check_standbys(
     tables: ClusterTables, stack: str, specs: Mapping[str, ServiceSpec], leaving: Collection[str] = ()
 ) -> None:
     """Raises Refused if services of a stack cannot have these specs. `leaving` are removed in the same command."""
+    for name in [name for name in tables.upgrades if name in specs]:
+        _check_edition(tables, stack, name, specs[name])
     if not tables.databases and not any(spec.standbys for spec in specs.values()):
         return
     for name, spec in specs.items():
@@ -35,7 +35,8 @@ def check_standbys(
             other = f"continue with one copy: raftyard volume use {before.volume} NODE --accept-loss"
             raise Refused("busy", f"{why}; wait until one of them has taken over, or {other}")
     others = [one for one in tables.services if one.name not in specs and one.name not in leaving]
-    mounted = {one.name: one.volumes for one in others if not is_temporary(one.spec)}
+    others = [one for one in others if not is_temporary(one.spec)]
+    mounted = {one.name: one.volumes for one in others}
     mounted |= {name: volumes_of(spec, Owner(name, stack)) for name, spec in specs.items()}
     with_standbys = [one.name for one in others if one.spec.standbys] + [one for one in specs if specs[one].standbys]
     for database in with_standbys:
@@ -50,10 +51,13 @@ def _check_database(tables: ClusterTables, stack: str, name: str, spec: ServiceS
     if not stack and not spec.networks:
         raise Refused("invalid", f"the standbys of {name} need a network; deploy it as a stack, or give it `networks`")
     if service is not None and service.spec.standbys:
-        before, now = _major_version(service.spec.image), _major_version(spec.image)
-        if before and now and before != now:
-            why = f"{name} cannot change from PostgreSQL {before} to {now} while it has standbys"
-            raise Refused("invalid", f"{why}; remove `standbys`, upgrade its data, and add them again")
+        before, now = major_version(service.spec.image), major_version(spec.image)
+        # A founder that refuses its data needs the image of that data's version.
+        is_unfounded = tables.databases[name].group.founder is not None and not tables.replicas_of(service).running()
+        if before and now and before != now and not (is_unfounded and tables.rules >= Rules.DATABASES_ARE_UPGRADED):
+            why = f"{name} cannot change from PostgreSQL {before} to {now} by a deployment"
+            advice = f"run `raftyard service upgrade {name} {spec.image}`" if now > before else f"keep version {before}"
+            raise Refused("invalid", f"{why}; {advice}")
         return
     able = nodes.among(nodes.suitable(spec) & nodes.is_present)
     hosts = len(dict.fromkeys([nodes.engine_of(node.number) for node in able]))
@@ -64,7 +68,19 @@ def _check_database(tables: ClusterTables, stack: str, name: str, spec: ServiceS
         tables.volumes.moving.check_rests(volume)
 
 
-def _major_version(image: str) -> str:
-    """Empty if the name does not say. A member refuses data of another version in any case."""
-    found = _MAJOR.search(image)
-    return "" if found is None else found[1] or found[2]
+def _check_edition(tables: ClusterTables, stack: str, name: str, spec: ServiceSpec) -> None:
+    """Refuse a spec that has missed a major upgrade or its revert, or that is ahead of an upgrade."""
+    upgrade, volumes = tables.upgrades[name], volumes_of(spec, Owner(name, stack))
+    if upgrade.is_active and upgrade.target.volume in volumes:
+        raise Refused("invalid", f"{name} is still being upgraded; deploy this when the upgrade has finished")
+    switch = upgrade.switch
+    if switch is None or not tables.volumes.copies(switch.current.volume):
+        return
+    old, new, targets = switch.former, switch.current, [mount.target for mount in staying_mounts(spec.volumes)]
+    if new.volume in volumes:
+        is_outdated = spec.image == old.image != new.image or targets == [old.mount.target] != [new.mount.target]
+    else:
+        is_outdated = any(volume in switch.retired for volume in volumes)
+    if is_outdated:
+        why = f"{name} was {'reverted' if switch.is_revert else 'upgraded'} to {new.image}, and now uses {new.volume}"
+        raise Refused("invalid", f"{why}; in your Compose file, {switch.describe_edits()}")

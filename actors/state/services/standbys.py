@@ -108,12 +108,12 @@ def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool
     if database.engines[member] is None and member == database.group.founder:
         if volumes.copies(database.volume):
             database = replace(database, group=ADOPTED)
-        _place_volume(volumes, database, engine)
+        place_volume(volumes, database, engine)
     tables.databases[service.name] = replace(database, engines=with_item(database.engines, member, engine))
     return True
 
 
-def _place_volume(volumes: VolumeTable, database: Database, engine: str) -> None:
+def place_volume(volumes: VolumeTable, database: Database, engine: str) -> None:
     volumes.places[database.volume] = Volume(name=database.volume, engines=(engine,), is_used=True, is_chosen=True)
 
 
@@ -143,7 +143,7 @@ def decide(tables: ClusterTables, change: Change, command: DecideStandbys) -> Ou
         database = replace(database, passed_over=())
     tables.databases[command.service] = database
     if before.group.primary is None and database.group.primary is not None and engine is not None:
-        _place_volume(volumes, database, engine)
+        place_volume(volumes, database, engine)
         places_changed(tables, change)
         node = nodes.with_engine(engine)[0].name
         change.emit("primary-elected", service=command.service, slot=decision.member + 1, name=node)

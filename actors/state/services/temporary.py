@@ -33,7 +33,7 @@ def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryServ
         raise Refused("invalid", f"the replicas of {command.source} are nodes of a cluster; choose another service")
     service = tables.add_service(command.name)
     service.stack, service.declared_volumes = source.stack, source.declared_volumes
-    service_commands.set_spec(tables, change, service, _spec_beside(source.name, source.spec))
+    service_commands.set_spec(tables, change, service, spec_beside(source.name, source.spec))
     image = dict(source.images).get(source.template)
     if image:
         service.pin(service.template, image)
@@ -58,7 +58,7 @@ def remove_overdue(tables: ClusterTables, change: Change) -> None:
             service_commands.remove_service(tables, change, c.RemoveService(name=service.name))
 
 
-def _spec_beside(name: str, spec: ServiceSpec) -> ServiceSpec:
+def spec_beside(name: str, spec: ServiceSpec) -> ServiceSpec:
     """The replica waits, because the command is started in it once the user is connected. It ends in any case, as
     nobody might remove it."""
     networks = {

@@ -29,7 +29,7 @@ from ..values.task_states import TaskState
 from ..values.volume_backups import SshKey
 from ..values.volume_sharing import DeclaredVolume
 from . import restarted_nodes, restarts, volume_places
-from .databases import DatabaseTable
+from .databases import DatabaseTable, UpgradeTable
 from .history import HistoryTable
 from .nodes import NodeTable
 from .rebalance import Rebalance
@@ -58,6 +58,7 @@ class ClusterTables:
     ) -> None:
         self.nodes = nodes
         self.databases = DatabaseTable()
+        self.upgrades = UpgradeTable()
         self.volumes = VolumeTable(nodes, self.databases)
         self.services = services
         self.tasks = tasks

@@ -1,7 +1,8 @@
-"""The databases with standbys."""
+"""The databases with standbys, and their major upgrades."""
 
 from __future__ import annotations
 
+from ..values.major_upgrades import Upgrade
 from ..values.standbys import Database
 
 
@@ -11,3 +12,10 @@ class DatabaseTable(dict[str, Database]):
     def with_volume(self, volume: str) -> Database | None:
         """Find the database whose data is in this volume."""
         return next((database for database in self.values() if database.volume == volume), None)
+
+
+class UpgradeTable(dict[str, Upgrade]):
+    """The last upgrade of each service. It outlasts the service, because an outdated file could bring that back."""
+
+    def active(self) -> list[Upgrade]:
+        return [upgrade for upgrade in self.values() if upgrade.is_active]

@@ -23,6 +23,7 @@ from ..specs.service import NEWER_IN_SPECS, NestedCluster, ServiceSpec
 from .certificates import CertificateRecord
 from .dns import DnsZone, WebHost
 from .history import HistoryEntry, ProblemChange
+from .major_upgrades import Phase
 from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
 from .standbys import Decision
@@ -84,6 +85,9 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("AddReplica", "AnnounceRestart", "ChangeSettings.replace_after_s"), 9),
     **dict.fromkeys(("DecideStandbys", "Decision", "Position", "Decision.has_data", "UseVolume.accepts_loss"), 10),
     **dict.fromkeys(("SwitchPrimary", "RebuildStandby"), int(Rules.USERS_STEER_STANDBYS)),
+    **dict.fromkeys(
+        ("UpgradeDatabase", "AdvanceUpgrade", "CancelUpgrade", "RevertUpgrade"), int(Rules.DATABASES_ARE_UPGRADED)
+    ),
     "RecordDataMount": int(Rules.DATA_MOUNTS_ARE_RECORDED),
     **dict.fromkeys(("PutStack.keeps", "RollBackStack"), 11),
 }
@@ -614,6 +618,41 @@ class RebuildStandby(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     member: int
 
 
+class UpgradeDatabase(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="upgrade-database"):
+    """Begin a major upgrade of a database with standbys. mount: the target of its new volume, if the user names one."""
+
+    name: str
+    image: str
+    mount: str = ""
+
+
+class AdvanceUpgrade(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="advance-upgrade"):
+    """The leader of this term ends a phase of the upgrade that began with the entry `number`."""
+
+    service: str
+    number: int
+    term: int
+    phase: Phase
+    failure: str = ""
+    at_ms: int = 0
+
+
+class CancelUpgrade(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="cancel-upgrade"):
+    """End the major upgrade of a database, which keeps its old version."""
+
+    name: str
+    version: int | None = None
+
+
+class RevertUpgrade(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="revert-upgrade"):
+    """Return a database to the image and the volume from before its major upgrade."""
+
+    name: str
+    version: int | None = None
+    accept_loss: bool = False
+    at_ms: int = 0
+
+
 class ForgetVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="forget-volume"):
     """The engine of this node is about to remove its copy of a volume. Refused while a replica uses it there, and,
     unless `accepts_loss`, if it is the only copy or the newest one."""
@@ -1038,6 +1077,10 @@ Command = (
     | RecordDataMount
     | SwitchPrimary
     | RebuildStandby
+    | UpgradeDatabase
+    | AdvanceUpgrade
+    | CancelUpgrade
+    | RevertUpgrade
 )
 
 

@@ -33,6 +33,7 @@ export const actionsOn = cluster => {
     pull: name => followed(`${name} has the newest image`, json('PATCH', `${service(name)}?pull=true`, {}, `Checking for a newer image of ${name}`)),
     restart: name => followed(`${name} was restarted`, own({service: name}, json('POST', `${service(name)}/restart`, undefined, `${name} is being restarted`))),
     rollBack: (name, version) => followed(`${name} was rolled back`, json('POST', `${service(name)}/rollback`, {to_version: version}, `${name} returns to version ${version}`)),
+    upgradeDatabase: (name, image) => json('POST', `${service(name)}/upgrade`, {image}, `${name} is being upgraded to ${image}`),
     switchover: (name, node) => json('POST', `${service(name)}/switchover`, {node}, `The primary of ${name} is moving to ${node}`),
     rebuildStandby: (name, node) => json('POST', `${service(name)}/rebuild`, {node}, `The standby of ${name} on ${node} is being rebuilt`),
     pause: name => own({service: name}, json('POST', `${service(name)}/pause`, undefined, `The update of ${name} is paused`)),

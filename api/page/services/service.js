@@ -28,7 +28,7 @@ export function serviceView(app, service, problem) {
     problem && trouble(app, problem, found, service),
     !problem && (progress(app, service, found) ?? delay(state, found)),
     h('aside', {key: 'side'},
-      found.standbys && standbysView(app, name, found.standbys),
+      found.standbys && standbysView(app, name, found.standbys, found.upgrade),
       usage(service.usage, app.usage.of(name), app.usage.ofDay(name)),
       facts(found, app.isSimulated),
       replicas(tasks, service, found.version, address => nameOf(app.now, address), state),
