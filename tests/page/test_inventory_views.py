@@ -36,7 +36,7 @@ def test_a_host_whose_engine_has_stopped_is_shown_as_broken_with_the_cause(visit
             cluster.hosts.stop_engine("b")
             cluster.hosts.run(12)
         page = visit(url=f"http://localhost:{cluster.port}/#token=secret")
-        page.get_by_role("link", name="Hosts", exact=True).click()
+        page.get_by_role("navigation", name="views").get_by_role("link", name="Hosts").click()
         expect(row(page, "birch")).to_contain_text(re.compile("broken.*The simulated engine is away"))
         expect(page.get_by_text("The container engine of birch (b) does not respond.").first).to_be_visible()
         expect(row(page, "alder")).not_to_contain_text("majority")
@@ -46,7 +46,7 @@ def test_a_host_whose_engine_has_stopped_is_shown_as_broken_with_the_cause(visit
 def test_an_operator_drains_a_host_and_gets_a_database_back_after_losing_another(visit, pictures):
     with served_hosts() as cluster:
         page = visit(url=f"http://localhost:{cluster.port}/#token=secret")
-        page.get_by_role("link", name="Hosts", exact=True).click()
+        page.get_by_role("navigation", name="views").get_by_role("link", name="Hosts").click()
         expect(row(page, "birch")).to_contain_text(re.compile("b · node_1 · v1.0.*32 %.*50 %.*40.0 GiB free"))
         expect(row(page, "birch")).to_contain_text("If it fails, shop_db stops.")
         expect(row(page, "cedar")).to_contain_text("shop_files stops. There is no backup of shop_uploads.")
