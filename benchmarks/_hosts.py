@@ -128,12 +128,26 @@ class Host(Namespaces):
         """The number of containers that run here, according to the engine."""
         return len(self._client.containers(quiet=True))
 
+    def cpu_ns(self, container: str) -> int:
+        """The CPU time that a container has used."""
+        return int(self._client.stats(container, stream=False, one_shot=True)["cpu_stats"]["cpu_usage"]["total_usage"])
+
     def end(self) -> None:
         """See Namespaces."""
         super().end()
         for process in self._started:
             process.send_signal(signal.SIGCONT)  # nsenter stops when its program does, and does not continue with it.
             process.wait()
+
+
+def share_processors(programs: int) -> None:
+    """Give the containers of all hosts as much of the processors as so many programs. They are in one control group
+    here, which exists once one of them has started, and would count as a single program."""
+    group = Path(os.environ["RAFTYARD_ENGINES"]).name
+    for file, share in ((f"cpu/{group}/cpu.shares", 1024), (f"{group}/cpu.weight", 100)):
+        place = Path("/sys/fs/cgroup", file)
+        if place.exists():
+            place.write_text(str(programs * share))
 
 
 @contextmanager

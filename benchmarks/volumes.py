@@ -17,7 +17,7 @@ from typing import Any
 
 from . import Options, UsageError, number, sample, talk
 from ._host_cluster import HostCluster
-from ._hosts import IMAGE, Host, three_hosts
+from ._hosts import IMAGE, Host, share_processors, three_hosts
 from ._server import until
 
 ROOT = Path(__file__).parents[1]
@@ -74,16 +74,6 @@ def _when(host: Host, event: str, since_s: float) -> float:
     return int(told.split()[0]) / 1e9 if told else 0.0
 
 
-def _share_processors() -> None:
-    """The containers of all hosts are in one control group here, which would get as much of the processors as a single
-    program. It contains two: those that read and write a volume."""
-    group = Path(os.environ["RAFTYARD_ENGINES"]).name
-    for file, share in ((f"cpu/{group}/cpu.shares", 2 * 1024), (f"{group}/cpu.weight", 2 * 100)):
-        place = Path("/sys/fs/cgroup", file)
-        if place.exists():
-            place.write_text(str(share))
-
-
 def copy_with_tar(source: Host, target: Host, data: str) -> float:
     """The duration."""
     copy = target.folder / "tar"
@@ -113,7 +103,7 @@ def one_run(kind: str, mib: int, files: int) -> dict[str, float]:
         spec["volumes"] = [{"type": "volume", "source": "data", "target": "/data"}]
         cluster.ask(hosts[0], "PUT", "services/change", spec)
         until(lambda: any(host.running() for host in hosts))
-        _share_processors()
+        share_processors(2)  # One container reads the volume, and one writes it.
         source = next(host for host in hosts if host.running())
         target = next(host for host in hosts if host is not source)
         folder = source.docker("volume", "inspect", "--format", "{{.Mountpoint}}", "data")
