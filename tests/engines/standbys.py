@@ -5,9 +5,11 @@ from __future__ import annotations
 import os
 import subprocess
 import time
+from contextlib import suppress
 from itertools import pairwise
 from typing import Any
 
+from driver_members import DEBIAN, Image
 from engine_case import until
 from inside_replicas import printed
 from shared_cluster import PATIENCE_S, SharedCluster
@@ -28,20 +30,20 @@ done
 
 
 class Database:
-    """The stack `shop`, with the services `db` and `writer`."""
+    """A stack with the services `db` and `writer`."""
 
-    def __init__(self, cluster: SharedCluster, image: str = "postgres:15", data: str = "/var/lib/postgresql/data"):
-        self.cluster = cluster
+    def __init__(self, cluster: SharedCluster, image: Image = DEBIAN, stack: str = "shop"):
+        self.cluster, self.stack = cluster, stack
         self.alive = list(cluster.hosts)
         """The hosts that may be asked."""
         self.service: dict[str, Any] = {
-            "image": image,
+            "image": image.tag,
             "environment": {"POSTGRES_PASSWORD": "secret"},
-            "volumes": [f"data:{data}"],
+            "volumes": [f"data:{image.volume}"],
             "x-raftyard": {"standbys": 2},
         }
         self.volume: dict[str, Any] = {}
-        self._client_image = image
+        self._client_image = image.tag
 
     def deploy(self) -> None:
         """With the current `service` and `volume`."""
@@ -56,7 +58,9 @@ class Database:
         }
         volumes = {self.service["volumes"][0].partition(":")[0]: self.volume, "acks": {}}
         stack = {"services": {"db": self.service, "writer": writer}, "volumes": volumes}
-        self.ask("PUT", "stacks/shop", stack)
+        if networks := self.service.get("networks"):
+            writer["networks"], stack["networks"] = networks, {name: {} for name in networks}
+        self.ask("PUT", f"stacks/{self.stack}", stack)
 
     def open(self) -> None:
         """Deploy it, and wait until all clients write."""
@@ -76,16 +80,23 @@ class Database:
         return next(node["id"] for node in nodes if node["address"].startswith(f"{host.address}:"))
 
     def containers(self, host: Host, service: str) -> list[str]:
-        return host.docker("ps", "--quiet", "--filter", f"label=raftyard.service=shop_{service}").split()
+        return host.docker("ps", "--quiet", "--filter", f"label=raftyard.service={self.stack}_{service}").split()
+
+    def members(self) -> list[str]:
+        return [id for host in self.alive for id in self.containers(host, "db")]
+
+    def run_in(self, host: Host, service: str, script: str, argument: str) -> str | None:
+        """Run a script with this `$0` in a replica on a host, and return its output. None if that fails."""
+        for id in self.containers(host, service):
+            command = ["docker", "--host", host.engine_url, "exec", id, "sh", "-c", script, argument]
+            with suppress(subprocess.SubprocessError):
+                return subprocess.check_output(command, stderr=subprocess.PIPE, text=True, timeout=PATIENCE_S).strip()
+        return None
 
     def sql(self, query: str, host: Host | None = None) -> str | None:
         """As a client on this host, or on any. None if that fails."""
-        for one in self.alive if host is None else [host]:
-            for id in self.containers(one, "writer"):
-                command = ["docker", "--host", one.engine_url, "exec", id, "sh", "-c", f'{PSQL} -c "$0"', query]
-                ran = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE_S)
-                return ran.stdout.strip() if ran.returncode == 0 else None
-        return None
+        host = host or next((one for one in self.alive if self.containers(one, "writer")), None)
+        return host and self.run_in(host, "writer", f'{PSQL} -c "$0"', query)
 
     def primary(self) -> Host:
         """The host of the container to which the name leads."""
@@ -106,7 +117,7 @@ class Database:
 
     def acknowledged(self, host: Host) -> list[tuple[str, float]]:
         """The rows of the client on this host, each with its time of day."""
-        file = host.folder / "docker/volumes/shop_acks/_data/rows"
+        file = host.folder / f"docker/volumes/{self.stack}_acks/_data/rows"
         rows = [row.split("|") for row in file.read_text().split("\n")[:-1]] if file.exists() else []
         return [(row[0], float(row[1])) for row in rows if len(row) == 2 and len(row[0]) == 36]
 
@@ -124,7 +135,7 @@ class Database:
         """The last lines of the members. pytest shows them with the test that has failed."""
         for host in self.alive:
             for id in self.containers(host, "db"):
-                print(f"--- {host.address}, member", flush=True)
+                print(f"--- {host.address}, member of {self.stack}", flush=True)
                 command = ["docker", "--host", host.engine_url, "logs", "--timestamps", "--tail", "60", id]
                 subprocess.run(command, stderr=subprocess.STDOUT, check=False)
 

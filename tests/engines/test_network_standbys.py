@@ -14,12 +14,16 @@ from pathlib import Path
 import pytest
 from campaign_slices import only_in_full
 from engine_case import until
+from released_versions import released_command
 from shared_cluster import MTU, PATIENCE_S, Lab, SharedCluster, print_logs
 from standbys import Database
 
 from benchmarks._hosts import Host
+from raftyard.actors.runtimes.containers.members import driver_script
+from raftyard.actors.standbys.driver import DRIVER
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(900)]
+RELEASED = "13b3035b"
 
 
 @contextmanager
@@ -72,10 +76,6 @@ def database(lab: Lab, tmp_path: Path) -> Iterator[Database]:
     lab.close()
 
 
-def members(database: Database) -> list[str]:
-    return [id for host in database.alive for id in database.containers(host, "db")]
-
-
 @only_in_full
 @pytest.mark.campaign
 def test_standbys_are_added_maintained_and_removed(database: Database) -> None:
@@ -102,18 +102,18 @@ def test_standbys_are_added_maintained_and_removed(database: Database) -> None:
     database.wait_for_writes()
     database.wait_for_standbys()
 
-    before, primary = members(database), database.primary()
+    before, primary = database.members(), database.primary()
     with writes_continue(database, "restart of all servers"), cluster.without_servers():
         database.wait_for_writes()
     until(lambda: all(cluster.is_complete(host) for host in cluster.hosts), PATIENCE_S)
     with writes_continue(database, "backup"):
         database.raftyard("volume", "backup", "shop_data")
-    assert (members(database), database.primary()) == (before, primary)
+    assert (database.members(), database.primary()) == (before, primary)
 
     with writes_continue(database, "update"):
         database.service["command"] = "postgres -c work_mem=8MB"
         database.deploy()
-        until(lambda: len(set(members(database)) - set(before)) == 3, PATIENCE_S)
+        until(lambda: len(set(database.members()) - set(before)) == 3, PATIENCE_S)
         database.wait_for_standbys()
     assert database.sql("show work_mem") == "8MB"
 
@@ -123,7 +123,7 @@ def test_standbys_are_added_maintained_and_removed(database: Database) -> None:
         database.deploy()
         until(lambda: database.sql("show synchronous_standby_names") == "", PATIENCE_S)
     assert database.primary() is last
-    until(lambda: len(members(database)) == 1, PATIENCE_S)
+    until(lambda: len(database.members()) == 1, PATIENCE_S)
 
 
 @only_in_full
@@ -162,3 +162,49 @@ def test_a_restore_and_the_loss_of_hosts_for_good(database: Database) -> None:
     database.alive = list(cluster.hosts)
     with without(database, database.primary()), writes_continue(database, "another power cut"):
         pass
+
+
+@only_in_full
+@pytest.mark.campaign
+@pytest.mark.parametrize("new_hosts", [("postgres:15",)], indirect=True)
+def test_a_released_database_takes_writes_during_an_upgrade(new_hosts: list[Host], tmp_path: Path) -> None:
+    """That version also accepted data outside the named volume, as in the stack `stray`."""
+    cluster = SharedCluster(new_hosts, program=released_command(RELEASED, tmp_path))
+    database, stray = Database(cluster), Database(cluster, stack="stray")
+    stray.service["volumes"] = ["data:/var/lib/postgresql"]
+    stray.deploy()
+    for one in (database, stray):
+        one.open()
+        one.wait_for_standbys()
+
+    def count_new_drivers(of: Database) -> int:
+        return [of.run_in(host, "db", 'cat "$0"', DRIVER) for host in new_hosts].count(driver_script().strip())
+
+    before, started = database.members(), database.sql("select pg_postmaster_start_time()")
+    with writes_continue(database, "upgrade of the servers"):
+        cluster.program = None
+        for host in new_hosts:
+            cluster.stop(host)
+            cluster.serve(host, "serve")
+            until(lambda host=host: cluster.is_complete(host), PATIENCE_S)
+    assert (database.members(), database.sql("select pg_postmaster_start_time()")) == (before, started)
+    assert count_new_drivers(database) == 0
+
+    until(lambda: "data-outside-volume" in [one["kind"] for one in cluster.problems()], PATIENCE_S)
+    with writes_continue(stray, "correcting the mount"), writes_continue(database, "new driver"):
+        stray.service["volumes"] = database.service["volumes"]
+        stray.deploy()
+        database.raftyard("service", "restart", "shop_db", "--wait")
+        assert count_new_drivers(database) == 3
+        until(lambda: count_new_drivers(stray) == 3, PATIENCE_S)
+        until(lambda: "data-outside-volume" not in [one["kind"] for one in cluster.problems()], PATIENCE_S)
+
+    before = database.members()
+    with writes_continue(stray, "removing the line"), writes_continue(database, "new network"):
+        del stray.service["x-raftyard"]
+        stray.deploy()
+        database.service["networks"] = ["backend"]
+        database.deploy()
+        until(lambda: stray.sql("show synchronous_standby_names") == "", PATIENCE_S)
+        until(lambda: len(set(database.members()) - set(before)) == 3, PATIENCE_S)
+        database.wait_for_standbys()
