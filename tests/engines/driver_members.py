@@ -24,8 +24,6 @@ DEBIAN = Image("postgres", "postgres:15", "/var/lib/postgresql/data", "/var/lib/
 NEWEST = Image(
     "postgres-newest", "postgres:newest", "/var/lib/postgresql", "/var/lib/postgresql/newest/docker"
 )
-FORGET_COLUMN_VERSIONS = "update pg_attribute set attoptions = null where attoptions::text like '{pg_attver=%'"
-"""Debian unstable can lag behind the security releases of stable, and then cannot restore this option."""
 
 
 class Report(NamedTuple):

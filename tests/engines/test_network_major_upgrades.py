@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 from campaign_slices import only_in_full
 from conftest import engine_socket
-from driver_members import FORGET_COLUMN_VERSIONS
 from engine_case import until
 from shared_cluster import PATIENCE_S, Lab, SharedCluster, print_logs
 from standbys import COPY_S, Database
@@ -37,7 +36,6 @@ def database(lab: Lab, tmp_path: Path) -> Iterator[Database]:
     made.service["volumes"].append(f"{tmp_path}/init.sql:/docker-entrypoint-initdb.d/init.sql:ro")
     made.open()
     wait_until_complete(made)
-    made.sql(FORGET_COLUMN_VERSIONS)
     yield made
     made.print_logs()
     print_logs(hosts)

@@ -7,13 +7,14 @@ from pathlib import Path
 import pytest
 from campaign_slices import only_in_full
 from conftest import engine_socket
-from driver_members import DEBIAN, FORGET_COLUMN_VERSIONS, NEWEST, Arbiter, Container, Member
+from driver_members import DEBIAN, NEWEST, Arbiter, Container, Member
 from yard_process import ROOT
 
 from raftyard.actors.runtimes.containers.members import driver_script
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(300), pytest.mark.campaign, only_in_full]
 NETWORK = "upgrade-driver"
+LIKE_SQL = "ALTER TABLE ONLY t ALTER COLUMN n SET (pg_attver=1);"
 CONTENT = rf"""
 create role readers; create role app login password 'other' in role readers; create role banned login password 'secret';
 create database "old ünïcode" owner app encoding 'SQL_ASCII' template template0;
@@ -22,10 +23,11 @@ create tablespace fast location '/var/lib/postgresql/data/fast';
 create table rows (n serial primary key, line text) tablespace fast; grant select on rows to readers;
 create table many as select n, md5(n::text) from generate_series(1, 300000) n; create index on many (md5);
 insert into rows (line) values ('DROP ROLE x;'); select lo_from_bytea(4242, 'large');
-{FORGET_COLUMN_VERSIONS};
+alter table many alter n set (n_distinct = 7); create materialized view few as select 1 as n;
+create table statements as select '{LIKE_SQL}' as line; create type pair as (a int, b int);
 alter database postgres set default_transaction_read_only = on;
 \c "old ünïcode"
-create table others as select 'DROP ROLE y;' as line; {FORGET_COLUMN_VERSIONS};
+create table others as select 'DROP ROLE y;' as line;
 """
 
 
@@ -89,6 +91,8 @@ def test_the_new_version_has_all_databases_roles_rules_and_settings(upgrade: Upg
 
     new.run_plain()
     assert new.sql("select count(*) from many") == "300000"
+    assert new.sql("table statements") == LIKE_SQL
+    assert "n_distinct=7" in new.sql("select attoptions from pg_attribute where attrelid = 'many'::regclass")
     assert new.sql("insert into rows default values returning n; select encode(lo_get(4242), 'escape')") == "3\nlarge"
     assert new.sql("show work_mem; show log_line_prefix; show temp_buffers") == "7MB\nit's \\ \n9MB"
     assert new.sql('\\c "old ünïcode"\ntable others; show server_encoding') == "DROP ROLE y;\nSQL_ASCII"
@@ -123,7 +127,7 @@ def test_too_little_space_is_refused(upgrade: Upgrade) -> None:
 
 def test_a_dump_that_ends_early_founds_nothing(upgrade: Upgrade) -> None:
     assert "upgrade=ready" in upgrade.rehearse()
-    upgrade.old.sql(f"create table damaged as select 1 as n; {FORGET_COLUMN_VERSIONS}; checkpoint")
+    upgrade.old.sql("create table damaged as select 1 as n; checkpoint")
     upgrade.old.sh("rm $PGDATA/" + upgrade.old.sql("select pg_relation_filepath('damaged')"))
     assert 'table "damaged" failed' in upgrade.order(upgrade.new, "import", "failed")
     assert upgrade.new.report.state == "empty"

@@ -46,8 +46,6 @@ fail_upgrade() {
 fail_with_cause() { # WHAT FILE
     cause=$(grep -aoE '(ERROR|FATAL|PANIC|error): .*|(unrecognized configuration|invalid value for) parameter.*' "$2" |
         grep -avE "$HARMLESS" | head -n 1)
-    # PostgreSQL 15.20 marks columns with this option, which 18.6 does not know.
-    case $cause in *'"pg_attver"') cause="$cause; use a newer minor release of PostgreSQL $version" ;; esac
     fail_upgrade "$1: ${cause:-$(tail -n 1 "$2")}"
 }
 
@@ -143,11 +141,12 @@ copy_settings() { # FILE OPERATOR
 
 # psql cannot tell whether a dump is complete. With --clean, postgres and template1 keep their encodings, too.
 restore_dump() {
-    rm -f $RUN/dumped
+    rm -f $RUN/dumped $RUN/filtered
     {
         on_old pg_dumpall -l $DRIVER --exclude-database=$DRIVER --clean --if-exists --no-tablespaces \
             --quote-all-identifiers --lock-wait-timeout=60s $dump_option && : >$RUN/dumped
-    } | keep_owner | on_new psql -Xq -v ON_ERROR_STOP=1 && [ -e $RUN/dumped ] || return
+    } | keep_owner | omit_column_versions | on_new psql -Xq -v ON_ERROR_STOP=1 || return
+    [ -e $RUN/dumped ] && [ -e $RUN/filtered ] || return
     [ -n "$dump_option" ] || on_new vacuumdb --all --analyze-only
 }
 
@@ -161,4 +160,15 @@ keep_owner() {
         esac
     done
     cat
+}
+
+# PostgreSQL 15.20 marks columns with the internal option pg_attver, which 18.6 dumps and then rejects. Rows pass as
+# they are.
+omit_column_versions() {
+    if grep -q pg_attver "$bin/postgres"; then
+        cat
+    else
+        LC_ALL=C sed -e '/ FROM stdin;$/,/^\\\.$/b' -e '/^ALTER .* ALTER COLUMN .* SET (.*);$/!b' \
+            -e '/ SET (pg_attver=[^,]*);$/d' -e 's/, pg_attver=[^,)]*//' -e 's/(pg_attver=[^,]*, /(/'
+    fi && : >$RUN/filtered
 }
