@@ -7,14 +7,13 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
-from http.client import HTTPConnection, HTTPException
+from contextlib import suppress
 from ipaddress import ip_address
 from pathlib import Path
 
 import msgspec
 
-from ..ingress.domains.readiness import READY_PATH
+from ..ingress.domains.host_probes import MAX_PROBES, ask_health_url
 from ..portable.ip_addresses import is_own, is_private, lasting_addresses
 from ..state.values.dns import DnsZone, WebHost
 from .interface import Exchange
@@ -25,7 +24,6 @@ from .providers import PROVIDERS, hide_credentials, provider_arguments
 PROBE_S = 1.8
 READ_S, WRITE_S = 25.0, 3.0
 """How long a provider may take to list a zone, and for each change."""
-MAX_PROBES = 32
 MAX_PROBLEM = 400
 _PROGRAM = Path(__file__).with_name("octodns_program.py")
 
@@ -52,13 +50,8 @@ class LiveDns:
 
     def probe(self, addresses: Sequence[str]) -> dict[str, int]:
         with ThreadPoolExecutor(MAX_PROBES) as threads:
-            return dict(zip(addresses, threads.map(self._ask_health_url, addresses), strict=True))
-
-    def _ask_health_url(self, address: str) -> int:
-        with suppress(OSError, HTTPException), closing(HTTPConnection(address, self._http_port, PROBE_S)) as connection:
-            connection.request("GET", READY_PATH)
-            return connection.getresponse().status
-        return 0
+            statuses = threads.map(lambda address: ask_health_url(address, self._http_port, PROBE_S)[0], addresses)
+            return dict(zip(addresses, statuses, strict=True))
 
     def resolve(self, names: Sequence[str]) -> dict[str, tuple[str, ...]]:
         return {name: _look_up(name) for name in names}

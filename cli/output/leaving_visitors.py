@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from raftyard.actors.dns.addresses import record_type
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import some
 
@@ -31,7 +32,7 @@ class LeavingVisitors:
             return ""
         others = [other for other in dns["hosts"] if not set(other["nodes"]).issubset(drained)]
         spare = [at for other in others for at, state in other["states"].items() if state != "down"]
-        types = {"AAAA" if ":" in address else "A" for address in spare}
+        types = set(map(record_type, spare))
         movable = [record for record in dns["results"] if record["is_managed"] and record["type"] in types]
         listing = [record for record in dns["results"] if set(record["addresses"]).intersection(host["addresses"])]
         self.staying = list(dict.fromkeys([record["name"] for record in listing if record not in movable]))

@@ -31,8 +31,8 @@ from raftyard.actors import Live
 from raftyard.actors.ingress.domains.certbot import Certbot
 from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.haproxy_config import WebAddresses
+from raftyard.actors.ingress.domains.host_probes import ask_lost_hosts
 from raftyard.actors.ingress.domains.issuer import LocalIssuer
-from raftyard.actors.ingress.domains.lost_hosts import ask_lost_hosts
 from raftyard.actors.ingress.domains.publisher import Websites
 from raftyard.actors.ingress.domains.taken_ports import TakenPorts
 from raftyard.actors.ingress.ports.proxy_process import OTHER_FAMILY, ProxyProcess

@@ -73,7 +73,9 @@ class Dns(Part):
 
     @handles(RemoveDnsZone)
     def remove(self, request: RemoveDnsZone) -> Promise:
-        name = request.zone.lower().removesuffix(".")
+        from ...dns.providers import read_zone_name
+
+        name = read_zone_name(request.zone)
         done: Done = {"status": "ok", "name": name}
         return self._sender.change(ForgetDnsZone(name=name), request.by).then(lambda _: done)
 

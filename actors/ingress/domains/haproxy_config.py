@@ -70,8 +70,8 @@ def _look_up(routes: Sequence[Route]) -> Iterator[str]:
     yield "acl is_found var(txn.to) -m found"
     if any(route.domain.startswith("*") for route in routes):
         yield f"http-request set-var(txn.to) {_HOST},{AS_WILDCARD},{in_map} unless is_found"
-    yield "acl is_proof var(txn.proof) -m found"
     if any(route.domain in (PROOF, PROOF_ELSEWHERE) for route in routes):
+        yield "acl is_proof var(txn.proof) -m found"
         yield "acl asks_proof path_beg /.well-known/acme-challenge/"
         yield "acl is_forwarded req.hdr(X-Raftyard-Forwarded) -m found"
         yield f"http-request set-var(txn.proof) str({PROOF}/),map_beg({ROUTES}) if asks_proof"

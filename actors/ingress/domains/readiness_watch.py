@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from ...transport.host_table import HostTable
 from ...transport.interface import split
-from ..ports.proxy_interface import PortsOpen
+from ..ports.proxy_interface import PortsOpen, gate_port
 from .readiness import DRAINED, STARTING, HostFacts, LostHost, Readiness, judge_host
 from .web_server import Route, WebServer, WebServerAway
 
@@ -80,5 +80,5 @@ class ReadinessWatch:
         elif now_s >= self._ask_at_s:
             table, away = self._hosts, self._hosts.problems()
             lost = [host.address for host in table.hosts.all if host.id in away]
-            gates = [(ip, split(address)[1] - 1) for address in lost for ip in table.routes.all_ips_of(address)]
+            gates = [(ip, gate_port(split(address)[1])) for address in lost for ip in table.routes.all_ips_of(address)]
             self._lost, self._ask_at_s = self._ask_lost_hosts(gates), now_s + ASK_LOST_S

@@ -83,6 +83,11 @@ class ProxyAway(Exception):
     """The proxy can be neither reached nor started. The message says why. It is not known what it serves."""
 
 
+def gate_port(peer_port: int) -> int:
+    """Return the port at which a host usually accepts clients from other hosts."""
+    return peer_port - 1
+
+
 def port_key(port: PublishedPort | PortStatus | OfferedPort) -> PortKey:
     """What identifies a published port, whichever host reports it."""
     return port.cluster, port.service, port.port

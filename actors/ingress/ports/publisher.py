@@ -47,6 +47,7 @@ from .proxy_interface import (
     ProxyAway,
     ProxyState,
     PublishedPort,
+    gate_port,
     port_key,
 )
 from .version_answers import VersionAnswers
@@ -403,7 +404,7 @@ def _gate(table: HostTable) -> tuple[str, int]:
     use free ports, because that one may belong to another of them."""
     assert table.own is not None, "only such tables are sent"
     host, port = split(table.own.address)
-    return host, 0 if _others(table, is_neighbor=True) else port - 1
+    return host, 0 if _others(table, is_neighbor=True) else gate_port(port)
 
 
 def _routes(table: HostTable) -> dict[str, str]:
