@@ -37,7 +37,7 @@ class HostFacts(NamedTuple):
     """Whether a connected host serves domains, and is neither drained nor faulty."""
     has_majority: bool
     has_replicas: bool
-    """Whether some domain has a healthy replica here, or on a connected host."""
+    """Whether some domain has a healthy replica here. Also true while that is unknown, or any host is connected."""
     lost: tuple[LostHost, ...]
     """Only known after some time without a majority."""
 

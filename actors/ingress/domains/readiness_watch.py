@@ -14,7 +14,7 @@ from .web_server import Route, WebServer, WebServerAway
 MAX_STARTING_S = 15.0
 """How long a new web server waits for the ports of its routes. A service without replicas never gets one."""
 ASK_LOST_S = 5.0
-"""How often lost hosts are asked. Before the first time, they have had this long to notice that they are alone."""
+"""How often lost hosts are probed. The first probe also waits this long, so that they can update their answers."""
 _PARTS = ("proxy", "routes", "haproxy")
 
 AskLostHosts = Callable[[Sequence[tuple[str, int]]], tuple[LostHost, ...]]

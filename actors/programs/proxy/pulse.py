@@ -1,5 +1,5 @@
-"""A port on loopback that answers every request with 200. HAProxy asks it for the health URL, and so notices without
-the server that the proxy has ended or hangs."""
+"""A port on loopback that answers every request with 200. HAProxy forwards health checks here, so they fail if the
+proxy has ended or hangs, even while the server is stopped."""
 
 from __future__ import annotations
 

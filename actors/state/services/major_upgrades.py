@@ -151,7 +151,7 @@ def cancel_upgrade(tables: ClusterTables, change: Change, command: c.CancelUpgra
 
 
 def review(tables: ClusterTables, change: Change) -> None:
-    """End the upgrades from which a command has taken something that they need."""
+    """Fail the upgrades that the last command has interfered with."""
     for upgrade in tables.upgrades.active():
         if reason := _find_interference(tables, upgrade):
             _fail(tables, change, upgrade, reason)
