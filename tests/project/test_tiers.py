@@ -33,7 +33,7 @@ def _usual_seeds(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def run(folder: Path, tests: str, *options: str) -> tuple[int, str]:
-    for name in ("conftest.py", "support/linux_only.py", "support/tiers.py"):
+    for name in ("conftest.py", "support/longest.txt", "support/linux_only.py", "support/tiers.py"):
         shutil.copy(Path(__file__).parents[1] / name, folder)
     (folder / "pytest.ini").write_text('[pytest]\naddopts = -m "not campaign"\nmarkers =\n slow\n browser\n campaign')
     (folder / "test_some.py").write_text(HEAD + tests)

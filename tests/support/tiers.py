@@ -20,7 +20,7 @@ TOGETHER = {"messages": 350_000, "programs": 80, "servers": 1}
 ALSO_SLOW = ("browser", "campaign", "engines")
 SLOW_FILE = re.compile(rf"^pytestmark = .*mark\.({'|'.join(('slow', *ALSO_SLOW))})\b", re.MULTILINE)
 SERVER = re.compile(r"\brun\.py\b|raftyard\W+(serve|init|join)\b")
-LONGEST = re.findall(r"^\w\S+", (Path(__file__).parents[1] / "longest.txt").read_text("utf-8"), re.MULTILINE)
+LONGEST = re.findall(r"^\w\S+", Path(__file__).with_name("longest.txt").read_text("utf-8"), re.MULTILINE)
 EVERYTHING = ".venv/bin/pip install -e '.[test-all]' && .venv/bin/pytest --all"
 
 
