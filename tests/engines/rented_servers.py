@@ -99,6 +99,9 @@ class Rented:
         record = json.dumps({"host": name, "addresses": [address]})
         until(lambda: self.outside.run(f"curl --fail localhost:8055/add-a -d '{record}'").returncode == 0)
 
+    def clear_records(self, name: str) -> None:
+        self.outside.shell(f"curl --fail localhost:8055/clear-a -d '{json.dumps({'host': name})}'")
+
     def messages(self) -> str:
         """What ntfy has received."""
         return self.outside.run("cat /srv/messages").stdout

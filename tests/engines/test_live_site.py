@@ -135,6 +135,13 @@ def wait_until_it_works(rented: Rented) -> None:
     pytest.fail(f"{failed}\n{rented.type('server1', 'raftyard status; raftyard ps').stdout}")
 
 
+def wait_for_a_clean_status(rented: Rented) -> None:
+    for _ in attempts(PATIENCE_S):
+        if (ran := rented.type("server1", "raftyard status --exit-code")).returncode == 0:
+            return
+    pytest.fail(ran.stdout)
+
+
 def test_every_command_of_the_tutorial_does_what_the_page_shows(rented: Rented) -> None:
     blocks = blocks_of(PAGE)
     assert all(any(written in block.text for block in blocks) for written in STAND_INS)
@@ -184,9 +191,18 @@ def test_a_server_leaves_and_nothing_of_raftyard_remains_there(rented: Rented) -
     assert "Hello from CI" in typed(rented, "server1", "curl https://shop.example.com")
 
 
+def test_the_status_names_the_forgotten_dns_record_until_it_is_removed(rented: Rented) -> None:
+    problem = f"DNS sends visitors of shop.example.com to {SERVERS['server2']}"
+    until(lambda: problem in rented.type("server1", "raftyard status").stdout, PATIENCE_S)
+    rented.clear_records("shop.example.com")
+    for name in ("server1", "server3"):
+        rented.add_record("shop.example.com", SERVERS[name])
+    wait_for_a_clean_status(rented)
+
+
 def test_the_last_server_continues_alone_with_encrypted_data(rented: Rented) -> None:
     typed(rented, "server1", "raftyard install --set KEY_FILE=/etc/raftyard/key && raftyard rotate-key")
-    until(lambda: rented.type("server1", "raftyard status --exit-code").returncode == 0, PATIENCE_S)
+    wait_for_a_clean_status(rented)
     assert "it is encrypted" in typed(rented, "server1", "raftyard backup monday.raftyard")
     rented.machines["server3"].power_off()
     typed(rented, "server1", "systemctl stop raftyard && raftyard recover --accept-loss && systemctl start raftyard")
