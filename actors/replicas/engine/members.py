@@ -172,12 +172,14 @@ class EngineMembers:
         return runtime.ranks != before
 
     def _report(self, place: Place) -> None:
-        """Without a list of the engine, nothing is known."""
+        """Report the members of a node, unless the engine is away. They are presumed to run until the first list,
+        which takes seconds if it replaces the connector: silence would then cause an election."""
         assigned = self._table.assignments.get(place)
-        if assigned is None or place not in self._table.states or self._table.away:
+        if assigned is None or self._table.away:
             return
         now_ns, drivers = self._engine.context.now_ns(), {one.replica.key: one for one in self._drivers.values()}
-        members = [_status(one, drivers.get(one.key), now_ns) for one in assigned.wanted if one.spec.standbys]
+        wanted, is_listed = [one for one in assigned.wanted if one.spec.standbys], place in self._table.states
+        members = [_status(one, drivers.get(one.key), now_ns, is_listed=is_listed) for one in wanted]
         self._engine.context.send(assigned.agent, MembersReport(node=assigned.node, members=tuple(members)))
 
 
@@ -185,10 +187,10 @@ def _place_of(replica: ObservedReplica) -> Place:
     return replica.key.cluster, replica.node
 
 
-def _status(wanted: DesiredReplica, driver: _Driver | None, now_ns: int) -> MemberStatus:
+def _status(wanted: DesiredReplica, driver: _Driver | None, now_ns: int, *, is_listed: bool) -> MemberStatus:
     service, task = wanted.service, wanted.key.task
     if driver is None:
-        return MemberStatus(service=service, task=task)
+        return MemberStatus(service=service, task=task, is_running=not is_listed)
     return MemberStatus(
         service=service,
         task=task,

@@ -10,6 +10,7 @@ from database_hosts import VOLUME, DatabaseHosts, in_full, variants
 
 from raftyard.actors.errors import Conflict
 from raftyard.actors.requests import RemoveHost, UseVolume
+from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 
 pytestmark = pytest.mark.slow
 
@@ -160,6 +161,35 @@ def test_restarts_of_raftyard_cause_no_failover() -> None:
             1,
         )
         assert hosts.longest_pause_s < 0.5
+
+
+def test_an_upgrade_that_replaces_the_primary_s_connector_causes_no_failover() -> None:
+    """The new server's first list waits for the connector, and its containers lose their network meanwhile."""
+    with DatabaseHosts() as hosts:
+        primary = hosts.protect()
+        engine = hosts.engine(primary)
+        with hosts.dead_server(primary):
+            hosts.run(3)
+            engine.faults = EngineFaults(call_ms=10_000)
+        hosts.run(1)
+        engine.faults = EngineFaults()
+        with hosts.isolated_containers(primary):
+            hosts.run(3.5)
+        hosts.run(4)
+        assert (hosts.until_complete(), hosts.database().group.epoch) == (primary, 1)
+
+
+def test_a_standby_takes_over_if_a_restarted_server_never_hears_from_its_engine() -> None:
+    with DatabaseHosts() as hosts:
+        first = hosts.protect()
+        with hosts.dead_server(first):
+            hosts.run(3)
+            hosts.engine(first).faults = EngineFaults(is_frozen=True)
+        hosts.run(1)
+        with hosts.isolated_containers(first):
+            hosts.run(0.2)
+            hosts.until_written(within_s=12)
+            assert hosts.primary() != first
 
 
 def test_without_a_leader_the_name_leads_to_the_primary_again() -> None:
