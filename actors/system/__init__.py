@@ -20,7 +20,7 @@
 # callables.py  functions that do not run when called   wall.py   the time of day
 # forked.py     objects in forked processes         long_work.py   one piece of long work at a time
 # testkit.py    probes that expect messages         pykka_bridge.py   Pykka's references and proxies
-# child_calls.py   calls in a short-lived process
+# child_calls.py   calls in a short-lived process   run_queue.py   where actors wait for a thread
 """
 
 from .actor import Actor
