@@ -353,7 +353,8 @@ class Runtime(Protocol):
         ...
 
     def list_replicas(self) -> tuple[ObservedReplica, ...]:
-        """All replicas of this home."""
+        """All replicas of this home. The same object as last time, unless it is empty, means that no volume has been
+        created or removed either."""
         ...
 
     def events(self) -> Iterator[bool | None]:

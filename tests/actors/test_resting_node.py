@@ -1,4 +1,4 @@
-"""A leader at rest leaves out ticks, and nothing happens later because of that."""
+"""A leader at rest leaves out ticks, and still meets its deadlines."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from failing_hosts import FailingHosts
 from still_leader import count_ticks
 
 from raftyard.actors import Actor, Virtual
-from raftyard.actors.leader.ticks import ControlTick, Ticks
+from raftyard.actors.leader.ticks import DOZES_AFTER_S, ControlTick, Ticks
 from raftyard.actors.requests import ChangeService, DescribeHealth, DescribeJoining
 from raftyard.actors.units import NS_PER_MS
 from raftyard.server.assembly import RAFT_BETWEEN_HOSTS
@@ -106,16 +106,18 @@ def test_the_leader_of_three_hosts_rests() -> None:
         before = cell.handled
         hosts.run(10)
         assert cell.handled - before < 120, "Raft's heartbeats and their answers are 60 of them"
+        hosts.run(DOZES_AFTER_S)
+        assert count_ticks(hosts.node("a", "node_0"), hosts.run, 30) < 25
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("phase_s", [0.0, 0.3, 0.6])
+@pytest.mark.parametrize("phase_s", [0.0, 0.6, 20.0, 20.7, 21.4])
 def test_a_leader_at_rest_notices_a_lost_host_in_time(phase_s: float) -> None:
     with RestingHosts() as hosts:
         hosts.run(phase_s)
         lost_s = hosts.now_s
         with hosts.dead_host("c"):
-            hosts.run(2.2)
+            hosts.run(2.6)
             assert [one["kind"] for one in hosts.ask("a", DescribeHealth())["problems"]] == ["nodes-silent"]
             hosts.run(lost_s + 9.4 - hosts.now_s)
             assert hosts.statuses() == ["ready", "ready", "ready"]

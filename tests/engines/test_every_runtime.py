@@ -1,15 +1,19 @@
 """Every runtime passes the same tests: processes, Docker and Podman."""
 
 import os
+import subprocess
 import time
+from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from typing import Any
 
 import msgspec
 import pytest
+from conftest import clear, engine_socket
 from engine_case import ended, output, seen, until, wanted
 
 from raftyard.actors.messages import ReadOutput
+from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import DesiredReplica, EngineConflict, EngineRefused, Runtime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.state.specs.containers import Healthcheck, Mount, MountedFile
@@ -191,6 +195,19 @@ def test_an_event_says_that_a_replica_has_ended(case: Case):
     id = case.create(1, "true")
     until(lambda: next(events) is not False and seen(case.runtime, id).state == "ended")
     events.close()
+
+
+def test_docker_s_list_is_used_again_until_somebody_creates_a_volume(tmp_path):
+    runtime = DockerRuntime(socket := engine_socket("docker"), "resting", tmp_path)
+    volume = ("docker", "--host", socket, "volume")
+    with ExitStack() as undo:
+        next(undo.enter_context(closing(runtime.events())))
+        undo.callback(clear, runtime)
+        runtime.create(wanted(1, image="busybox:1", kind="container"))
+        before = until(lambda: (listed := runtime.list_replicas()) is runtime.list_replicas() and listed)
+        subprocess.run([*volume, "create", "by-hand"], check=True)
+        undo.callback(subprocess.run, [*volume, "rm", "by-hand"], check=True)
+        until(lambda: runtime.list_replicas() is not before, 30)
 
 
 def test_a_published_port_is_reached_at_the_address_that_it_says(case: Case):

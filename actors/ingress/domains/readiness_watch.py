@@ -32,6 +32,8 @@ class ReadinessWatch:
         self._starting_until_s: float | None = None
         self._lost: tuple[LostHost, ...] = ()
         self._ask_at_s: float | None = None
+        self._settled_basis: object = None
+        """What the current answer follows from, unless time alone can change it."""
 
     def note_ports(self, ports: PortsOpen) -> None:
         """Remember the proxy's last pulse while it restarts, so that the URL fails meanwhile."""
@@ -44,8 +46,11 @@ class ReadinessWatch:
         if not routes:
             return
         before, table = self._server.readiness(), self._hosts
-        ports = [route.port for route in routes if route.settings is None or not route.settings.redirect]
         connected = table.connected
+        basis = routes, before, table.hosts, connected, table.conditions, self.drained, self._pulse, self._served_here
+        if basis == self._settled_basis:
+            return
+        ports = [route.port for route in routes if route.settings is None or not route.settings.redirect]
         voters = [host.id for host in table.hosts.all if not host.is_worker and host.id != table.me]
         heard = [host for host in voters if host in connected]
         has_majority = 2 * (1 + len(heard)) > 1 + len(voters)
@@ -61,6 +66,7 @@ class ReadinessWatch:
             lost=self._lost,
         )
         readiness = Readiness(judge_host(facts), before.pulse if self._pulse is None else self._pulse)
+        self._settled_basis = basis if readiness == before and has_majority and not facts.is_starting else None
         if readiness != before:
             with suppress(WebServerAway, OSError):  # The DomainPublisher reports these faults.
                 self._server.set_readiness(readiness)

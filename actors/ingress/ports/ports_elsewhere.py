@@ -11,7 +11,7 @@ from ...units import ns_from_s
 from .free_ports import agreed_numbers
 from .proxy_interface import PortKey, ProxyState, PublishedPort, port_key
 
-SILENT_S = 3.0
+SILENT_S = 5.0
 """A host that has not reported for this long may have failed, or only lacks its server. It keeps its clients, because
 the proxy finds out which it is. But its services may have been removed meanwhile."""
 FORGET_S = 330.0

@@ -65,8 +65,8 @@ __all__ = [
 _LEAVING_S = 0.05
 _CHECK_S = 1.0
 _RETRY_S = 2.0
-_OFFER_S = 1.0
-"""Changes are sent at once. Other hosts must hear an offer within their SILENT_S, even if one is lost."""
+_OFFER_S, _RESTING_OFFER_S = 1.0, 2.0
+"""How often an offer is repeated: soon after any change, and at rest. Other hosts must hear it within SILENT_S."""
 _RESTS_S, _RESTING_CHECK_S = 10.0, 2.0
 """While the proxy has no clients, polls are rarer and only read its counts, for this long."""
 _HEARD_S = 5.0
@@ -161,6 +161,8 @@ class PortPublisher(Actor):
         self._failing = FailingPorts()
         self._sampled: Mapping[PortKey, dict[str, Any]] = {}
         self._rests_until_ns = 0
+        self._changed_s = 0.0
+        """When the proxy was last told something, or another host was not connected."""
         self._answers = VersionAnswers()
         self._own_before: tuple[PublishedPort, ...] = ()
         """The ports of this host before a restart."""
@@ -236,7 +238,7 @@ class PortPublisher(Actor):
             self.context.send(self.context.name, _Tell())
 
     def _tell(self) -> None:
-        self._is_queued = False
+        self._is_queued, self._changed_s = False, self.context.now()
         self._served = ports, is_complete, others = self._wanted()
         own = self._own()
         if self._answers.reuses_address(own):
@@ -297,7 +299,10 @@ class PortPublisher(Actor):
         """Repeated, so that a lost message does not matter."""
         self._compare()
         self._tell_hosts()
-        self.context.after_aligned(_OFFER_S if self._hosts and self._hosts.others else _RESTING_CHECK_S, _Offer())
+        if self._hosts is not None and self._hosts.problems():
+            self._changed_s = self.context.now()
+        is_resting = self.context.now() >= self._changed_s + _RESTS_S
+        self.context.after_aligned(_RESTING_OFFER_S if is_resting else _OFFER_S, _Offer())
 
     def _own_offer(self) -> OfferPorts:
         outdated = [cluster for cluster, until_s in self._outdated_until_s.items() if self.context.now() < until_s]
@@ -310,7 +315,7 @@ class PortPublisher(Actor):
 
     def _tell_hosts(self) -> None:
         """Only after the proxy has opened the ports: if several hosts share a machine, one with replicas gets them."""
-        if self._hosts is not None and self._knows_own():
+        if self._hosts is not None and self._hosts.others and self._knows_own():
             offer = self._own_offer()
             for host in self._hosts.others:
                 self.context.send(f"{PORT_PUBLISHER}@{host}", offer)

@@ -68,9 +68,11 @@ class Heartbeats(Controller):
 
     def _check_ns(self, heard_ns: int) -> int:
         """Return when to check a node that last answered then. Without a grace period, this is well before the node
-        is down, so that a late tick reveals if this process was the one that stalled."""
-        after_ms = SILENT_AFTER_MS if self._all_have_grace else self.liveness.down_after_ms * 2 // 3
-        return heard_ns + after_ms * NS_PER_MS
+        is down, so that a late tick reveals if this process was the one that stalled. With one, the check may be a
+        heartbeat late, which lets the leader rest for two seconds."""
+        if self._all_have_grace:
+            return heard_ns + (SILENT_AFTER_MS + self.leader.raft.config.heartbeat_ms) * NS_PER_MS
+        return heard_ns + self.liveness.down_after_ms * 2 // 3 * NS_PER_MS
 
     def begin_round(self) -> None:
         self.liveness.set_node_count(self.leader.state.node_table().size, self.leader.context.now_ns())

@@ -300,7 +300,7 @@ class Engine(Actor):
         self._ports.publish()
         self._monitor.run_checks()
         self._cleanup.run_if_due(is_busy=bool(self._busy))
-        self._volumes.listed()
+        self._volumes.listed(replicas)
 
     def _store(self, states: dict[ReplicaKey, TaskState], replicas: list[ObservedReplica]) -> None:
         """Store the current states. Those of tasks with a call in progress stay unchanged."""

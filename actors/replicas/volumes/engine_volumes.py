@@ -6,7 +6,14 @@ from collections.abc import Callable
 from typing import Any
 
 from ...messages import NodeAnswer, ReceiveVolume, RemoveEngineVolume, VolumeJobStatus
-from ...runtimes.interface import DesiredReplica, NamedVolume, Pauses, ReplicaKey, RuntimeVolumes
+from ...runtimes.interface import (
+    DesiredReplica,
+    NamedVolume,
+    ObservedReplica,
+    Pauses,
+    ReplicaKey,
+    RuntimeVolumes,
+)
 from ...runtimes.resource_names import names_in_cluster
 from ...units import NS_PER_S
 from ..engine_messages import CallResult, RunReplicas
@@ -62,9 +69,9 @@ class EngineVolumes:
         one = self._engine.table.wanted.get(key) if self._backups else None
         return Pauses() if one is None else self._backups.pauses(key.cluster, volumes_of_replica(one))
 
-    def listed(self) -> None:
+    def listed(self, replicas: tuple[ObservedReplica, ...]) -> None:
         """Begin what is due. The engine has just listed its replicas, so it responds."""
-        self.storage.list_volumes()
+        self.storage.list_volumes(replicas)
         self._expected.check_directories()
         self.jobs.go_on()
 

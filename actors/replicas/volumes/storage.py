@@ -11,6 +11,7 @@ from ...runtimes.interface import (
     DataMount,
     FullDisk,
     NamedVolume,
+    ObservedReplica,
     Runtime,
     RuntimeVolumes,
     SlotData,
@@ -51,6 +52,8 @@ class EngineStorage:
         self._names: tuple[str, ...] | None = None
         """The names of all named volumes. None if they are not known yet."""
         self._names_ns = 0
+        self._listed_with: tuple[ObservedReplica, ...] = ()
+        """The list of replicas when the names were last read."""
         self._unused = UnusedVolumes()
 
     def check_disks(self) -> None:
@@ -79,15 +82,16 @@ class EngineStorage:
 
         self._calls.run(Runtime.disks, False, lane="read", then=done)
 
-    def list_volumes(self) -> None:
-        """Find out which volumes exist, if it is time. Others may create and remove them, too."""
-        if self._now_ns() < self._names_ns:
-            return
-        self._read_names(lambda _: None)
+    def list_volumes(self, replicas: tuple[ObservedReplica, ...]) -> None:
+        """Find out which volumes exist, if it is time and the engine has had news since. Others may create and remove
+        them, too. `replicas` is the latest result of `Runtime.list_replicas`."""
+        if self._now_ns() >= self._names_ns and not (replicas and replicas is self._listed_with):
+            self._listed_with = replicas
+            self._read_names(lambda _: None)
 
     def expect_volumes(self) -> None:
         """A replica may have created some."""
-        self._names_ns = 0
+        self._names_ns, self._listed_with = 0, ()
 
     def _read_names(self, then: Callable[[bool], None]) -> None:
         """`then` is told whether the engine has answered."""
@@ -95,6 +99,8 @@ class EngineStorage:
 
         def done(result: CallResult[tuple[NamedVolume, ...]]) -> None:
             names = self._names if result.problem else tuple([one.name for one in result.value[:MOST_VOLUMES]])
+            if result.problem:
+                self._listed_with = ()
             if result.problem == "refused" and names is None:
                 names = ()  # It will never say more, and new volumes wait until it has said something.
             if names != self._names:

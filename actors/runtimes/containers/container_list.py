@@ -58,7 +58,7 @@ class ContainerList:
     def events(self) -> Iterator[None]:
         """See `Runtime`."""
         with self._api.client() as client:
-            stream = client.events(filters={"type": ["container", "network"]}, decode=True)
+            stream = client.events(filters={"type": ["container", "network", "volume"]}, decode=True)
         self._event_s = time.monotonic()
         news: SimpleQueue[bool] = SimpleQueue()
 

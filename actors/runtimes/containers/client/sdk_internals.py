@@ -6,7 +6,10 @@ import socket
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import lru_cache
 from typing import Any
+
+from .sdk import sdk
 
 
 @contextmanager
@@ -25,8 +28,16 @@ def read_json_lines(client: Any, response: Any) -> Iterator[Any]:
 
 def read_last_output(client: Any, container: str) -> bytes:
     """Read the last line of a container without a terminal. The SDK's `logs` would inspect the container first."""
-    with request(client, "GET", "/containers/{}/logs", container, params={"stdout": 1, "stderr": 1, "tail": 1}) as logs:
+    with client.send(_prepare_last_output(client, container), timeout=client.timeout, proxies={}) as logs:
+        client._raise_for_status(logs)
         return bytes(client._get_result_tty(False, logs, False))
+
+
+@lru_cache(maxsize=4)
+def _prepare_last_output(client: Any, container: str) -> Any:
+    """Prepare the request once, because idle hosts repeat it, and this is more than a third of its cost."""
+    url = client._url("/containers/{}/logs?stdout=1&stderr=1&tail=1", container)
+    return client.prepare_request(sdk("requests").Request("GET", url))
 
 
 def forget_logins(client: Any) -> None:

@@ -45,7 +45,7 @@ from .shared_addresses import NetworkPlace, SharedAddresses
 
 PROGRAM = f"{LABEL}.program"
 _MACHINE = f"{LABEL}.machine"
-_MACHINE_CODE = ("/usr/lib*/libc.so.6", "/usr/lib/*-linux-*/libc.so.6", "/usr/bin/wireguard*")
+_MACHINE_CODE = ("/usr/bin/wireguard-go", *sorted(glob("/usr/lib*/libc.so.6") + glob("/usr/lib/*-linux-*/libc.so.6")))
 """The machine's files that the connector runs, besides Python. Only root could read them from its processes."""
 _SOURCE = Path(__file__).parents[3] / "programs" / "connector"
 _AT_ONCE = 8
@@ -123,7 +123,7 @@ class ConnectorContainer:
         if self._api.is_remote:
             return ""
         try:
-            files = [sys.executable, *sorted(file for pattern in _MACHINE_CODE for file in glob(pattern))]
+            files = [sys.executable, *filter(os.path.exists, _MACHINE_CODE)]
             return " ".join(str(os.stat(file).st_ctime_ns) for file in files)
         except OSError:
             return ""
