@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 from conftest import clear, engine_socket
-from engine_case import ended, output, seen, until, wanted
+from engine_case import HOME, ended, output, seen, until, wanted
 
 from raftyard.actors.messages import ReadOutput
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
@@ -198,7 +198,7 @@ def test_an_event_says_that_a_replica_has_ended(case: Case):
 
 
 def test_docker_s_list_is_used_again_until_somebody_creates_a_volume(tmp_path):
-    runtime = DockerRuntime(socket := engine_socket("docker"), "resting", tmp_path)
+    runtime = DockerRuntime(socket := engine_socket("docker"), HOME, tmp_path)
     volume = ("docker", "--host", socket, "volume")
     with ExitStack() as undo:
         next(undo.enter_context(closing(runtime.events())))
