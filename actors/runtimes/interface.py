@@ -25,6 +25,7 @@ from .permissions import HostAccess
 
 if TYPE_CHECKING:
     from .channel_buffers import ChannelBuffers
+    from .pools import RuntimePools
 
 Kind = Literal["container", "process"]
 
@@ -346,6 +347,11 @@ class Runtime(Protocol):
 
     @property
     def volumes(self) -> RuntimeVolumes: ...
+
+    @property
+    def pools(self) -> RuntimePools | None:
+        """None if this kind of engine cannot have any."""
+        ...
 
     def describe(self) -> str:
         """The name and location of the engine, to follow `containers`: ` on Docker 20.10.24 at

@@ -137,3 +137,6 @@ class Rules(IntEnum):
     """The state has DNS zones, and the addresses at which hosts serve domains (`domains/dns.py`)."""
     DATABASES_ARE_UPGRADED = 14
     """A database with standbys can get a new major version (`services/major_upgrades.py`)."""
+
+    STACKS_HAVE_COPIES = 15
+    """The volumes of a stack can be in a pool, which is copied to other hosts (`copies/`)."""

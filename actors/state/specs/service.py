@@ -357,6 +357,8 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     cluster: NestedCluster | None = None
     """The replicas are the nodes of a cluster (`state/services/nested.py`). This cannot be changed for an existing
     service."""
+    copies: Annotated[int, between(1, 3)] = 1
+    """How many hosts have the data of its named volumes. A stack's volumes are copied together (`actors/copies`)."""
 
     @property
     def is_cron(self) -> bool:
@@ -420,6 +422,7 @@ NEWER_IN_SPECS = {
     "ServiceSpec.restarts_with": 9,
     "EngineOptions.endpoint_mode": 9,
     "ServiceSpec.standbys": 10,
+    "ServiceSpec.copies": 15,
 }
 """The `commands.RULES` that newer parts of a spec need. A spec with one of them waits until all hosts know it."""
 

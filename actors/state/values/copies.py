@@ -1,0 +1,100 @@
+"""What a cluster agrees on about a stack with copies. `docs/decisions/copies.md` explains the protocol."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+
+class Target(msgspec.Struct, frozen=True, kw_only=True):
+    """An engine that receives copies."""
+
+    engine: str
+    heir_since: int = 0
+    """The revision since which it is an *heir*: it may take over by itself, so the source stops without it."""
+
+
+class Takeover(msgspec.Struct, frozen=True, kw_only=True):
+    """At `at_ms`, a stack continued on `node` with its data of `data_ms`. Both are times of day. Later writes are on
+    `former_node`, in volumes that end with the `kept_suffix` of `former_epoch`."""
+
+    node: str
+    former_node: str
+    former_engine: str
+    former_epoch: int
+    data_ms: int
+    at_ms: int
+
+
+class Pool(msgspec.Struct, frozen=True, kw_only=True):
+    """The volumes of a stack that are copied together. `id`, `epoch` and `revision` are the log entries that created
+    this record, that last changed its source, and that last changed anything."""
+
+    stack: str
+    id: int
+    epoch: int
+    revision: int
+    count: int
+    """How many engines should have the data, including the source."""
+    wanted: tuple[str, ...] = ()
+    """The volumes that should be in the pool."""
+    volumes: tuple[str, ...] = ()
+    """The volumes that are."""
+    services: tuple[str, ...] = ()
+    """Those that mount any of them."""
+    source: str | None = None
+    """The engine on which replicas use them."""
+    start: str = ""
+    """The snapshot with which the source has taken over."""
+    targets: tuple[Target, ...] = ()
+    retired: tuple[str, ...] = ()
+    """Engines that have yet to delete their copies."""
+    converting: tuple[str, ...] = ()
+    """The volumes that are entering or leaving the pool, while their replicas wait."""
+    failure: str = ""
+    """Why that has failed. The next deployment tries again."""
+    successor: str | None = None
+    """The target that is about to take over."""
+    is_chosen: bool = False
+    """A user has named the successor."""
+    move_round: tuple[int, int] = (0, 0)
+    """The ID and the round of the move in progress, so that each round has its own revision."""
+    takeover: Takeover | None = None
+    """The last one."""
+
+    @property
+    def target_engines(self) -> tuple[str, ...]:
+        return tuple([target.engine for target in self.targets])
+
+    @property
+    def engines(self) -> tuple[str, ...]:
+        """All that have an order."""
+        return *(() if self.source is None else (self.source,)), *self.target_engines, *self.retired
+
+    @property
+    def entering(self) -> tuple[str, ...]:
+        return tuple([name for name in self.wanted if name not in self.volumes])
+
+    @property
+    def leaving(self) -> tuple[str, ...]:
+        return tuple([name for name in self.volumes if name not in self.wanted])
+
+
+class PoolStep(msgspec.Struct, frozen=True):
+    """A decision of the leader about a pool (`state/copies/steps.py`)."""
+
+    verb: Literal[
+        "place", "convert", "settle", "add", "retire", "forget", "trust", "distrust", "seal", "unseal", "take-over"
+    ]
+    engine: str = ""
+    volumes: tuple[str, ...] = ()
+    failure: str = ""
+    snapshot: str = ""
+    data_ms: int = 0
+    at_ms: int = 0
+
+
+def kept_suffix(epoch: int) -> str:
+    """Return what is added to the names of volumes whose data of this epoch was replaced by a takeover."""
+    return f".replaced-{epoch}"
