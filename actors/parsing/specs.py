@@ -29,6 +29,7 @@ from .backups import backup_faults
 from .bounds import bound_faults
 from .calls import check_cluster, service_name
 from .containers import container_faults, port_faults
+from .copies import copy_faults
 from .cron import cron_faults
 from .domains import domain_faults, spelled_out, with_guards
 from .errors import InvalidCall, unknown
@@ -167,6 +168,7 @@ def _faults(spec: ServiceSpec, body: Mapping[str, Any]) -> Iterator[InvalidCall]
     yield from cron_faults(spec)
     yield from backup_faults(spec)
     yield from standby_faults(spec)
+    yield from copy_faults(spec)
 
 
 def _gpu_faults(kept: Reservations) -> Iterator[InvalidCall]:

@@ -11,6 +11,7 @@ from ...leader import check_schedule, check_schedules
 from ...leader.answers.cluster import PLAN
 from ...leader.answers.services import SERVICE
 from ...messages import Author
+from ...parsing.copies import check_cluster_has_copies
 from ...parsing.errors import within
 from ...parsing.plans import PatchedService, read_plan_request
 from ...parsing.specs import merge, read_spec
@@ -91,6 +92,8 @@ class PlanPreviews(Part):
                 shown["warnings"] = warnings(plan_request.ignored)
             return shown
 
+        if isinstance(plan_request, StackPlanRequest):
+            check_cluster_has_copies(self._door.id, plan_request.services)
         asked = self._questions.ask_leader(PLAN(of=plan_request), within_s=PLAN_S).then(planned)
         return asked.then(lambda plan: self._add_notes(plan, plan_request))
 

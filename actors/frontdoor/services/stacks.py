@@ -13,6 +13,7 @@ from ...leader.answers.stacks import DANGERS, STACK, STACK_DOCUMENT, STACK_ROLLB
 from ...messages import Author
 from ...parsing.compose.document import StackSpec, read_stack
 from ...parsing.compose.text import text_and_variables
+from ...parsing.copies import check_cluster_has_copies
 from ...requests import (
     ChangeStack,
     DescribeStack,
@@ -80,6 +81,7 @@ class Stacks(Part):
         shown = hidden_values(variables)
         text = self._kept(request.stack, document, read, shown)
         check_schedules(request.stack, read.services)
+        check_cluster_has_copies(self._door.id, read.services)
         can_keep = self._door.view is None or self._sender.has_rules(commands.NEWER["PutStack.keeps"])
         command = commands.PutStack(
             name=request.stack,

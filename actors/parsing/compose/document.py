@@ -32,6 +32,7 @@ from . import (
     network as compose_network,
     relations as compose_relations,
 )
+from .copies import read_copies
 from .exposed_port import use_exposed_port
 from .mounts import Shared
 from .notes import Draft, Notes
@@ -58,7 +59,7 @@ EXAMPLE = '{"services": {"web": {"image": "nginx:1.27", "deploy": {"replicas": 3
 MOST_SERVICES = 1_000
 OURS = "x-raftyard"
 
-_TOP = ("services", "volumes", "networks", "secrets", "configs", "name")
+_TOP = ("services", "volumes", "networks", "secrets", "configs", "name", OURS)
 _TOP_IGNORED = {"version": "", "include": "only Docker Compose reads other files", "models": "services cannot use them"}
 _PLATFORMS = {"x86_64": "amd64", "aarch64": "arm64"}
 _DRIVERS = (None, "", "json-file", "local")
@@ -123,6 +124,7 @@ class _Reader:
     def __init__(self, stack: str, document: object) -> None:
         self.stack = stack
         self.notes = Notes()
+        self._copies = read_copies(document)
         top, of_service = (*_TOP, *_TOP_IGNORED), (*_KNOWN, *_IGNORED)
         check_places(document, top=top, of_service=of_service, of_deploy=compose_deploy.DEPLOY)
         self._top = self.notes.keys(document, "$", _TOP, _TOP_IGNORED)
@@ -156,6 +158,8 @@ class _Reader:
         relations.restart_servers(drafts)
         for name, service in known.items():
             _add_ours(service.get(OURS), drafts[name])
+            if self._copies > 1 and not drafts[name].get("standbys"):
+                drafts[name].fields["copies"] = self._copies
         if not compose_domains.has_traefik(self._services):
             compose_domains.read_labels(drafts, self.notes)
         for name, service in known.items():

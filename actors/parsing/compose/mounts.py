@@ -10,6 +10,7 @@ from typing import Any
 from ...state.specs.containers import BIND_OPTIONS
 from ..errors import InvalidCall
 from ..expansion import SizeLimit
+from .copies import refuse_copies_in
 from .notes import Draft, Notes
 from .text import NOT_FOR_FILES
 from .values import boolean, is_off, items, kind_of, mib, pairs, plain, text, texts, whole
@@ -95,6 +96,7 @@ def _clean(path: str) -> str:
 
 def _mount(volume: object, path: str, notes: Notes, shared: Shared) -> Iterator[dict[str, Any]]:
     given = _short_volume(volume, path, notes) if isinstance(volume, str) else volume
+    refuse_copies_in(given, path)
     wanted = notes.keys(given, path, _LONG_FORM, {"consistency": ""})
     mount: dict[str, Any] = {"target": _clean(text(wanted.get("target"), f"{path}.target"))}
     if wanted.get("read_only"):

@@ -39,16 +39,19 @@ def compose_file(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
     """The text for the services of a stack, by their full names. Empty if there is none that means the same."""
     if len(specs) > MOST_SERVICES:
         return ""
+    copies = max([spec.copies for spec in specs.values()], default=1)
+    head = _HEAD + (dump({OURS: {"copies": copies}}) if copies > 1 else "")
+    specs = {name: msgspec.structs.replace(spec, copies=1) for name, spec in specs.items()}
     services = {name.removeprefix(f"{stack}_"): _service(stack, spec, specs) for name, spec in specs.items()}
     document = {"services": services} | _declared(specs)
     for _ in range(2):
-        text = _HEAD + dump(_with_dollars(document))
+        text = dump(_with_dollars(document))
         try:
             found = dict(read_stack(stack, text).services)
         except InvalidCall:
             return ""
         if found == dict(specs):
-            return text
+            return head + text
         for service, (name, spec) in zip(services.values(), specs.items(), strict=True):
             missing = _missing(_settings(spec), _settings(found[name]))
             if missing:

@@ -25,6 +25,7 @@ from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from . import image_lookups, nested, removals, stay_simulated as simulation, updates
+from .copy_checks import check_copied_once, check_keeps_copies
 from .dependencies import find_circle, in_words
 from .standby_checks import check_standbys
 from .stopping import start_replicas, stop_replicas
@@ -43,7 +44,9 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
     check_ports(tables, named)
     service = tables.services.find(command.name)
     check_standbys(tables, "" if service is None else service.stack, named)
+    check_keeps_copies(command.name, service, command.spec)
     if service is not None:
+        check_copied_once(tables, service.stack, named)
         owners.check_free(tables, service.stack, (command.spec,))
         owners.record(tables, service.stack, (command.spec,))
     outcome = put_accepted(tables, change, command)

@@ -15,6 +15,7 @@ from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from ..values.removals import PreviousDeployment
 from . import commands as service_commands, removals
+from .copy_checks import check_copied_once
 from .standby_checks import check_standbys
 
 
@@ -103,6 +104,7 @@ def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutSta
     owners.check_free(tables, command.name, [spec for _, spec in command.services])
     check_ports(tables, dict(command.services), leaving)
     check_standbys(tables, command.name, dict(command.services), leaving)
+    check_copied_once(tables, command.name, dict(command.services))
     service_commands.check_circles(tables, dict(command.services), leaving)
 
 

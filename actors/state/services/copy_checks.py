@@ -1,0 +1,29 @@
+"""Refuses changes with which the volumes of a stack could not be copied together."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ..specs.service import ServiceSpec
+from ..specs.volumes import Owner, volumes_of
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service
+from ..values.records import Refused
+
+
+def check_keeps_copies(name: str, service: Service | None, spec: ServiceSpec) -> None:
+    """Raise Refused if the change of a single service would change its number of copies."""
+    present = 1 if service is None else service.spec.copies
+    if spec.copies != present:
+        how = f"deploy a Compose file with `x-raftyard: {{copies: {spec.copies}}}` at its top level"
+        raise Refused("invalid", f"copies applies to a whole stack; keep `copies: {present}` for {name}, or {how}")
+
+
+def check_copied_once(tables: ClusterTables, stack: str, specs: Mapping[str, ServiceSpec]) -> None:
+    """Raise Refused if these services would copy a volume that another stack copies."""
+    copied = {one for name, spec in specs.items() if spec.copies > 1 for one in volumes_of(spec, Owner(name, stack))}
+    for other in tables.services if copied else ():
+        if other.stack != stack and other.spec.copies > 1:
+            for volume in [volume for volume in other.volumes if volume in copied]:
+                why = f"{volume} is already copied with the stack {other.stack}"
+                raise Refused("invalid", f"{why}; put the services that share it into one stack")
