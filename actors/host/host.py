@@ -210,7 +210,8 @@ class Host(Actor):
     def _engine_actors(self) -> dict[str, tuple[Any, ...]]:
         """The arguments of each Engine by its name. If nodes have their own, a switch has the usual name."""
         engines: dict[str, tuple[Any, ...]] = {
-            engine_actor(kind): (kind, runtime) for kind, runtime in self._engines.items()
+            engine_actor(kind): (kind, runtime, None, (self._hosts or HostTable()) if kind == "container" else None)
+            for kind, runtime in self._engines.items()
         }
         if self._node_engines:
             name = engine_actor("container")

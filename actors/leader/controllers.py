@@ -8,6 +8,7 @@ from typing import TypeVar
 from ..messages import VolumeJob
 from .assignments import Assigner
 from .controller import Controller
+from .copies.controller import Copies
 from .nodes.heartbeats import Heartbeats
 from .nodes.monitor import NodeMonitor
 from .nodes.report_queue import ReportQueue
@@ -49,7 +50,8 @@ class Controllers:
         self.standbys = self.add(Standbys(term))
         self.add(MajorUpgrades(term, self.standbys))
         self.add(DirectorySearch(term))
-        self.moves = self.add(VolumeMoves(term, images))
+        self.copies = self.add(Copies(term))
+        self.moves = self.add(VolumeMoves(term, images, self.copies))
         self.spreader = self.add(Spreader(term, lambda: self.nodes.silent))
         self.usage = self.add(UsageRounds(term))
         planner = self.add(Planner(term, self.nodes, self.spreader, self.standbys, self.usage, images))

@@ -3,6 +3,7 @@ and its own agent, and to engines."""
 
 from __future__ import annotations
 
+from ..copies.orders import PoolOrder
 from ..state.specs.backups import VolumeBackup
 from ..state.values.commands import Observe
 from ..state.values.records import Assignments
@@ -59,6 +60,13 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     """The cluster has none yet, and stores the one in the job's status."""
     is_read_only: bool = False
     """Nothing may be written to the repository."""
+    pool: PoolOrder | None = None
+    """For the kind `pool`, which has neither a volume nor a status."""
+
+    @property
+    def is_work(self) -> bool:
+        """Whether the job ends by itself. The others describe a lasting state."""
+        return self.kind not in ("expect", "pool")
 
 
 class VolumeJobStatus(Message, frozen=True, kw_only=True, gc=False):

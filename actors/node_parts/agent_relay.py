@@ -23,6 +23,7 @@ from ..messages import (
     agent_actor,
     node_actor,
 )
+from ..messages.pools import PoolsReport
 from .interface import NodeAccess
 
 
@@ -48,7 +49,8 @@ class AgentRelay:
             ReportAcknowledged: self._forward,
             MeasureUsage: self._forward,
             OrderMembers: self._forward,
-            MembersReport: self._members_reported,
+            MembersReport: self._engine_reported,
+            PoolsReport: self._engine_reported,
             UsageReport: self._usage_reported,
             BeatReply: self._beat_answered,
             Report: self._reported,
@@ -92,14 +94,17 @@ class AgentRelay:
         elif self._node.loop is not None and message.term == self._node.loop.term.number:
             self._node.loop.controllers.usage.on_usage_report(message)
 
-    def _members_reported(self, message: MembersReport) -> None:
-        """The same for the members of databases with standbys."""
+    def _engine_reported(self, message: MembersReport | PoolsReport) -> None:
+        """The same for the members of databases with standbys, and for pools."""
         if not message.term:
             leader, term = self.assigner
             if leader:
                 self._node.send_to_node(leader, msgspec.structs.replace(message, term=term))
         elif self._node.loop is not None and message.term == self._node.loop.term.number:
-            self._node.loop.controllers.standbys.on_members_report(message)
+            if isinstance(message, PoolsReport):
+                self._node.loop.controllers.copies.on_pools_report(message)
+            else:
+                self._node.loop.controllers.standbys.on_members_report(message)
 
     def _follows(self, leader: str, term: int) -> bool:
         """Whether a leader's message is valid. A leader with an older term than the highest known one has been

@@ -28,6 +28,7 @@ from ..messages import (
     VolumeJob,
 )
 from ..messages.host import EngineStarted
+from ..messages.pools import PoolsReport
 from ..state.services.simulated_usage import usage_of_one
 from ..state.specs.service import Simulated
 from ..state.values.number_runs import REPORT, collect, expand, pack
@@ -159,7 +160,7 @@ class Agent(Actor):
             case OrderMembers() if "container" in self._offer.kinds:
                 orders = OrderReplicas(cluster=self._offer.cluster, node=self._hosted.node, orders=message.orders)
                 self.context.send(engine_actor("container"), orders)
-            case MembersReport():
+            case MembersReport() | PoolsReport():
                 self.context.send(self._node, message)
             case ReplicasUse() if self._measuring is not None and self._measuring.add(message):
                 self.context.send(self._node, self._measuring.report())

@@ -18,9 +18,13 @@ from ..runtimes.interface import PullProgress, Runtime, RuntimeImages, RuntimeVo
 from ..state.specs.service import ServiceSpec
 from .engine_messages import CallResult, CallRuntime, PullReport
 
-Lane = Literal["list", "save", "call", "check", "ports", "read", "search", "image", "restore", "prepare", "data"]
+Lane = Literal[
+    "kill", "fence", "list", "save", "call", "check", "ports", "read", "search", "image", "restore", "prepare", "data"
+]
 
 LIMITS: dict[Lane, int] = {
+    "kill": 1_000,
+    "fence": 3,
     "list": 1,
     "save": 2,
     "call": 1_000,

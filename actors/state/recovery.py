@@ -72,6 +72,7 @@ def keep_one_host(
     state._tables.backups = {
         name: _to_be_listed(record, state.rules) for name, record in state._tables.backups.items()
     }
+    volumes.pools.clear()
     volumes.found.clear()
     volumes.directories.clear()
     volumes.without_data = find_waiting(state._tables)

@@ -13,7 +13,7 @@ from typing import Any, get_args
 import msgspec
 
 from .. import messages as m
-from ..messages import drills, groups as g
+from ..messages import drills, groups as g, pools
 from ..messages.conditions import ShareConditions
 from ..messages.dns import AskAboutDns
 from ..messages.host import ShareRoutes
@@ -44,6 +44,8 @@ MESSAGES: tuple[type, ...] = (
     m.IntroduceHost,
     m.AskAnswerCounts,
     *(m.OrderMembers, m.MembersReport),
+    *(pools.PoolsReport, pools.RenewLease, pools.LeaseRenewed),
+    *(pools.OfferSnapshot, pools.SnapshotChunk, pools.SnapshotTaken),
     *(drills.DrillLease, drills.TakeHostOut),
 )
 FIRST_NAMES: dict[type, str] = {

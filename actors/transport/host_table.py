@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
+from typing import Literal
 
 from ..errors import Conflict
 from ..messages import DOMAIN_PUBLISHER, PORT_PUBLISHER, Message, NodeSpec, node_actor
 from ..messages.conditions import HOST_CONDITIONS, Condition
 from ..state.nodes.hosts import HostRecord, Hosts
 from .routes import Routes
+
+Knock = Literal["accepted", "refused", "silent"]
+"""What becomes of a connection to the server of a host. A machine without a server refuses it."""
 
 
 class HostLost(Message, frozen=True, kw_only=True, gc=False):
@@ -65,6 +69,8 @@ class HostTable:
         self.new_secret: Callable[[], str] = str
         self.problems: Callable[[], Mapping[str, str]] = dict
         """Hosts that are not connected, with the reason."""
+        self.knock: Callable[[str], Knock] = lambda _: "silent"
+        """Tries a connection to a host, and blocks meanwhile."""
         self.elsewhere: dict[str, tuple[NodeSpec, ...]] = {}
         """The nodes on other hosts, by cluster."""
         self.refused: dict[str, str] = {}

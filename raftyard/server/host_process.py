@@ -21,6 +21,7 @@ from raftyard.actors.transport.host_table import HostLost, HostTable
 from raftyard.actors.transport.host_transport import HostTransport
 from raftyard.actors.transport.interface import split
 from raftyard.actors.transport.joining import JoinAnswer, Token, ask_to_join, public_key
+from raftyard.actors.transport.knocking import knock_at_host
 from raftyard.actors.transport.routes import Routes, remote_ip
 
 from .host_addresses import resolve_host
@@ -66,6 +67,7 @@ class HostProcess:
         )
         self.table.command, self.table.new_secret = self.command, new_secret
         self.table.problems = self._transport.problems
+        self.table.knock = lambda host: knock_at_host(self.table, host)
         system.elsewhere = (*system.elsewhere, self._transport.send)
 
     def begin(self) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PURE = ("raft", "state", "scheduling", "parsing", "problems", "rollouts", "standbys")
+PURE = ("raft", "state", "scheduling", "parsing", "problems", "rollouts", "standbys", "copies")
 # What is in actors/, from top to bottom. Each uses only what is on the lines below its own.
 LAYERS = """
     rehearsal
@@ -25,7 +25,7 @@ LAYERS = """
     link  storage  responses
     messages  parsing
     scheduling
-    standbys
+    standbys  copies
     raft  state  system
     errors  units  programs  portable
 """

@@ -6,7 +6,7 @@ engine then copies the image, and reports whether it has it. The next leader det
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 import msgspec
 
@@ -122,6 +122,8 @@ class SpareImages(Controller):
         for image in images.values():
             for node in self._select_spares(image, usable):
                 templates.setdefault(node.name, []).append(image.template)
+        for name, template in _list_for_targets(state):
+            templates.setdefault(name, []).append(template)
         before = self.kept, self._templates
         self._local, self._templates = tuple(images), templates
         self.kept = (*images, *_list_resting_images(state))
@@ -186,6 +188,14 @@ class SpareImages(Controller):
 def _container_nodes(state: ClusterState) -> list[NodeRecord]:
     table = state.node_table()
     return [node for node in table.among(table.ready) if "container" in node.runtimes]
+
+
+def _list_for_targets(state: ClusterState) -> Iterator[tuple[str, Template]]:
+    """Yield (node, template) for the hosts with copies of a stack, so that a takeover does not wait for images."""
+    for pool in state.volume_table().pools.values():
+        templates = [one for one in map(state.template_to_start, pool.services) if one is not None and one.image]
+        for node in state.node_table().with_engine(*pool.target_engines):
+            yield from ((node.name, template) for template in templates)
 
 
 def _list_resting_images(state: ClusterState) -> list[str]:

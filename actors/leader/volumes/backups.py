@@ -178,7 +178,9 @@ class VolumeBackups(Controller):
         is_there = table.using(*engines) & (table.ready | table.with_health("broken"))
         is_away = bool(engines) and not table.count(is_there)
         is_lost = is_away or (record.is_missing and record.job is None)
-        if after_s is None or not is_lost or has_member_with_data(volumes, one.volume):
+        pool = volumes.pool_with(one.volume)
+        has_copy = pool is not None and any(to.has_copy and table.is_reachable(to.engine) for to in pool.targets)
+        if after_s is None or not is_lost or has_copy or has_member_with_data(volumes, one.volume):
             self._lost_ns.pop(one.volume, None)
             return False
         since_ns = self._lost_ns.setdefault(one.volume, now_ns)
@@ -226,6 +228,8 @@ class VolumeBackups(Controller):
 
     def _node_for(self, kind: BackupJobKind, volume: str) -> str:
         """Find a node whose engine can run the job now. Only the engine with the data can back it up."""
+        if kind == "backup" and volume in self.leader.state.volume_table().moving.held:
+            return ""
         table = self.leader.state.node_table()
         with_data = table.using(*self.leader.state.volume_table().engines_with(volume)) & table.ready
         able = with_data if kind == "backup" or with_data.any() else table.ready & table.is_real

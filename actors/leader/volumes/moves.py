@@ -15,6 +15,7 @@ from ...state.tables.volume_moves import VolumeMove
 from ...state.values.commands import Command, ContinueVolumeMove, EndVolumeMove, MoveVolume, VolumeRemoved
 from ...units import NS_PER_MS, NS_PER_S
 from ..controller import NOW, Controller
+from ..copies.controller import Copies
 from ..services.image_preparation import ImagePreparation
 from ..term import Term
 
@@ -34,9 +35,10 @@ continue where the data is before the move goes on."""
 class VolumeMoves(Controller):
     """What engines have reported about their jobs, and since when moves wait for a host."""
 
-    def __init__(self, term: Term, images: ImagePreparation) -> None:
+    def __init__(self, term: Term, images: ImagePreparation, copies: Copies) -> None:
         super().__init__(term)
         self._images = images
+        self._copies = copies
         self._statuses: dict[tuple[int, str], VolumeJobStatus] = {}
         self._waiting_ns: dict[int, int] = {}
         self._interrupted: dict[int, int] = {}
@@ -62,6 +64,8 @@ class VolumeMoves(Controller):
 
     def status(self, move: VolumeMove, volume: str) -> VolumeJobStatus | None:
         """Return the progress of the current round. None if that is not known yet."""
+        if (pool := self.leader.state.volume_table().pool_with(volume)) is not None:
+            return self._copies.move_status(pool, move, volume)
         status = self._statuses.get((move.id, volume))
         return status if status is not None and status.round == move.round else None
 
@@ -86,6 +90,7 @@ class VolumeMoves(Controller):
             for move in moving.under_way()
             if move.source == engine
             for volume in move.volumes
+            if state.volume_table().pool_with(volume) is None
         ]
         jobs += [
             VolumeJob(id=move.id, kind="receive", volume=volume, runtime=state.volumes.runtime_with(volume))

@@ -34,8 +34,10 @@ from ...runtimes.last_output import LastOutput
 from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.values.task_states import TaskState
 from ...system import Actor, Timer
+from ...transport.host_table import HostTable
 from ...units import NS_PER_MS, ns_from_s
 from ..channels.engine_channels import EngineChannels
+from ..copies.engine_pools import EnginePools
 from ..engine_messages import CallResult, NodesHere, PullReport, ReplicaStates, RunReplicas
 from ..images.engine_images import EngineImages
 from ..replica_table import ReplicaTable
@@ -80,7 +82,11 @@ class Engine(Actor):
     mailbox_capacity = 50_000
 
     def __init__(
-        self, kind: Kind, runtime: Runtime | SimulatedEngine, lost_after_s: float | None = None
+        self,
+        kind: Kind,
+        runtime: Runtime | SimulatedEngine,
+        lost_after_s: float | None = None,
+        hosts: HostTable | None = None,
     ) -> None:
         super().__init__()
         self.kind = kind
@@ -108,20 +114,22 @@ class Engine(Actor):
         self._volumes = EngineVolumes(self)
         self._writers = WriterChecks(self)
         self._members = EngineMembers(self)
+        self._pools = EnginePools(self, hosts, self._volumes.storage)
         self._ports = EnginePorts(self)
-        self._monitor = ReplicaMonitor(self, self._volumes.pauses, self._members.has_served)
+        self._monitor = ReplicaMonitor(self, self._volumes.pauses, self._members.has_served, self._pools.has_stopped)
         self._channels = EngineChannels(self)
         self._cleanup = Cleanup(self, self._images, self._volumes.storage)
         checks = self._monitor.checks
         self._outage = Outage(self, checks, lost_after_s, self._follow_outage)
         self._reports = AgentReports(self, self._images, self._volumes, checks, self._predecessors, self._outage)
         questions = EngineQuestions(self, self._images, self._volumes, self._ports, checks, self._last_output)
-        self._parts = self._monitor, questions, self._volumes, self._images, self._cleanup, self._members
+        self._parts = self._monitor, questions, self._volumes, self._images, self._cleanup, self._members, self._pools
 
     def on_start(self) -> None:
         """Start the workers, and read the list."""
         name = self.context.name
         self._ports.start()
+        self._pools.start()
         self.context.send(HOST, EngineStarted())
         for number in range(WORKERS):
             self.context.spawn(EngineWorker, f"{name}/worker/{number}", name, self.runtime)
@@ -179,6 +187,7 @@ class Engine(Actor):
         before = self.table.assignments.get(place)
         self.table.assignments[place] = message
         self._ports.assigned()
+        self._pools.assigned()
         if before is None or before.jobs != message.jobs:
             self._volumes.assigned()
             self.refresh()
@@ -259,7 +268,7 @@ class Engine(Actor):
         if not is_calm or self.table.away or self._lost_after_s is not None:
             return False
         return not self._images.is_preparing and not any(
-            node.lookups or any(job.kind != "expect" for job in node.jobs)
+            node.lookups or any(job.is_work for job in node.jobs)
             for node in self.table.assignments.values()
         )
 
@@ -277,6 +286,7 @@ class Engine(Actor):
         self._predecessors.see(replicas)
         self.table.observe(known)
         self._members.watch(replicas)
+        self._pools.watch(replicas)
         self._monitor.watch(known)
         unpinned = {key: None for key, one in wanted.items() if not self._images.keeper.is_pinned(one)}
         has_run = {key: None for key, tracked in self.table.tracked.items() if tracked.has_run}
@@ -371,7 +381,10 @@ class Engine(Actor):
             else:
                 self.calls.run(Runtime.start, existing.id, lane="call", then=self._when_done(existing, "start"))
 
-        check_volumes_exist(self.calls, wanted, check_writers)
+        if obstacle := self._pools.find_obstacle(wanted):
+            decide(obstacle)
+        else:
+            check_volumes_exist(self.calls, wanted, check_writers)
 
     def _create(self, wanted: DesiredReplica) -> None:
         def done(result: CallResult[str]) -> None:

@@ -28,8 +28,13 @@ class ReplicaMonitor:
     checks for the members of databases with standbys."""
 
     def __init__(
-        self, engine: EngineCore, pauses: Callable[[ReplicaKey], Pauses], has_served: Callable[[str], bool]
+        self,
+        engine: EngineCore,
+        pauses: Callable[[ReplicaKey], Pauses],
+        has_served: Callable[[str], bool],
+        is_fenced: Callable[[ReplicaKey], bool],
     ) -> None:
+        self._is_fenced = is_fenced
         self._has_served = has_served
         self._engine = engine
         self._pauses = pauses
@@ -139,13 +144,15 @@ class ReplicaMonitor:
             if result.problem == "away":  # It may be stopping, and be the reason for the end.
                 tracked.has_ended = False
                 return
-            tracked.was_interrupted = result.value is True
+            tracked.was_interrupted = result.value is True or self._is_fenced(key)
             calls.run(Runtime.why_ended, one.id, lane="call", then=done)
 
         def done(result: CallResult[str]) -> None:
             if self._table.tracked.get(key) is tracked:
                 reason = "" if result.problem else without_own_secrets(result.value, "\n", self._table.wanted.get(key))
-                if tracked.was_interrupted:
+                if self._is_fenced(key):
+                    reason = "stopped because its host was cut off, and another one might have taken over"
+                elif tracked.was_interrupted:
                     reason = f"ended because the engine or its machine stopped\n{reason}".strip()
                 tracked.end = Ended(task=key.task, exit_code=one.exit_code, reason=reason)
                 self._engine.refresh()

@@ -74,7 +74,7 @@ class VolumeJobs:
         for message in assignments:
             for job in message.jobs:
                 key = message.cluster, job.id, job.volume
-                if job.kind != "expect" and (key not in newest or job.round > newest[key].round or job.is_cancelled):
+                if job.is_work and (key not in newest or job.round > newest[key].round or job.is_cancelled):
                     newest[key] = job
         self._work = {key: _continue(self._work.get(key), job, self._now_ns()) for key, job in newest.items()}
         self._backups.cancel_others([key for key, job in newest.items() if not job.is_cancelled])

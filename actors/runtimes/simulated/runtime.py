@@ -48,6 +48,7 @@ from ..permissions import HostAccess
 from .commands import SimulatedReplicas
 from .databases import SimulatedDatabases
 from .images import SimulatedImages
+from .pools import SimulatedPools
 from .steps import Step, Steps
 from .volume_store import SimulatedVolumes
 from .volumes import VolumeUse, with_declared_volume
@@ -131,6 +132,7 @@ class SimulatedEngine:
             lambda: [replica.wanted for replica in self._replicas.values() if replica.state == "running"],
             lambda: self._now_ns,
         )
+        self.pools = SimulatedPools(self.volumes, self._check_responds)
         self.databases = SimulatedDatabases(
             self.volumes, lambda: {id: one.wanted for id, one in self._replicas.items() if one.state == "running"}
         )

@@ -102,9 +102,13 @@ class SimulatedVolumes:
             running.append(VolumeWriter(name=name, mounts=tuple(map(DataMount, volumes))))
         return select_writers(mounts, running)
 
+    def is_mounted(self, name: str) -> bool:
+        """Check whether a replica has a volume, even if the replica has ended."""
+        return any(name in named_volumes(replica) for replica in self._replicas())
+
     def remove(self, name: str) -> Steps[None]:
         yield from ()
-        if any(name in named_volumes(replica) for replica in self._replicas()):
+        if self.is_mounted(name):
             raise EngineRefused(f"volume {name} is in use")
         self.named.pop(name, None)
         self._received.pop(name, None)
@@ -113,7 +117,7 @@ class SimulatedVolumes:
         yield Step(kind="list")
         if task.kind == "restore":
             check_no_writer(self._find_writers((DataMount(task.volume),)))
-            if any(task.volume in named_volumes(replica) for replica in self._replicas()):
+            if self.is_mounted(task.volume):
                 raise EngineConflict(f"{task.volume} is in use")
             self.named.setdefault(task.volume, SimulatedVolume())  # Mounting it creates it.
         local = self.local_repositories if task.settings.to.startswith("/") else None

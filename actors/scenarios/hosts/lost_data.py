@@ -60,6 +60,7 @@ class LostData:
     def _find_copies(self, volume: str, uses: _Uses) -> Iterator[SimulatedVolume]:
         """Yield the copies and backups of a volume that are not gone."""
         yield from (use.volume for host, use in uses if not host.is_gone)
+        yield from (copy for host in self._hosts if not host.is_gone for copy in host.engine.pools.list_copies(volume))
         local = [host.engine.volumes.local_repositories for host in self._hosts if not host.is_gone]
         for repositories in (self._remote, *filter(None, local)):
             yield from repositories.list_backups(volume)

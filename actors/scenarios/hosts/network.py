@@ -10,7 +10,7 @@ from typing import Any
 from ...messages import HOST, LinkPolicy
 from ...system import Virtual
 from ...transport.codec import decode, encode
-from ...transport.host_table import HostLost
+from ...transport.host_table import HostLost, Knock
 from ...units import ns_from_s
 from .machine import SimulatedHost
 
@@ -44,6 +44,12 @@ class HostNetwork:
         """Add a host, whose table then knows which connections do not work."""
         self.hosts[host.id] = host
         host.table.problems = lambda: {other: "not reachable" for one, other in self._closed if one == host.id}
+        host.table.knock = partial(self._knock_at, host.id)
+
+    def _knock_at(self, one: str, other: str) -> Knock:
+        if other not in self.hosts or not self.reaches(one, other):
+            return "silent"
+        return "refused" if self.hosts[other].system is None else "accepted"
 
     def reaches(self, one: str, other: str) -> bool:
         """Check whether packets pass in both directions between two hosts, given by ID."""

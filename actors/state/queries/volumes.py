@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
+from ..copies.survey import Survey, survey_pool
 from ..services.removals import KEPT_MS
 from ..specs.service import wanted_runtime
 from ..specs.volumes import SLOT, is_among, is_anonymous, of_slot, slot_with
@@ -11,6 +12,7 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.tasks import NO_TASKS
 from ..tables.volume_backups import BackupRecord
 from ..tables.volume_places import anonymous_places, tasks_with
+from ..values.copies import Pool
 from ..values.volume_backups import SshKey
 from ..volumes.backed_up import BackedUp, backed_up
 from ..volumes.directories import unplaced_directories
@@ -100,6 +102,10 @@ class VolumeQueries:
         """The volumes that have to leave draining nodes, and where each of them should go. None for one that cannot
         leave now. This can go on after other commands."""
         return drained(self._tables)
+
+    def survey_pool(self, pool: Pool, workers: Collection[str]) -> Survey:
+        """Find out what is possible for a pool, without the hosts that are `workers`."""
+        return survey_pool(self._tables, pool, workers)
 
     def unplaced_directories(self) -> tuple[str, ...]:
         """The directories of hosts that services mount, and for which the log has no place."""

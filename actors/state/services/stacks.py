@@ -10,6 +10,7 @@ from ..domains.publishing import check_ports
 from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.services import Service, version_of_stack
+from ..tables.volume_places import store_pool
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
@@ -49,6 +50,8 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
         if service.name not in staying and not is_temporary(service.spec):
             service_commands.remove_service(tables, change, c.RemoveService(name=service.name))
             is_changed = True
+    if (pool := tables.volumes.pools.get(command.name)) is not None:
+        store_pool(tables, change, replace(pool, failure=""))
     after = tables.services.of_stack(command.name)
     for service in after:
         update_removed_guards(tables.removed, service)

@@ -525,6 +525,10 @@ class ServiceTable:
         """Services with settings for backups, in the order of creation."""
         return [service for service in self._watching() if service.spec.backups]
 
+    def with_copies(self) -> list[Service]:
+        """Services whose volumes should be copied, in the order of creation."""
+        return [service for service in self._watching() if service.spec.copies > 1]
+
     def with_standbys(self) -> list[Service]:
         """Databases with standbys, in the order of creation."""
         return [service for service in self._watching() if service.spec.standbys]
@@ -546,7 +550,7 @@ class ServiceTable:
         if spec.cluster is not None:
             self._nested[service.number] = None
         is_watched = spec.autoscale is not None or spec.is_cron or spec.simulate.has_load or bool(spec.backups)
-        if (is_watched or spec.standbys) and not service.is_removed:
+        if (is_watched or spec.standbys or spec.copies > 1) and not service.is_removed:
             self._watched[service.number] = None
         elif self._watched:
             self._watched.pop(service.number, None)

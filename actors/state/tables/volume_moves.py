@@ -71,6 +71,8 @@ class MovingVolumes:
         self.leftovers = {(one.engine, one.volume): one for one in leftovers}
         self.restoring: dict[str, str] = {}
         """Volumes whose data is being replaced by a backup, and the node where that happens. Replicas wait for it."""
+        self.held: dict[str, str] = {}
+        """Volumes whose replicas wait for a pool, and what is happening to each (`state/copies/review.py`)."""
 
     def under_way(self) -> Iterator[VolumeMove]:
         return (move for move in self.moves.values() if not move.problem)
@@ -87,6 +89,8 @@ class MovingVolumes:
             raise Refused("moving", f"{volume} is being moved to {move.node}; {cancel}")
         if volume in self.restoring:
             raise Refused("restoring", f"{volume} is being restored on {self.restoring[volume]}; wait for that")
+        if volume in self.held:
+            raise Refused("busy", f"{volume} is {self.held[volume]}; wait for that")
 
     def check_deleted(self, engine: str, volume: str, node: str) -> None:
         """Raises Refused if the engine of this node is still deleting a leftover of the volume."""
@@ -101,6 +105,10 @@ class MovingVolumes:
         move = self.move_of(volume) if self.moves else None
         return "" if move is None or move.problem or move.phase == "copying" else move.node
 
+    def is_blocked(self, volume: str) -> bool:
+        """Check whether replicas have to wait for work on a volume."""
+        return volume in self.held or bool(self.destination(volume))
+
     def old_copies(self, volume: str) -> tuple[str, ...]:
         """The engines from which a volume has moved away, as long as users may still need their copies."""
         kept = [one for one in self.leftovers.values() if one.volume == volume and one.is_kept]
@@ -112,7 +120,7 @@ class MovingVolumes:
 
     def prevents_start(self, volume: str, engine: str) -> bool:
         """Whether a replica with this volume must not start there now, whatever is known about the data."""
-        return bool(self.destination(volume)) or self.has_leftover(engine, volume)
+        return self.is_blocked(volume) or self.has_leftover(engine, volume)
 
     def has_leftover(self, engine: str, volume: str) -> bool:
         return (engine, volume) in self.leftovers

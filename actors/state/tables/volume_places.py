@@ -11,6 +11,7 @@ from ..rules import Rules
 from ..specs.directories import is_directory
 from ..specs.volumes import Volume, anonymous, is_among, is_anonymous, of_slot, slot_with, volumes_of
 from ..values.changes import Change
+from ..values.copies import Pool
 from ..values.task_states import TaskState
 from . import exit_history
 from .tasks import Task, Tasks
@@ -208,3 +209,12 @@ def places_changed(tables: ClusterTables, change: Change, *engines: str) -> None
     tables.nodes.attributes += 1
     tell_engines(tables, change, *engines)
     tables.suspect([service.number for service in tables.services if service.volumes])
+
+
+def store_pool(tables: ClusterTables, change: Change, pool: Pool) -> None:
+    """Give a changed pool its next revision, and its hosts their orders. Delete it once nothing is left of it."""
+    volumes, before = tables.volumes, tables.volumes.pools.get(pool.stack)
+    if pool != before:
+        pools = volumes.pools | {pool.stack: replace(pool, revision=change.index)}
+        volumes.pools = {stack: one for stack, one in sorted(pools.items()) if one.wanted or one.engines}
+        tell_engines(tables, change, *pool.engines, *(before.engines if before else ()))

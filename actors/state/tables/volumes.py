@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from ..specs.directories import is_directory, overlap
 from ..specs.volumes import LOST, Volume, is_among, is_anonymous
+from ..values.copies import Pool
 from ..values.number_runs import Mask
 from ..values.records import NodeRecord
 from .databases import DatabaseTable
 from .nodes import NodeTable
-from .volume_moves import MovingVolumes
+from .volume_moves import MovingVolumes, VolumeMove
 
 
 class VolumeTable:
@@ -32,6 +33,16 @@ class VolumeTable:
         self.without_data: tuple[str, ...] = ()
         """The volumes that wait for a restore (`state/volumes/missing_data.py`)."""
         self.moving = MovingVolumes()
+        self.pools: dict[str, Pool] = {}
+        """Of the stacks with copies, in the order of their names."""
+
+    def pool_with(self, volume: str) -> Pool | None:
+        """Find the pool that contains a volume."""
+        return next((pool for pool in self.pools.values() if volume in pool.volumes), None)
+
+    def move_of_pool(self, pool: Pool) -> VolumeMove | None:
+        """Find the move that is taking a pool's volumes to another host."""
+        return next((move for move in self.moving.under_way() if not set(move.volumes).isdisjoint(pool.volumes)), None)
 
     def on_node_removed(self, number: int) -> None:
         """Forget the volumes on the node's engine, unless another node uses the engine."""
@@ -143,7 +154,7 @@ class VolumeTable:
         """bool[nodes]: whether replicas with this volume can start there, because the data is there, or there is none
         yet."""
         is_unclear = self.is_undecided(volume) or self.is_awaited(volume)
-        if is_unclear or volume in self.without_data or self.moving.destination(volume):
+        if is_unclear or volume in self.without_data or self.moving.is_blocked(volume):
             return self.nodes.only([])
         known = self.engines_with(volume)
         return self.nodes.using(*known) if known else ~self.nodes.using(*self.moving.engines_with_leftovers(volume))
@@ -177,6 +188,8 @@ class VolumeTable:
         destination = self.moving.destination(volume)
         if destination:
             return f"being {'restored on' if volume in self.moving.restoring else 'moved to'} {destination}"
+        if volume in self.moving.held:
+            return self.moving.held[volume]
         if volume in self.without_data:
             return "missing"
         engines = self.engines_with(volume) or self.copies(volume)

@@ -21,6 +21,7 @@ from ..specs.constraints import Machine
 from ..specs.placeholders import needs_newer_nodes
 from ..specs.service import NEWER_IN_SPECS, NestedCluster, ServiceSpec
 from .certificates import CertificateRecord
+from .copies import PoolStep
 from .dns import DnsZone, WebHost
 from .history import HistoryEntry, ProblemChange
 from .major_upgrades import Phase
@@ -43,6 +44,7 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("RecordClusterBackup", "StopClusterBackups"), int(Rules.CLUSTERS_HAVE_BACKUPS)),
     **dict.fromkeys(("StoreDnsZone", "ForgetDnsZone", "ClaimDnsRecords", "DnsZone"), int(Rules.DNS_IS_MANAGED)),
     **dict.fromkeys(("RecordWebHost", "WebHost"), int(Rules.DNS_IS_MANAGED)),
+    **dict.fromkeys(("DecidePool", "PoolStep"), int(Rules.STACKS_HAVE_COPIES)),
     "ReplaceJoinSecret.for_workers": 6,
     "Observe.engine": 7,
     "Observe.since": 7,
@@ -597,6 +599,15 @@ class DecideStandbys(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     decision: Decision
 
 
+class DecidePool(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="decide-pool"):
+    """A step of the leader of this term for the pool of a stack, if that still has this revision."""
+
+    stack: str
+    revision: int
+    term: int
+    step: PoolStep
+
+
 class RecordDataMount(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="record-data-mount"):
     """Members of a database with standbys have their data in this mount instead of their volume, or none do."""
 
@@ -1081,6 +1092,7 @@ Command = (
     | AdvanceUpgrade
     | CancelUpgrade
     | RevertUpgrade
+    | DecidePool
 )
 
 

@@ -11,6 +11,7 @@ class Target(msgspec.Struct, frozen=True, kw_only=True):
     """An engine that receives copies."""
 
     engine: str
+    has_copy: bool = False
     heir_since: int = 0
     """The revision since which it is an *heir*: it may take over by itself, so the source stops without it."""
 
@@ -45,19 +46,20 @@ class Pool(msgspec.Struct, frozen=True, kw_only=True):
     """Those that mount any of them."""
     source: str | None = None
     """The engine on which replicas use them."""
-    start: str = ""
-    """The snapshot with which the source has taken over."""
     targets: tuple[Target, ...] = ()
     retired: tuple[str, ...] = ()
     """Engines that have yet to delete their copies."""
     converting: tuple[str, ...] = ()
     """The volumes that are entering or leaving the pool, while their replicas wait."""
+    is_unused: bool = False
+    """These replicas have ended."""
     failure: str = ""
-    """Why that has failed. The next deployment tries again."""
+    """Why a conversion has failed. The next deployment tries again."""
     successor: str | None = None
     """The target that is about to take over."""
     is_chosen: bool = False
     """A user has named the successor."""
+    is_restoring: bool = False
     move_round: tuple[int, int] = (0, 0)
     """The ID and the round of the move in progress, so that each round has its own revision."""
     takeover: Takeover | None = None
@@ -85,12 +87,13 @@ class PoolStep(msgspec.Struct, frozen=True):
     """A decision of the leader about a pool (`state/copies/steps.py`)."""
 
     verb: Literal[
-        "place", "convert", "settle", "add", "retire", "forget", "trust", "distrust", "seal", "unseal", "take-over"
+        "place", "convert", "settle",
+        "add", "confirm", "trust", "distrust", "retire", "forget",
+        "seal", "unseal", "take-over",
     ]
     engine: str = ""
     volumes: tuple[str, ...] = ()
     failure: str = ""
-    snapshot: str = ""
     data_ms: int = 0
     at_ms: int = 0
 

@@ -46,6 +46,8 @@ def _engine_with_data(tables: ClusterTables, name: str) -> str:
     nodes, volumes = tables.nodes, tables.volumes
     if name in volumes.without_data:
         raise Refused("no-data", f"{name} has no data, and waits for `raftyard volume restore {name}`")
+    if name in volumes.moving.held:
+        volumes.moving.check_rests(name)
     if not volumes.copies(name):
         raise Refused("no-data", f"{name} has no data yet")
     engines = volumes.engines_with(name)

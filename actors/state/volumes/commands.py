@@ -94,4 +94,4 @@ def other_copy_refusal(volume: str, node: str) -> Refused:
     return Refused("other-copy", f"{node} has another copy of {volume}; {remove}")
 
 
-HANDLERS: Handlers = {UseVolume: use_volume, ForgetVolume: forget_volume}
+HANDLERS: Handlers = {ForgetVolume: forget_volume}

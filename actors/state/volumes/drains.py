@@ -43,6 +43,8 @@ def _leaving(tables: ClusterTables) -> tuple[str, ...]:
 
 def _target(tables: ClusterTables, volume: str, targets: list[NodeRecord]) -> tuple[str, str] | None:
     together = connected(tables, volume)
+    if (pool := tables.volumes.pool_with(volume)) is not None:
+        targets = sorted(targets, key=lambda node: tables.nodes.engine_of(node.number) not in pool.target_engines)
     for target in targets:
         record = tables.nodes.records[target.number]  # It may have changed since.
         try:

@@ -22,6 +22,7 @@ def connected(tables: ClusterTables, volume: str) -> tuple[str, ...]:
     """This volume, and all others with data that replicas use together with it, directly or through others."""
     known = {name: None for name in tables.volumes.known_volumes() if tables.volumes.copies(name)}
     groups = [group for service in tables.services for _, group in _used_together(service, known)]
+    groups += [pool.volumes for pool in tables.volumes.pools.values()]
     found, before = {volume: None}, 0
     while len(found) > before:
         before = len(found)

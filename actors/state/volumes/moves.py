@@ -198,8 +198,8 @@ def _discard(tables: ClusterTables, change: Change, move: VolumeMove) -> None:
 
 
 def _leave(tables: ClusterTables, change: Change, engine: str, volume: str, *, is_kept: bool, move: int = 0) -> None:
-    nodes = tables.nodes
-    if nodes.with_engine(engine):
+    """Record a leftover. What a pool leaves behind is one of its copies instead."""
+    if tables.nodes.with_engine(engine) and tables.volumes.pool_with(volume) is None:
         leftover = Leftover(id=change.index, engine=engine, volume=volume, is_kept=is_kept, move=move)
         tables.volumes.moving.leftovers[engine, volume] = leftover
 

@@ -41,7 +41,7 @@ def data_problem(service: Service, tables: ClusterTables) -> DataProblem | None:
     if service.pending:
         found = cannot_start(service, tables)
         is_explained = found is not None and (
-            volume_table.is_awaited(found.volume) or volume_table.moving.destination(found.volume)
+            volume_table.is_awaited(found.volume) or volume_table.moving.is_blocked(found.volume)
         )
         if found is None or not found.volume or is_explained:
             return None
@@ -132,6 +132,8 @@ def find_away(volumes: VolumeTable, names: tuple[str, ...], *, moves: bool = Fal
             return Away(name, "has no data yet, and may have backups")
         if volumes.is_awaited(name):
             return Away(name, f"may be on {volumes.silent_about(name)[0].name}, which has not reported its volumes yet")
+        if name in volumes.moving.held:
+            return Away(name, f"is {volumes.where(name)}")
     names = tuple([name for name in names if volumes.copies(name) or name in volumes.without_data])
     accepts = nodes.open if moves else nodes.open | volumes.staying(names)
     for name in names:

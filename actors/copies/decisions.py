@@ -1,0 +1,196 @@
+"""Decides the next step of a pool, and says why."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from ..state.copies.survey import Survey
+from ..state.values.copies import Pool, PoolStep, Target
+from .leases import PROMISE_MS
+from .orders import PoolStatus
+
+FRESH_MS = 30_000
+"""A copy of at most this age keeps up with its source."""
+MAX_LAG_MS = 300_000
+"""If more writes would be lost, a user has to decide."""
+REBOOT_MS = 90_000
+"""How long a host that was shut down in order is waited for, because it will probably return with all data."""
+REPLACE_MS = 300_000
+"""How long a target may be of no use before another host gets a complete copy."""
+
+
+class PoolFacts(NamedTuple):
+    """Everything that the next step depends on. Hosts are given by their engines."""
+
+    pool: Pool
+    survey: Survey
+    statuses: Mapping[str, PoolStatus]
+    """Only recent ones."""
+    useless_ms: Mapping[str, int]
+    """For how long each target has not been `is_useful`."""
+    keeps_majority: bool
+    """Whether the cluster could decide anything without the source."""
+    wall_ms: int
+
+    @property
+    def has_source(self) -> bool:
+        return any(host.is_reachable for engine, host in self.survey.hosts.items() if engine == self.pool.source)
+
+    def name_node(self, engine: str | None) -> str:
+        return next((host.node for other, host in self.survey.hosts.items() if other == engine), "a former host")
+
+    def finished_status(self, engine: str | None) -> PoolStatus | None:
+        """Return the status of a host that has carried out its current order."""
+        status = None if engine is None else self.statuses.get(engine)
+        return status if status is not None and status.is_done and status.revision == self.pool.revision else None
+
+    def has_copy(self, engine: str, revision: int = 0, max_age_ms: float = float("inf")) -> bool:
+        """Check whether a target reports a copy from the present source, of this revision or a later one."""
+        status = self.statuses.get(engine)
+        if status is None or status.newest is None or status.newest[:2] != (self.pool.id, self.pool.epoch):
+            return False
+        return status.newest.revision >= revision and status.age_ms <= max_age_ms
+
+    def find_obstacle(self, engine: str) -> str:
+        """Say why the stack could not continue on a host."""
+        host = self.survey.hosts.get(engine)
+        return "its host cannot run containers" if host is None else host.obstacle
+
+    def is_useful(self, engine: str) -> bool:
+        status = self.statuses.get(engine)
+        is_lost = any(engine in other.lost for other in self.statuses.values())
+        return status is not None and not (status.problem or is_lost or self.find_obstacle(engine))
+
+
+class Decision(NamedTuple):
+    """A step. If users should know of it, "Decided to ACTION: REASON" is recorded."""
+
+    step: PoolStep
+    action: str = ""
+    reason: str = ""
+
+
+def decide_step(facts: PoolFacts) -> Decision | None:
+    """Return the most urgent step of a pool."""
+    return next(_list_steps(facts), None)
+
+
+def _list_steps(facts: PoolFacts) -> Iterator[Decision]:
+    pool, best = facts.pool, facts.survey.best_source
+    if pool.successor is not None:
+        yield from _finish_takeover(facts, pool.successor)
+    elif best is not None and best != pool.source:
+        action = f"keep the volumes of {pool.stack} on {facts.name_node(best)}"
+        yield Decision(PoolStep("place", best), action, "they are copied together")
+    elif not facts.has_source:
+        yield from _begin_takeover(facts)
+    elif pool.source in facts.statuses:
+        yield from _review_heirs(facts, facts.statuses[pool.source])
+        yield from _convert_volumes(facts)
+        if pool.volumes:
+            yield from _review_targets(facts)
+    yield from (Decision(PoolStep("forget", engine)) for engine in pool.retired if facts.finished_status(engine))
+
+
+# -- takeovers
+
+
+def why_no_heirs(facts: PoolFacts) -> str:
+    """Say why no target may take over by itself, however good its copy is."""
+    if not facts.pool.services:
+        return "no service uses its volumes"
+    if facts.survey.uncovered:
+        return f"its replicas also need {facts.survey.uncovered[0]}, which is not copied"
+    if not facts.keeps_majority:
+        return f"the cluster would have no majority without {facts.name_node(facts.pool.source)}"
+    return ""
+
+
+def why_no_takeover(facts: PoolFacts, target: Target) -> str:
+    """Say why a target would not take over from a source whose machine stays silent."""
+    node, status = facts.name_node(target.engine), facts.statuses.get(target.engine)
+    if status is None:
+        return f"{node} does not respond"
+    if obstacle := why_no_heirs(facts) or facts.find_obstacle(target.engine):
+        return obstacle
+    if not target.heir_since or not facts.has_copy(target.engine, target.heir_since):
+        return f"the copy on {node} has not caught up"
+    if status.age_ms - status.silent_ms > MAX_LAG_MS:
+        return f"the copy on {node} may lack more than {MAX_LAG_MS // 60_000} minutes of writes"
+    return "a volume is being restored" if facts.pool.is_restoring else ""
+
+
+def _begin_takeover(facts: PoolFacts) -> Iterator[Decision]:
+    heirs = [target.engine for target in facts.pool.targets if not why_no_takeover(facts, target)]
+    silent_ms = min([facts.statuses[engine].silent_ms for engine in heirs], default=0)
+    if silent_ms >= (REBOOT_MS if facts.survey.is_restart_announced else PROMISE_MS):
+        yield Decision(PoolStep("seal", max(heirs, key=lambda engine: facts.statuses[engine].newest or ())))
+
+
+def _finish_takeover(facts: PoolFacts, successor: str) -> Iterator[Decision]:
+    """The successor renews no lease, even after a restart. Once the last lease has expired, the source has stopped."""
+    pool, status, host = facts.pool, facts.finished_status(successor), facts.survey.hosts.get(successor)
+    node, source = facts.name_node(successor), facts.name_node(pool.source)
+    cancel = PoolStep("unseal"), f"leave {pool.stack} on {source}"
+    if facts.has_source and not pool.is_chosen:
+        yield Decision(*cancel, "it answers again")
+    elif host is None or not host.is_reachable:
+        yield Decision(*cancel, f"{node} is down")
+    elif pool.is_restoring:
+        yield Decision(*cancel, "a volume is being restored")
+    elif status is not None and status.newest is None:
+        yield Decision(*cancel, f"{node} has lost its copy")
+    elif status is not None and status.is_free:
+        step = PoolStep("take-over", successor, data_ms=facts.wall_ms - status.age_ms, at_ms=facts.wall_ms)
+        silence = f"{source} has not answered for {status.silent_ms // 1_000} s"
+        action = f"continue {pool.stack} on {node} with its data of {status.age_ms // 1_000} s ago"
+        yield Decision(step, action, "a user has chosen that copy" if pool.is_chosen else silence)
+
+
+# -- while the source works
+
+
+def _review_heirs(facts: PoolFacts, source: PoolStatus) -> Iterator[Decision]:
+    for target in facts.pool.targets:
+        engine, node = target.engine, facts.name_node(target.engine)
+        doubt = "it cannot be reached" if engine in source.lost else why_no_heirs(facts)
+        if target.heir_since and doubt:
+            yield Decision(PoolStep("distrust", engine), f"keep {node} from taking over {facts.pool.stack}", doubt)
+        elif not target.heir_since and not doubt and facts.has_copy(engine, max_age_ms=FRESH_MS):
+            action = f"let {node} take over {facts.pool.stack} if needed"
+            yield Decision(PoolStep("trust", engine), action, "its copy is current")
+        elif not target.has_copy and facts.has_copy(engine):
+            yield Decision(PoolStep("confirm", engine))
+
+
+def _convert_volumes(facts: PoolFacts) -> Iterator[Decision]:
+    pool, status = facts.pool, facts.finished_status(facts.pool.source)
+    if status is None or (pool.converting and not pool.is_unused):
+        return
+    inside = tuple([name for name in status.volumes if name in (*pool.volumes, *pool.converting)])
+    if pool.converting or inside != pool.volumes:
+        yield Decision(PoolStep("settle", volumes=inside, failure=status.failure))
+    elif facts.survey.convertible:
+        reason = f"{pool.stack} has copies" if pool.wanted else f"{pool.stack} no longer has copies"
+        yield Decision(PoolStep("convert"), f"convert {', '.join(facts.survey.convertible)}", reason)
+
+
+def _review_targets(facts: PoolFacts) -> Iterator[Decision]:
+    """A copy is only given up while enough others are current. An absent host would delete it at an unknown time."""
+    pool, survey = facts.pool, facts.survey
+    targets, needed = pool.target_engines, pool.count - 1
+    if survey.move_target is not None:
+        if survey.move_target in survey.hosts and survey.move_target not in targets:
+            yield Decision(PoolStep("add", survey.move_target))
+        return
+    counted = [engine for engine in targets if facts.useless_ms.get(engine, 0) < REPLACE_MS]
+    for engine, host in sorted(survey.hosts.items(), key=lambda pair: bool(pair[1].obstacle)):
+        is_free = host.is_reachable and not host.has_own_data and engine not in (pool.source, *targets)
+        if is_free and len(targets if host.obstacle else counted) < needed:
+            yield Decision(PoolStep("add", engine), f"copy {pool.stack} to {host.node}", "it has too few copies")
+    current = [engine for engine in targets if facts.is_useful(engine) and facts.has_copy(engine, 0, FRESH_MS)]
+    for engine in targets if 0 < needed <= len(current) else ():
+        if engine in facts.statuses and engine not in current[:needed]:
+            action = f"delete the copy of {pool.stack} on {facts.name_node(engine)}"
+            yield Decision(PoolStep("retire", engine), action, "enough other copies are current")

@@ -1,0 +1,76 @@
+"""What the leader tells each host of a pool, and what the hosts report."""
+
+from __future__ import annotations
+
+from typing import Literal, NamedTuple
+
+import msgspec
+
+ROUND_S = 10.0
+"""The interval between snapshots."""
+
+
+class SnapshotId(NamedTuple):
+    """Identifies a snapshot by the order under which the source took it, and by the time of day there. Within one pool,
+    later snapshots sort higher."""
+
+    pool: int
+    epoch: int
+    revision: int
+    time_ms: int
+
+    def __str__(self) -> str:
+        return "-".join(map(str, self))
+
+    @staticmethod
+    def parse(name: str) -> SnapshotId:
+        return SnapshotId(*map(int, name.split("-")))
+
+
+class PoolOrder(msgspec.Struct, frozen=True, kw_only=True):
+    """A host's part in a `Pool`, which explains most fields. Hosts are given by their IDs. The host stores this."""
+
+    stack: str
+    id: int
+    epoch: int
+    revision: int
+    role: Literal["source", "target", "successor", "retired"]
+    source: str = ""
+    targets: tuple[str, ...] = ()
+    heirs: tuple[str, ...] = ()
+    volumes: tuple[str, ...] = ()
+    services: tuple[str, ...] = ()
+    entering: tuple[str, ...] = ()
+    leaving: tuple[str, ...] = ()
+    """The source prepares for both, and moves them once `may_convert` is set."""
+    may_convert: bool = False
+    may_be_new: tuple[str, ...] = ()
+    is_suspended: bool = False
+    """The data is being rearranged, so a snapshot of it would be useless."""
+
+
+class PoolStatus(msgspec.Struct, frozen=True, kw_only=True):
+    """How far a host is with the order of this `revision`, which it has stored."""
+
+    stack: str
+    revision: int = 0
+    epoch: int = 0
+    """The last one for which the host has assumed its role."""
+    is_done: bool = False
+    """The order has been carried out, including any preparation or conversion."""
+    volumes: tuple[str, ...] = ()
+    newest: SnapshotId | None = None
+    age_ms: int = 0
+    used_mib: int = 0
+    problem: str = ""
+    """What has failed, and is being tried again."""
+    failure: str = ""
+    """Why a conversion was given up."""
+    shortage: str = ""
+    """Why the pool cannot grow."""
+    lost: tuple[str, ...] = ()
+    """From the source: the targets that do not answer."""
+    silent_ms: int = 0
+    """From a target: for how long the source's machine has not answered."""
+    is_free: bool = False
+    """From a target: the lease that it has given to the source has expired."""

@@ -1,0 +1,1 @@
+"""The leader's part in stacks with copies."""

@@ -1,0 +1,149 @@
+"""Gives the hosts of pools their orders, collects their reports, and proposes what `copies/decisions.py` decides."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Literal
+
+from msgspec.structs import replace
+
+from ...copies.decisions import FRESH_MS, PoolFacts, decide_step
+from ...copies.orders import PoolOrder, PoolStatus
+from ...messages import VolumeJob, VolumeJobStatus
+from ...messages.pools import PoolsReport
+from ...state.copies.survey import Survey
+from ...state.tables.volume_moves import VolumeMove
+from ...state.values.commands import Command, DecidePool
+from ...state.values.copies import Pool
+from ...units import NS_PER_MS
+from ..controller import Controller
+from ..term import Term
+
+RECENT_MS = 5_000
+"""Decisions only rest on reports of at most this age."""
+
+
+class Copies(Controller):
+    """All stacks with copies, for a leader in one term."""
+
+    def __init__(self, term: Term) -> None:
+        super().__init__(term)
+        self._heard: dict[str, tuple[int, tuple[PoolStatus, ...]]] = {}
+        """The last report of each engine, and when it arrived."""
+        self._useful_ms: dict[tuple[str, str], int] = {}
+        """By stack and engine: when each target was last useful, or became a target."""
+        self._surveys: dict[str, Survey] = {}
+        self._surveyed_index = 0
+
+    def _now_ms(self) -> int:
+        return self.leader.context.now_ns() // NS_PER_MS
+
+    def _list_pools(self) -> list[Pool]:
+        return list(self.leader.state.volume_table().pools.values())
+
+    def on_pools_report(self, report: PoolsReport) -> None:
+        node, founder = self.leader.state.node(report.node), self.leader.founder
+        if node is None or not self.term.is_caught_up:
+            return
+        statuses = [replace(one, lost=tuple(["" if id == founder else id for id in one.lost])) for one in report.pools]
+        self._heard[node.host_id] = self._now_ms(), tuple(statuses)
+        if any(decide_step(self.collect_facts(pool)) for pool in self._list_pools()):
+            self.leader.look_again()
+
+    def last_status(self, pool: Pool, engine: str, max_age_ms: float = float("inf")) -> PoolStatus | None:
+        """Return what an engine has last reported in this term, with the age that its copy has now."""
+        heard_ms, statuses = self._heard.get(engine, (0, ()))
+        status, passed_ms = next((one for one in statuses if one.stack == pool.stack), None), self._now_ms() - heard_ms
+        return None if status is None or passed_ms > max_age_ms else replace(status, age_ms=status.age_ms + passed_ms)
+
+    def collect_facts(self, pool: Pool) -> PoolFacts:
+        state, now_ms = self.leader.state, self._now_ms()
+        if self._surveyed_index != state.applied_index:
+            self._surveyed_index, self._surveys = state.applied_index, {}
+        if pool.stack not in self._surveys:
+            self._surveys[pool.stack] = state.volumes.survey_pool(pool, self.leader.worker_hosts)
+        voters = self.leader.raft.membership.names.voters
+        others = [node for node in map(state.node, voters) if node is not None and node.host_id != pool.source]
+        return PoolFacts(
+            pool=pool,
+            survey=self._surveys[pool.stack],
+            statuses={engine: one for engine in pool.engines if (one := self.last_status(pool, engine, RECENT_MS))},
+            useless_ms={one: now_ms - self._useful_ms.get((pool.stack, one), now_ms) for one in pool.target_engines},
+            keeps_majority=2 * sum(node.status == "ready" for node in others) > len(voters),
+            wall_ms=self.term.wall_ms(),
+        )
+
+    def due_commands(self) -> Sequence[Command]:
+        if not self.leader.state.volume_table().pools:
+            return ()
+        all_facts, now_ms = [self.collect_facts(pool) for pool in self._list_pools()], self._now_ms()
+        self._useful_ms = {
+            (facts.pool.stack, engine): now_ms if facts.is_useful(engine) else now_ms - useless_ms
+            for facts in all_facts
+            for engine, useless_ms in facts.useless_ms.items()
+        }
+        return list(filter(None, map(self._next_command, all_facts)))
+
+    def _next_command(self, facts: PoolFacts) -> Command | None:
+        pool, move = facts.pool, facts.survey.gathering
+        if (decision := decide_step(facts)) is not None:
+            if decision.action:
+                self.term.explain(decision.action, decision.reason, volume=(*pool.volumes, *pool.wanted, "")[0])
+            return DecidePool(stack=pool.stack, revision=pool.revision, term=self.term.number, step=decision.step)
+        if move is None or facts.finished_status(pool.source) is None:
+            return None
+        reason = f"the volumes of {pool.stack} are copied together"
+        self.term.explain(f"move {move.name} to {move.node}", reason, volume=move.name, name=move.node)
+        return move
+
+    def move_status(self, pool: Pool, move: VolumeMove, volume: str) -> VolumeJobStatus:
+        """Describe a round of a move. It has ended once the target has a snapshot that was taken after it began."""
+        facts = self.collect_facts(pool)
+        ends = [status for engine, status in facts.statuses.items() if engine in (move.source, move.target)]
+        problem = next((one.problem for one in ends if one.problem and one.revision == pool.revision), "")
+        if move.target not in facts.survey.hosts:
+            problem = f"{move.node} cannot hold copies; choose a host that is not a worker, and has a local engine"
+        elif move.phase == "finishing" and any(move.target in status.lost for status in ends):
+            problem = f"{facts.name_node(pool.source)} cannot reach {move.node}"
+        has_ended = bool(problem) or facts.has_copy(move.target, pool.revision)
+        # A long round is followed by another one before replicas stop.
+        is_long = has_ended and not facts.has_copy(move.target, pool.revision, FRESH_MS)
+        done_mib = max([status.used_mib for status in ends], default=0) // len(pool.volumes) if is_long else 0
+        return VolumeJobStatus(
+            id=move.id, volume=volume, round=move.round, has_ended=has_ended, problem=problem, done_mib=done_mib
+        )
+
+    def jobs_for(self, node: str) -> Sequence[VolumeJob]:
+        pools = self._list_pools()
+        record = self.leader.state.node(node) if pools else None
+        if record is None or record.engine:
+            return ()
+        orders = [self._write_order(pool, record.host_id) for pool in pools if record.host_id in pool.engines]
+        return [VolumeJob(id=order.id, kind="pool", volume="", runtime="container", pool=order) for order in orders]
+
+    def _write_order(self, pool: Pool, engine: str) -> PoolOrder:
+        founder, places = self.leader.founder, self.leader.state.volume_table().places
+        changing = pool.converting or (() if pool.failure else (*pool.entering, *pool.leaving))
+        return PoolOrder(
+            stack=pool.stack,
+            id=pool.id,
+            epoch=pool.epoch,
+            revision=pool.revision,
+            role=_role_of(pool, engine),
+            source=pool.source or founder,
+            targets=tuple([target.engine or founder for target in pool.targets]),
+            heirs=tuple([target.engine or founder for target in pool.targets if target.heir_since]),
+            volumes=pool.volumes,
+            services=pool.services,
+            entering=tuple([name for name in changing if name not in pool.volumes]),
+            leaving=tuple([name for name in changing if name in pool.volumes]),
+            may_convert=pool.is_unused,
+            may_be_new=tuple([name for name in pool.converting if name not in places or not places[name].has_data]),
+            is_suspended=pool.is_restoring or bool(pool.converting),
+        )
+
+
+def _role_of(pool: Pool, engine: str) -> Literal["source", "target", "successor", "retired"]:
+    if engine in pool.target_engines:
+        return "successor" if engine == pool.successor else "target"
+    return "source" if engine == pool.source else "retired"

@@ -1,0 +1,60 @@
+"""Messages about the pools of stacks with copies. Their orders travel as jobs, with the assignments of nodes."""
+
+from __future__ import annotations
+
+from ..copies.orders import PoolStatus, SnapshotId
+from .copies import ChunksTaken, VolumeChunk
+from .specs import Message
+
+
+class PoolsReport(Message, frozen=True, kw_only=True, gc=False):
+    """From an engine through its agent and node to the leader, regularly and after each change."""
+
+    node: str
+    pools: tuple[PoolStatus, ...]
+    term: int = 0
+    """0 until the node forwards it."""
+
+
+class RenewLease(Message, frozen=True, kw_only=True, gc=False):
+    """From the engine of a source to the engine of the target `host`. Both times are on the source's clocks."""
+
+    reply_to: str
+    stack: str
+    epoch: int
+    host: str
+    session: int
+    """Differs after a restart, which may reset the clock."""
+    asked_ms: int
+    wall_ms: int
+
+
+class LeaseRenewed(Message, frozen=True, kw_only=True, gc=False):
+    """The answer: the target does not take over for some time (`copies/leases.py`)."""
+
+    request: RenewLease
+
+
+class OfferSnapshot(Message, frozen=True, kw_only=True, gc=False):
+    """From the keeper of a source to that of a target, repeated until the snapshot has arrived. The source can send the
+    changes since any of the `bases`. Once it `has_begun`, a target that has restarted cannot continue."""
+
+    reply_to: str
+    session: int
+    snapshot: SnapshotId
+    bases: tuple[SnapshotId, ...]
+    used_mib: int
+    has_begun: bool = False
+
+
+class SnapshotChunk(Message, frozen=True, kw_only=True, gc=False):
+    """The next part of a snapshot. Unlike a plain chunk, workers may not send this."""
+
+    chunk: VolumeChunk
+
+
+class SnapshotTaken(Message, frozen=True, kw_only=True, gc=False):
+    """The answer to both: the base that the target has chosen, and how far it is."""
+
+    progress: ChunksTaken
+    base: SnapshotId | None = None

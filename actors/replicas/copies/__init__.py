@@ -1,0 +1,1 @@
+"""The pools of an engine: their rounds, and the fence."""

@@ -1,0 +1,267 @@
+"""The pools of an Engine: passes orders to their keepers, renews leases, and stops replicas whose lease has expired.
+
+Orders are stored, so all of this continues after a restart, whether or not there is a leader.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import msgspec
+from msgspec.structs import replace
+
+from ...copies import leases
+from ...copies.orders import PoolOrder, PoolStatus
+from ...messages import Message
+from ...messages.pools import LeaseRenewed, PoolsReport, RenewLease
+from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey, Runtime
+from ...system import NameTaken, Restart
+from ...transport.host_table import HostTable
+from ...units import NS_PER_MS
+from ..engine_messages import RunReplicas, engine_actor
+from ..engine_part import EngineCore
+from ..volumes.jobs import volumes_of_replica
+from ..volumes.storage import EngineStorage
+from .keeper import PoolKeeper, PoolNote
+from .knocker import Knocked, Knocker
+
+CLUSTER = "0"
+"""The only one with pools."""
+ALERT_S = 0.5
+"""The interval of ticks while a lease may be about to expire."""
+
+
+class _Tick(Message, frozen=True, kw_only=True, gc=False):
+    """To the Engine itself."""
+
+
+class _LocalPool:
+    """What this host knows about a pool in one epoch."""
+
+    def __init__(self, status: PoolStatus, now_ms: int) -> None:
+        self.note = PoolNote()
+        self.status = status
+        self.leases = leases.SourceLeases()
+        self.promise = leases.TargetPromise(now_ms)
+        self.skew_ms = 0
+        """By how much the source's time of day is ahead."""
+
+
+class EnginePools:
+    """Part of an Engine. Only the host's own container engine has `hosts`, and pools."""
+
+    def __init__(self, engine: EngineCore, hosts: HostTable | None, storage: EngineStorage) -> None:
+        self._engine, self._hosts, self._storage = engine, hosts, storage
+        self._pools: dict[str, _LocalPool] = {}
+        self._replicas: tuple[ObservedReplica, ...] = ()
+        self._signalled: dict[str, None] = {}
+        """The replicas for which a call of the fence is in progress."""
+        self._ticked_ms: int | None = None
+        self._spared_until_ms = self._session = 0
+
+    def _now_ms(self) -> int:
+        return self._engine.context.now_ns() // NS_PER_MS
+
+    # -- orders
+
+    def start(self) -> None:
+        """Continue with the stored orders."""
+        self._session = self._engine.context.wall_ns()
+        pools = None if self._hosts is None else self._engine.runtime.pools
+        for stack, data in ({} if pools is None else pools.read_notes()).items():
+            note = PoolNote()
+            with suppress(msgspec.DecodeError):  # The leader sends the order again.
+                note = msgspec.json.decode(data, type=PoolNote)
+            self._set_note(stack, note)
+
+    def assigned(self) -> None:
+        """Follow the newest assignments of the nodes here."""
+        if self._hosts is None or (assigned := self._find_assignments()) is None:
+            return
+        orders = {job.pool.stack: job.pool for job in assigned.jobs if job.pool is not None}
+        for stack in dict.fromkeys([*self._pools, *orders]):
+            note = self._pools[stack].note if stack in self._pools else PoolNote()
+            if note.order != orders.get(stack):
+                self._set_note(stack, replace(note, order=orders.get(stack)))
+
+    def _find_assignments(self) -> RunReplicas | None:
+        own = [one for one in self._engine.table.assignments.values() if one.cluster == CLUSTER]
+        return max(own, key=lambda one: one.version, default=None)
+
+    def _set_note(self, stack: str, note: PoolNote) -> None:
+        local, order, now_ms = self._pools.get(stack), note.order, self._now_ms()
+        if local is None or order is None or local.note.order is None or local.note.order.epoch != order.epoch:
+            local = self._pools[stack] = _LocalPool(local.status if local else PoolStatus(stack=stack), now_ms)
+        local.note = note
+        if order is not None and order.role == "source":
+            local.leases.follow_order(order.targets, order.heirs, now_ms)
+        self._instruct_keeper(stack)
+        if self._ticked_ms is None:
+            self._ticked_ms = now_ms
+            self._engine.context.after(0.0, _Tick())
+
+    def _instruct_keeper(self, stack: str) -> None:
+        context, pools = self._engine.context, self._engine.runtime.pools
+        if pools is not None:
+            with suppress(NameTaken):
+                context.spawn(PoolKeeper, _keeper_of(stack), context.name, pools, stack, restart=Restart.never())
+            context.send(_keeper_of(stack), self._pools[stack].note)
+
+    def _list_ordered(self) -> list[tuple[_LocalPool, PoolOrder]]:
+        return [(local, local.note.order) for local in self._pools.values() if local.note.order is not None]
+
+    # -- what the Engine asks
+
+    def find_obstacle(self, wanted: DesiredReplica) -> str:
+        """Say why a replica must not start with the volumes of a pool now."""
+        for local, order in self._list_ordered() if wanted.key.cluster == CLUSTER else ():
+            if any(volume in order.volumes for volume in volumes_of_replica(wanted)):
+                if order.role != "source" or local.status.epoch != order.epoch:
+                    return f"waiting for the pool of {order.stack}: {local.status.problem or 'it is being opened'}"
+                if not local.leases.allow_starts(self._now_ms()):
+                    return f"waiting until it is certain that no other host has taken over {order.stack}"
+        return ""
+
+    def has_stopped(self, key: ReplicaKey) -> bool:
+        """Check whether the fence has stopped a replica, which then starts again whatever its restart policy says."""
+        return key.cluster == CLUSTER and any(key.task in local.note.fenced for local in self._pools.values())
+
+    def watch(self, replicas: tuple[ObservedReplica, ...]) -> None:
+        """This is everything that the engine has."""
+        self._replicas = replicas
+
+    def receive(self, message: object) -> bool:
+        """Handle a message about pools. Returns False for all others."""
+        match message:
+            case _Tick():
+                self._tick()
+            case RenewLease():
+                self._grant_lease(message)
+            case LeaseRenewed(request=request):
+                for local, order in self._list_ordered():
+                    if (order.stack, order.epoch, self._session) == (request.stack, request.epoch, request.session):
+                        local.leases.record_answer(request.host, request.asked_ms)
+            case Knocked():
+                self._take_knock(message)
+            case PoolStatus() if message.stack in self._pools:
+                self._take_status(self._pools[message.stack], message)
+            case _:
+                return False
+        return True
+
+    # -- leases
+
+    def _tick(self) -> None:
+        context, now_ms, ordered = self._engine.context, self._now_ms(), self._list_ordered()
+        if self._ticked_ms is not None and now_ms - self._ticked_ms >= leases.STOP_MS - leases.LOST_MS:
+            # This process has stalled. Heirs have seen its machine meanwhile, and need a moment to say so.
+            self._spared_until_ms = now_ms + leases.STALL_GRACE_MS
+        silence_ms = 0
+        for local, order in ordered:
+            if not context.is_alive(_keeper_of(order.stack)):
+                self._instruct_keeper(order.stack)
+            if order.role == "source":
+                self._renew_leases(local, order, now_ms)
+                self._close_fence(local, order, now_ms)
+                silence_ms = max(silence_ms, local.leases.silence_ms(now_ms))
+            elif order.role != "retired" and local.promise.silence_ms(now_ms) >= leases.KNOCK_MS:
+                self._knock_at(order.source)
+                silence_ms = max(silence_ms, local.promise.silence_ms(now_ms))
+        self._ticked_ms = now_ms if ordered else None
+        if ordered:
+            self._report_pools()
+            context.after_aligned(ALERT_S if silence_ms >= leases.KNOCK_MS else leases.RENEW_MS / 1_000, _Tick())
+
+    def _renew_leases(self, local: _LocalPool, order: PoolOrder, now_ms: int) -> None:
+        context = self._engine.context
+        for host in order.targets:
+            request = RenewLease(
+                reply_to=engine_actor("container"),
+                stack=order.stack,
+                epoch=order.epoch,
+                host=host,
+                session=self._session,
+                asked_ms=now_ms,
+                wall_ms=context.wall_ns() // NS_PER_MS,
+            )
+            context.send(f"{engine_actor('container')}@{host}", request)
+        for host in local.leases.list_silent(now_ms, leases.KNOCK_MS):
+            if host in order.heirs:
+                self._knock_at(host)
+
+    def _grant_lease(self, request: RenewLease) -> None:
+        context = self._engine.context
+        for local, order in self._list_ordered():
+            if (order.stack, order.epoch) == (request.stack, request.epoch) and order.role == "target":
+                local.promise.renew_promise(self._now_ms())
+                local.skew_ms = request.wall_ms - context.wall_ns() // NS_PER_MS
+                context.send(request.reply_to, LeaseRenewed(request=request))
+
+    def _knock_at(self, host: str) -> None:
+        context = self._engine.context
+        with suppress(NameTaken):
+            context.spawn(Knocker, f"knocker/{host}", context.name, self._hosts, host, restart=Restart.never())
+
+    def _take_knock(self, knock: Knocked) -> None:
+        for local, order in self._list_ordered():
+            if knock.result == "refused":
+                local.leases.record_refusal(knock.host, knock.asked_ms)
+            if knock.result != "silent" and knock.host == order.source:
+                local.promise.record_life(self._now_ms())
+
+    def _close_fence(self, local: _LocalPool, order: PoolOrder, now_ms: int) -> None:
+        """Stop the replicas of a pool whose lease has expired, and kill them a little later."""
+        silence_ms = local.leases.silence_ms(now_ms)
+        if silence_ms < leases.STOP_MS or now_ms < self._spared_until_ms:
+            return
+        own = [one for one in self._replicas if one.key.cluster == CLUSTER and one.service in order.services]
+        running = [one for one in own if one.state == "running"]
+        for replica in running:
+            if silence_ms >= leases.KILL_MS or replica.key.task not in local.note.fenced:
+                self._signal_replica(replica.id, is_kill=silence_ms >= leases.KILL_MS)
+        fenced = tuple([one.key.task for one in own if one in running or one.key.task in local.note.fenced])
+        if not set(fenced) <= set(local.note.fenced):
+            self._engine.context.log.warning("stopping replicas: another host may take over stack=%s", order.stack)
+            self._set_note(order.stack, replace(local.note, fenced=fenced))
+
+    def _signal_replica(self, id: str, *, is_kill: bool) -> None:
+        def done(_: object) -> None:
+            self._signalled.pop(id, None)
+            self._engine.refresh()
+
+        if not is_kill:
+            self._engine.calls.run(Runtime.stop, id, "", lane="fence", then=done)
+        elif id not in self._signalled:
+            self._signalled[id] = None
+            self._engine.calls.run(Runtime.kill, id, lane="kill", then=done)
+
+    # -- reports
+
+    def _take_status(self, local: _LocalPool, status: PoolStatus) -> None:
+        before, local.status = local.status, status
+        if status.newest != before.newest:
+            local.promise.renew_promise(self._now_ms())
+        if (status.epoch, status.volumes) != (before.epoch, before.volumes):
+            self._storage.expect_volumes()
+            self._engine.refresh()
+        self._report_pools()
+
+    def _report_pools(self) -> None:
+        context, now_ms, assigned = self._engine.context, self._now_ms(), self._find_assignments()
+        wall_ms = context.wall_ns() // NS_PER_MS
+        statuses = [
+            replace(
+                local.status,
+                age_ms=max(0, wall_ms + local.skew_ms - local.status.newest.time_ms) if local.status.newest else 0,
+                lost=local.leases.list_silent(now_ms, leases.LOST_MS),
+                silent_ms=local.promise.silence_ms(now_ms),
+                is_free=local.promise.has_expired(now_ms),
+            )
+            for local, _ in self._list_ordered()
+        ]
+        if assigned is not None and statuses:
+            context.send(assigned.agent, PoolsReport(node=assigned.node, pools=tuple(statuses)))
+
+
+def _keeper_of(stack: str) -> str:
+    return f"pool-keeper/{stack}"

@@ -1,0 +1,1 @@
+"""The pools of stacks with copies."""
