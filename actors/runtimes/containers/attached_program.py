@@ -6,6 +6,7 @@ from __future__ import annotations
 import base64
 import io
 import zipfile
+from pathlib import Path
 from struct import Struct
 from typing import Any
 
@@ -26,12 +27,17 @@ runpy.run_module("mirror", run_name="__main__")
 
 def command(role: Role, folder: str) -> list[str]:
     """Starts the program, which this contains."""
+    return [PYTHON, "-S", "-X", "utf8", "-c", _START, pack_sources(SOURCE, ["mirror/*.py"]), role, folder, "-"]
+
+
+def pack_sources(folder: Path, patterns: list[str]) -> str:
+    """Pack files as a ZIP archive in Base64, which only depends on their names and contents."""
     packed = io.BytesIO()
-    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:
-        for file in sorted((SOURCE / "mirror").glob("*.py")):
-            archive.write(file, f"mirror/{file.name}")
-    source = base64.b64encode(packed.getvalue()).decode()
-    return [PYTHON, "-S", "-X", "utf8", "-c", _START, source, role, folder, "-"]
+    with zipfile.ZipFile(packed, "w") as archive:
+        for file in sorted(file for pattern in patterns for file in folder.glob(pattern)):
+            entry = zipfile.ZipInfo(file.relative_to(folder).as_posix())
+            archive.writestr(entry, file.read_bytes(), zipfile.ZIP_DEFLATED)
+    return base64.b64encode(packed.getvalue()).decode()
 
 
 class AttachedConnection:

@@ -51,6 +51,7 @@ from .commands.health import ContainerChecks
 from .commands.hooks import POST_START, ContainerHooks, hook_labels, time_to_stop_s
 from .commands.interactive import ContainerCommand
 from .container_list import ContainerList
+from .copies.access import PoolAccess
 from .disk_usage import EngineDisk
 from .engine_stops import ended_with_engine
 from .host_outage import block_traffic
@@ -115,7 +116,10 @@ class DockerRuntime:
         """The containers that `remove` is working on."""
         self.networks = SpanningNetworks(self._api, home, self._folder)
         self._shared = StackResources(self._api, home, self.networks)
-        self.volumes = ContainerVolumes(self._api, home, self._folder, self._access.permit_spec)
+        # The engines of single nodes share the folder, and differ in the name of `images`.
+        self._pools = PoolAccess(self._api, home, self._folder / Path(images).stem.replace("images", "pools"))
+        self.pools = None if self._api.is_remote else self._pools
+        self.volumes = ContainerVolumes(self._api, home, self._folder, self._access.permit_spec, self._pools)
         self._checks = ContainerChecks(self._api)
         self._usage = ContainerUsage(self._api)
         self._hooks = ContainerHooks(self._api)
@@ -295,6 +299,8 @@ class DockerRuntime:
         for name, spec in services:
             try:
                 self._access.permit_spec(spec, cluster, stack, is_preview=True)
+                if spec.copies > 1:
+                    self._pools.check_requirements(cluster)
             except EngineRefused as error:
                 found.append((name, str(error)))
         return tuple(found)
@@ -309,12 +315,14 @@ class DockerRuntime:
         spec = self._access.permit_spec(wanted.spec, wanted.key.cluster, wanted.stack)
         wanted = msgspec.structs.replace(wanted, spec=spec)
         wanted = resolve_namespaces(wanted, self.list_replicas)
+        pooled = self._pools.volumes_if_any()
+        new_in_pools = pooled.provide_for_replica(wanted) if pooled else ()
         with refusing(self._api) as client:
             if wanted.spec.standbys:
                 wanted = as_member(wanted, self.images.config(image_of(wanted)))
             check = None if wanted.spec.healthcheck else self.images.healthcheck(image_of(wanted))
             wanted = self.volumes.slots.provided(wanted, self.images.volumes(image_of(wanted)))
-            with self._shared.ensured(wanted) as (wanted, outdated):
+            with self._shared.ensured(wanted, new_in_pools) as (wanted, outdated):
                 resolvers = self.networks.resolvers(networks_of(wanted))
                 aliased = self.networks.aliased(networks_of(wanted))
                 body = container_body(

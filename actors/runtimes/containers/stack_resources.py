@@ -15,6 +15,7 @@ from ...state.specs.containers import Mount, Network, is_exact
 from ..interface import DesiredReplica, EngineRefused
 from ..resource_names import check_cluster, volume_name
 from .client.api import EngineApi, EngineFailure
+from .copies.access import is_pointer
 from .network_names import original_name
 from .networks.connector_request import LABEL as CONNECTOR
 from .networks.podman_networks import create_in_podman
@@ -56,13 +57,15 @@ class StackResources:
         """The drivers of networks by ID and name."""
 
     @contextmanager
-    def ensured(self, wanted: DesiredReplica) -> Iterator[tuple[DesiredReplica, tuple[str, ...]]]:
+    def ensured(
+        self, wanted: DesiredReplica, new_in_pools: tuple[str, ...] = ()
+    ) -> Iterator[tuple[DesiredReplica, tuple[str, ...]]]:
         """Provide the volumes and networks of a container while it is being created. Yields the replica with the names
         that its networks have here, and the volumes that exist with other options, which an engine never changes. If it
         cannot be created, new volumes are removed again, because they would be taken for data."""
         new: list[str] = []
         with self._removed_after_failure(new), _missing():
-            outdated = self._make_volumes(wanted, new)
+            outdated = self._make_volumes(wanted, new, new_in_pools)
         with self._removed_after_failure(new), self._lock, _missing():
             names = {
                 name: self._provided(wanted, name, network) for name, network in networks_of(wanted).items()
@@ -111,7 +114,7 @@ class StackResources:
             f"{LABEL}stack": wanted.stack,
         }
 
-    def _make_volumes(self, wanted: DesiredReplica, new: list[str]) -> tuple[str, ...]:
+    def _make_volumes(self, wanted: DesiredReplica, new: list[str], new_in_pools: tuple[str, ...]) -> tuple[str, ...]:
         """Adds those that did not exist before to `new`."""
         outdated = []
         for mount in wanted.spec.volumes:
@@ -130,12 +133,12 @@ class StackResources:
                     raise
                 # Another replica has just created it, which Podman may notice too late.
                 made = self._make_volume(wanted, mount, name)
-            if mount.owner is not None and name in new:
+            if mount.owner is not None and name in (*new, *new_in_pools):
                 self.preparation.set_owner(name, mount.owner)
             self._is_foreign("volume", name, made)
             if not mount.exact_name:
                 _check_cluster("volume", name, wanted, made)
-            if _has_other_options(made, mount):
+            if _has_other_options({} if is_pointer(made) else made, mount):
                 outdated.append(name)
         return tuple(outdated)
 

@@ -125,6 +125,7 @@ class ProcessRuntime:
         self._meter = MachineMeter(folder)
         for made in (self._folder, self._volumes):
             make_folder(made)
+        self.pools = None
         self.volumes = VolumeFolders(self._volumes, home, self._volume_users, self._start_in)
         self._output = output or OutputStore(folder / OUTPUT)
         if os.geteuid() == 0:
@@ -474,8 +475,8 @@ class ProcessRuntime:
     def refusals(
         self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str = "0", stack: str = ""
     ) -> tuple[tuple[str, str], ...]:
-        """None: no setting restricts processes."""
-        return ()
+        reason = "copies only work with containers: give the service an image, or remove `copies` from x-raftyard"
+        return tuple([(name, reason) for name, spec in services if spec.copies > 1])
 
     def prune(self, images: frozenset[str]) -> None:
         """Nothing to do, because there are no images."""

@@ -95,6 +95,9 @@ class LocalPlace:
         self.command = BackgroundCommand(words, {**self._variables, **variables}, files=self.files)
         return self.command
 
+    def make_room(self, more_mib: int) -> bool:
+        return False
+
     def paused(self) -> AbstractContextManager[None]:
         return self._pause()
 

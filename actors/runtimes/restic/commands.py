@@ -43,6 +43,9 @@ class Place(Protocol):
 
     def start(self, words: Sequence[str], variables: Mapping[str, str]) -> Command: ...
 
+    def make_room(self, more_mib: int) -> bool:
+        """Let the volume grow, or return False if it cannot. May raise EngineRefused with the reason instead."""
+
     def paused(self) -> AbstractContextManager[None]:
         """Pause the replicas that use the volume."""
 

@@ -61,7 +61,7 @@ def _fetch(repository: Repository, free_mib: int) -> None:
     if len(found) != 1:
         raise EngineRefused(f"the repository has no backup {task.snapshot} of {task.name}")
     needed_mib, options = _needs(repository, found[0])
-    if free_mib <= needed_mib:
+    if free_mib <= needed_mib and not repository.place.make_room(needed_mib):
         raise EngineRefused(f"the backup needs {needed_mib} MiB, and the disk of {task.node} has {free_mib} MiB free")
     try:
         add_snapshot(repository, "replaced")

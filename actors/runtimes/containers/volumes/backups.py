@@ -8,7 +8,7 @@ from __future__ import annotations
 import atexit
 import secrets
 import signal
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
 from pathlib import Path
@@ -35,7 +35,8 @@ _PAUSED = f"{LABEL}paused"
 class VolumeBackups:
     """The backups of the volumes of an engine. `folder` is for files of its own."""
 
-    def __init__(self, api: EngineApi, home: str, folder: Path) -> None:
+    def __init__(self, api: EngineApi, home: str, folder: Path, make_room: Callable[[str, int], bool]) -> None:
+        self._make_room = make_room
         self._api = api
         self._folder = folder
         self.pauses = ContainerPauses(api)
@@ -62,7 +63,8 @@ class VolumeBackups:
         try:
             body = body_for(task, {_PAUSED: " ".join(paused)}, is_remote=self._api.is_remote)
             with self._helpers.start(body) as id:
-                return jobs.carry_out(task, _HelperPlace(self._api, self.pauses, id, task, paused), self._folder)
+                place = _HelperPlace(self._api, self.pauses, id, task, paused, self._make_room)
+                return jobs.carry_out(task, place, self._folder)
         finally:
             atexit.unregister(clear)
 
@@ -96,9 +98,19 @@ class _HelperPlace:
     data = DATA
 
     def __init__(
-        self, api: EngineApi, pauses: ContainerPauses, container: str, task: BackupTask, users: list[str]
+        self,
+        api: EngineApi,
+        pauses: ContainerPauses,
+        container: str,
+        task: BackupTask,
+        users: list[str],
+        make_room: Callable[[str, int], bool],
     ) -> None:
         self._api, self._pauses, self._container, self._task, self._users = api, pauses, container, task, users
+        self._make_room = make_room
+
+    def make_room(self, more_mib: int) -> bool:
+        return self._make_room(self._task.volume, more_mib)
 
     def start(self, words: Sequence[str], variables: Mapping[str, str]) -> ResticCommand:
         to = self._task.settings.to

@@ -21,6 +21,7 @@ from ...mirror_program import SOURCE, MirrorProgram, ReceiverOptions, Role, comm
 from .. import attached_program
 from ..client.api import EngineApi, EngineFailure
 from ..compose_containers import ADOPTS
+from ..copies.access import POOL
 from ..helper_containers import HelperContainers, machine_program
 from ..request_body import LABEL
 from .anonymous import name_here
@@ -53,6 +54,8 @@ class VolumePrograms:
         name = labels.pop(ADOPTS, name)
         # Podman adds options of its own, such as UID.
         options = {option: value for option, value in (found.get("Options") or {}).items() if option.islower()}
+        if labels.pop(POOL, ""):  # It arrives as an ordinary volume.
+            options = {}
         check_is_own_data(name, options, found.get("Driver") or "local")
         settings = VolumeSettings(labels=labels, options=options)
         return settings, self._start("send", name)

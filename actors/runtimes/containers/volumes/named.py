@@ -12,6 +12,7 @@ from ...interface import NamedVolume
 from ...resource_names import sum_by_slot
 from ..client.api import EngineApi, EngineFailure
 from ..compose_containers import ADOPTS
+from ..copies.access import PoolAccess
 from ..helper_containers import IMAGE
 from ..request_body import LABEL
 from .anonymous import SLOT_LABEL, slot_of
@@ -20,17 +21,20 @@ _ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 
 
 def named_volumes(
-    api: EngineApi, *, measures: bool, anonymous: Sequence[Mapping[str, Any]] = ()
+    api: EngineApi, pools: PoolAccess, *, measures: bool, anonymous: Sequence[Mapping[str, Any]] = ()
 ) -> tuple[NamedVolume, ...]:
     """In the order of their names, without those of plugins, whose data is not on this engine. The `anonymous`
     volumes are measured, too."""
     with api.client() as client:
         found = [volume for volume in client.volumes()["Volumes"] or () if _is_named(volume)]
-        if not measures:
-            return tuple([NamedVolume(name=name) for name in sorted(volume["Name"] for volume in found)])
+    if pooled := pools.volumes_if_any():
+        found = pooled.correct_list(found)
+    if not measures:
+        return tuple([NamedVolume(name=name) for name in sorted(volume["Name"] for volume in found)])
+    with api.client() as client:
         # Raftyard's own containers only use a volume while it is copied or backed up.
         rows = [row for row in client.containers(all=True) if IMAGE not in row.get("Image", "")]
-    sizes = _sizes(api)
+    sizes = _sizes(api) | (pooled.measure_mib() if pooled else {})
     users: dict[str, list[str]] = {}
     for row in rows:
         for mount in row.get("Mounts") or ():

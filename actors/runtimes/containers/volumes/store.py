@@ -17,6 +17,7 @@ from ...interface import BackupTask, DataMount, DirectoryState, NamedVolume, Slo
 from ...mirror_program import MirrorProgram
 from ...volume_writers import check_no_writer
 from ..client.api import EngineApi, refusing
+from ..copies.access import PoolAccess
 from .anonymous import SlotVolumes
 from .backups import VolumeBackups
 from .copies import VolumePrograms, check_is_own_data
@@ -30,20 +31,26 @@ class ContainerVolumes:
     EngineRefused."""
 
     def __init__(
-        self, api: EngineApi, home: str, folder: Path, permitted: Callable[[ServiceSpec], ServiceSpec]
+        self,
+        api: EngineApi,
+        home: str,
+        folder: Path,
+        permitted: Callable[[ServiceSpec], ServiceSpec],
+        pools: PoolAccess,
     ) -> None:
         self._api = api
+        self._pools = pools
         self._permitted = permitted
         self._programs = VolumePrograms(api, home, folder / "copies")
         self._directories = HostDirectories(api, home, folder / "journals")
         self.slots = SlotVolumes(api, home)
-        self.backups = VolumeBackups(api, home, folder)
+        self.backups = VolumeBackups(api, home, folder, self._make_room)
 
     def list_named(self) -> tuple[NamedVolume, ...]:
-        return named_volumes(self._api, measures=False)
+        return named_volumes(self._api, self._pools, measures=False)
 
     def measured(self) -> tuple[NamedVolume, ...]:
-        return named_volumes(self._api, measures=True, anonymous=self.slots.list_own())
+        return named_volumes(self._api, self._pools, measures=True, anonymous=self.slots.list_own())
 
     def writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
         with refusing(self._api):
@@ -52,12 +59,16 @@ class ContainerVolumes:
     def remove(self, name: str) -> None:
         with refusing(self._api) as client:
             self._programs.clear()
-            client.remove_volume(name)
+            pooled = self._pools.volumes_if_any()
+            if not (pooled and pooled.remove(name)):
+                client.remove_volume(name)
 
     def back_up(self, task: BackupTask) -> tuple[Snapshot, ...] | None:
         if is_directory(task.volume) and task.kind in ("backup", "restore"):
             path = self._directory(task.volume, may_be_missing=task.kind == "restore")
             task = msgspec.structs.replace(task, volume=path)
+        elif task.kind in ("backup", "restore") and (pooled := self._pools.volumes_if_any()):
+            pooled.provide(task.volume)
         if task.kind == "restore":
             check_no_writer(self.writers((DataMount(task.volume),)))
         to = task.settings.to
@@ -69,10 +80,16 @@ class ContainerVolumes:
         with refusing(self._api):
             return self.backups.run(task)
 
+    def _make_room(self, name: str, more_mib: int) -> bool:
+        pooled = None if is_directory(name) else self._pools.volumes_if_any()
+        return pooled is not None and pooled.make_room(name, more_mib)
+
     def send(self, name: str) -> tuple[VolumeSettings, MirrorProgram]:
         with refusing(self._api):
             if is_directory(name):
                 return VolumeSettings(), self._programs.send_directory(self._directory(name, may_be_missing=False))
+            if pooled := self._pools.volumes_if_any():
+                pooled.provide(name)
             return self._programs.send(name)
 
     def receive(self, name: str, settings: VolumeSettings, mark: str) -> MirrorProgram:

@@ -1,0 +1,128 @@
+"""A mounted pool, with a thread that watches its space."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+from pathlib import Path
+from threading import Event, Lock, Thread
+from typing import Any
+
+from .conversions import Conversions
+from .loop_device import attached, remove_device
+from .snapshots import Snapshots
+from .space import Space
+from .system import Refused, run
+from .trees import DATA, LABELS, Trees
+
+FILE = "pool.img"
+_OPTIONS = "noatime,nodiscard,flushoncommit,max_inline=0"
+"""Without `flushoncommit`, a snapshot could have a row but not the file that was written before it. That option could
+deadlock with inline extents."""
+_BUSY_S, _IDLE_S, _FAILED_S = 0.05, 0.25, 2.0
+_MAX_SKIPPED = 8
+"""Metadata and the disk change slowly, so they are only looked at after so many checks that found the same data."""
+_log = logging.getLogger("pool")
+
+
+class Pool:
+    """Mounts the file in `folder` unless it is mounted. `ordinary` is Docker's directory of volumes."""
+
+    def __init__(self, folder: Path, ordinary: Path) -> None:
+        self._folder, self._mount = folder, folder / "mount"
+        self._mount.mkdir(exist_ok=True)
+        with attached(folder / FILE) as self._device:
+            if not self.is_mounted():
+                run("mount", "-t", "btrfs", "-o", _OPTIONS, self._device, self._mount)
+        self.space = Space(folder / FILE, self._device, self._mount)
+        self.snapshots = Snapshots(self._mount)
+        self.trees = Trees(self._mount, self.snapshots)
+        self.conversions = Conversions(self._mount, self.trees, ordinary)
+        self.changing = Lock()
+        """Held while entries are listed, appear or disappear."""
+        self.copying = Lock()
+        """Held while their data is copied or deleted, which can take long."""
+        self._failure = ""
+        self._drop_below_mib: int | None = None
+        self._closed = Event()
+        self._watcher = Thread(target=self._watch_space, daemon=True)
+        self._watcher.start()
+
+    def recover(self) -> None:
+        """Clean up after an earlier start of this program. A pool that is too full for that must still open."""
+        try:
+            self.snapshots.recover()
+            self.conversions.settle()
+            self.conversions.discard_copy()
+            self.trees.empty_trash()
+        except (OSError, Refused) as error:
+            _log.warning("cannot clean up pool=%s reason=%s", self._folder.name, error)
+
+    def is_mounted(self) -> bool:
+        return os.path.ismount(self._mount)
+
+    def describe(self) -> dict[str, Any]:
+        with self.changing:
+            self.conversions.settle()
+            epoch = self.trees.read_epoch()
+            volumes = {name: self._describe_entry(entry) for name, entry in self.trees.list_entries().items()}
+        return {
+            "epoch": epoch,
+            "volumes": volumes,
+            "snapshots": self.snapshots.names(),
+            "used_mib": self.space.used_mib(),
+            "shortage": f"the disk of {self._folder} is full" if self.space.is_short() else self._failure,
+        }
+
+    def take_snapshot(self, name: str) -> None:
+        if not self.trees.live.exists():
+            raise Refused("the pool has no live data")
+        if not self.snapshots.names():
+            # A full pool has to keep a snapshot that costs little, or its data could never leave this host.
+            self._drop_below_mib = self.space.free_mib() // 2
+        self.snapshots.take(self.trees.live, name)
+
+    def close(self) -> None:
+        """Unmount the pool. Readers that remain, such as a user's shell, keep the device until they end."""
+        self._closed.set()
+        self._watcher.join()
+        if self.is_mounted():
+            run("umount", "--lazy", self._mount)
+        remove_device(self._device)
+
+    def _describe_entry(self, entry: Path) -> dict[str, Any]:
+        status = (entry / DATA).stat()
+        return {
+            "path": str(entry / DATA),
+            "labels": json.loads((entry / LABELS).read_bytes()),
+            "is_live": entry.is_relative_to(self.trees.live),
+            # In btrfs, an empty directory has the size 0.
+            "is_new": (status.st_size, status.st_uid, status.st_gid, status.st_mode & 0o7777) == (0, 0, 0, 0o755),
+        }
+
+    def _watch_space(self) -> None:
+        wait_s, last_mib, skipped = 0.0, -1, 0
+        while not self._closed.wait(wait_s):
+            try:
+                data_mib = self.space.data_mib()
+                wait_s, skipped = _BUSY_S if data_mib > last_mib + 1 else _IDLE_S, skipped + 1
+                if data_mib != last_mib or skipped > _MAX_SKIPPED:
+                    last_mib, skipped = data_mib, 0
+                    self._make_room()
+                    self._failure = ""
+            except (OSError, Refused) as error:
+                wait_s, last_mib, self._failure = _FAILED_S, -1, str(error)
+
+    def _make_room(self) -> None:
+        if not self.is_mounted():  # The path now belongs to the disk itself.
+            return
+        self.space.grow()
+        if not self.space.is_short():
+            self._drop_below_mib = None
+            return
+        is_urgent = self._drop_below_mib is None or self.space.free_mib() < self._drop_below_mib
+        if is_urgent and self.trees.live.exists() and (names := self.snapshots.names()):
+            _log.warning("the disk is full, so snapshots are deleted pool=%s", self._folder.name)
+            self.snapshots.delete(names)
+            run("btrfs", "filesystem", "sync", self._mount)  # Wakes the thread that frees their space.

@@ -1,0 +1,42 @@
+"""Decides how large a pool should be. All sizes are in MiB."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+MIN_POOL_MIB = 256
+MIN_STEP_MIB = 32
+
+
+class Disk(NamedTuple):
+    """The disk that contains a pool's file."""
+
+    free_mib: int
+    total_mib: int
+
+    @property
+    def spare_mib(self) -> int:
+        """What pools may take. The rest is for the engine, the system and Raftyard's log."""
+        return max(0, self.free_mib - min(self.total_mib // 20, 1024))
+
+    @property
+    def plenty_mib(self) -> int:
+        """What they may take before they need it."""
+        return max(0, self.free_mib - min(self.total_mib // 4, 20 * 1024))
+
+    @property
+    def headroom_mib(self) -> int:
+        """The free space in a pool, which has to last a fast writer until the pool has grown."""
+        return max(MIN_POOL_MIB, min(self.total_mib // 16, 1024))
+
+
+def plan_size(size_mib: int, used_mib: int, disk: Disk, assigned_mib: int = 0) -> int:
+    """Return the next size of a pool. Snapshots keep what is overwritten, so it aims at twice its data.
+
+    btrfs has `assigned_mib` to either data or metadata, and neither can use the gaps of the other."""
+    margin_mib = disk.headroom_mib // 2
+    needed_mib = max(used_mib + disk.headroom_mib, assigned_mib + margin_mib)
+    step_mib = min(needed_mib + margin_mib - size_mib, disk.spare_mib) if size_mib < needed_mib else 0
+    if size_mib < used_mib * 3 // 2 + disk.headroom_mib:
+        step_mib = max(step_mib, min(2 * used_mib + disk.headroom_mib + margin_mib - size_mib, disk.plenty_mib))
+    return size_mib + step_mib // MIN_STEP_MIB * MIN_STEP_MIB

@@ -1,0 +1,108 @@
+"""Creates the file of a pool, and lets it grow. All of it is allocated, because holes on a full disk would cause I/O
+errors that last."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from pathlib import Path
+from threading import Lock
+from uuid import UUID
+
+from .loop_device import update_capacity
+from .sizes import MIN_POOL_MIB, Disk, plan_size
+from .system import MIB, Refused, opened, read_ioctl, run, sync_file
+
+_FS_INFO = 0x8400941F
+_ALLOCATING = Lock()
+"""Two pools must not count on the same free space."""
+
+
+def measure_disk(path: Path) -> Disk:
+    status = os.statvfs(path)
+    return Disk(status.f_bavail * status.f_frsize // MIB, status.f_blocks * status.f_frsize // MIB)
+
+
+def check_room(folder: Path, needed_mib: int) -> None:
+    """Raise Refused unless the disk of a directory can spare this much."""
+    missing_mib = needed_mib - measure_disk(folder).spare_mib
+    if missing_mib > 0:
+        raise Refused(f"the disk of {folder} is too full: free at least {missing_mib} MiB there")
+
+
+def create_file(file: Path, data_mib: int) -> None:
+    """Create an empty file system for this much data."""
+    new = file.with_suffix(".new")
+    new.unlink(missing_ok=True)
+    try:
+        new.touch(0o600)
+        with suppress(Refused, OSError):
+            run("chattr", "+C", new)  # If the disk has btrfs itself, overwriting would otherwise need new space.
+        with _ALLOCATING:
+            check_room(file.parent, data_mib + MIN_POOL_MIB)
+            _allocate(new, 0, plan_size(0, data_mib, measure_disk(new)))
+        run("mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", new)
+        sync_file(new)
+        new.rename(file)
+    finally:
+        new.unlink(missing_ok=True)
+
+
+def _allocate(file: Path, from_mib: int, to_mib: int) -> None:
+    with opened(file, os.O_RDWR) as descriptor:
+        os.posix_fallocate(descriptor, from_mib * MIB, (to_mib - from_mib) * MIB)
+        os.fsync(descriptor)
+
+
+class Space:
+    """The space of a mounted pool."""
+
+    def __init__(self, file: Path, device: Path, mount: Path) -> None:
+        self._file, self._device, self._mount = file, device, mount
+        with opened(mount) as descriptor:
+            self._counters = f"/sys/fs/btrfs/{UUID(bytes=read_ioctl(descriptor, _FS_INFO, 1024)[16:32])}/allocation"
+        self._lock = Lock()
+
+    def used_mib(self) -> int:
+        """Return the size of what has been written, with snapshots."""
+        return self._sum_mib("data/bytes_used", "metadata/bytes_used")
+
+    def data_mib(self) -> int:
+        """Return the size of all data. Unlike `statvfs`, this includes what is still in the page cache."""
+        return self._sum_mib("data/bytes_used", "data/bytes_may_use", "data/bytes_reserved", "data/bytes_pinned")
+
+    def free_mib(self) -> int:
+        return measure_disk(self._mount).total_mib - self._taken_mib()
+
+    def is_short(self) -> bool:
+        """Check whether the pool is nearly full, and its disk, too."""
+        disk = measure_disk(self._file)
+        return self.free_mib() + disk.spare_mib < disk.headroom_mib // 2
+
+    def reserve(self, data_mib: int) -> None:
+        """Grow for this much data in all. Raises Refused, without growing, if it cannot fit."""
+        check_room(self._file.parent, data_mib + MIN_POOL_MIB // 2 - self._file.stat().st_size // MIB)
+        self.grow(data_mib)
+
+    def grow(self, data_mib: int = 0) -> None:
+        """Grow as far as that is useful and possible."""
+        with self._lock:
+            with _ALLOCATING:
+                size_mib, disk = self._file.stat().st_size // MIB, measure_disk(self._file)
+                assigned_mib = self._sum_mib("data/total_bytes", "metadata/total_bytes")
+                planned_mib = plan_size(size_mib, max(data_mib, self._taken_mib()), disk, assigned_mib)
+                if planned_mib > size_mib:
+                    _allocate(self._file, size_mib, planned_mib)
+            if measure_disk(self._mount).total_mib < planned_mib:
+                update_capacity(self._device)
+                run("btrfs", "filesystem", "resize", "max", self._mount)
+
+    def _taken_mib(self) -> int:
+        return self.data_mib() + self._sum_mib("metadata/total_bytes", "system/total_bytes")
+
+    def _sum_mib(self, *counters: str) -> int:
+        total = 0
+        for counter in counters:
+            with open(f"{self._counters}/{counter}", "rb", buffering=0) as file:
+                total += int(file.read(32))
+        return total // MIB

@@ -1,0 +1,80 @@
+"""What a runtime knows of pools without loading them: their notes, and which volumes point into them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from threading import Lock
+from typing import TYPE_CHECKING, Any
+
+from ....portable.files import sync_folder
+from ....storage.durable_files import make_folder, replace_file
+from ...interface import EngineRefused
+from ..client.api import EngineApi
+
+if TYPE_CHECKING:
+    from .pools import ContainerPools
+    from .volumes import PoolVolumes
+
+POOL = "raftyard.pool"
+"""The label of a *pointer*: a volume of the engine that binds a directory of a pool. Its value is `HOME/POOL`."""
+_NOTE = ".note"
+
+
+def is_pointer(volume: Mapping[str, Any]) -> bool:
+    return POOL in (volume.get("Labels") or {})
+
+
+class PoolAccess:
+    """Implements `RuntimePools`, by passing everything except notes on to `ContainerPools`."""
+
+    def __init__(self, api: EngineApi, home: str, folder: Path) -> None:
+        self._api, self._home, self._folder = api, home, folder
+        self._lock = Lock()
+        self._pools: ContainerPools | None = None
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._load(), name)
+
+    def check_requirements(self, cluster: str) -> None:
+        """Raise EngineRefused if a stack of this cluster cannot have a pool here."""
+        from .requirements import find_obstacle
+
+        if obstacle := find_obstacle(self._api, cluster):
+            raise EngineRefused(obstacle)
+
+    def volumes_if_any(self) -> PoolVolumes | None:
+        return self._load().volumes if self.list_names() else None
+
+    def list_names(self) -> list[str]:
+        """List the pools that have a note."""
+        files = os.listdir(self._folder) if self._folder.exists() else ()
+        return sorted(file.removesuffix(_NOTE) for file in files if file.endswith(_NOTE))
+
+    def read_notes(self) -> dict[str, bytes]:
+        try:
+            return {pool: (self._folder / (pool + _NOTE)).read_bytes() for pool in self.list_names()}
+        except OSError as error:
+            raise EngineRefused(f"{error.filename} cannot be read: {error.strerror}") from error
+
+    def write_note(self, pool: str, note: bytes) -> None:
+        try:
+            make_folder(self._folder, 0o700)
+            replace_file(self._folder / (pool + _NOTE), note)
+        except OSError as error:
+            raise EngineRefused(f"{self._folder} cannot be written: {error.strerror}") from error
+
+    def delete_note(self, pool: str) -> None:
+        try:
+            (self._folder / (pool + _NOTE)).unlink(missing_ok=True)
+            sync_folder(self._folder)
+        except OSError as error:
+            raise EngineRefused(f"{self._folder} cannot be written: {error.strerror}") from error
+
+    def _load(self) -> ContainerPools:
+        from .pools import ContainerPools
+
+        with self._lock:
+            self._pools = self._pools or ContainerPools(self._api, self._home, self._folder, self)
+            return self._pools
