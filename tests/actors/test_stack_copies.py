@@ -84,6 +84,15 @@ def test_losing_the_other_hosts_one_after_the_other_stops_nothing():
         assert shop.is_running() and shop.count_starts() == 2
 
 
+def test_an_heir_that_only_the_source_cannot_reach_is_demoted():
+    with copied_shop(hosts=5) as shop:
+        shop.sim.break_part(shop.source, "path", to=shop.targets[0])
+        shop.sim.wait(25)
+
+        assert not shop.pool.targets[0].heir_since
+        assert shop.is_running() and shop.count_starts() == 2
+
+
 def test_a_lost_target_stops_nothing_and_is_replaced_after_five_minutes():
     with copied_shop() as shop:
         [target], [third] = shop.targets, shop.others

@@ -6,6 +6,7 @@ A mutant whose line is gone from the product is skipped, and listed at the end o
 import pytest
 from careless_mutants import CARELESS
 from client_mutants import CLIENTS
+from copy_mutants import COPIES
 from noticing import Check, Mutant, Simulation, name_of, notice
 from notification_mutants import NOTIFICATIONS
 from other_mutants import CODE_VERSIONS, STORAGE
@@ -21,6 +22,7 @@ pytestmark = pytest.mark.campaign
 ALL: dict[str, Mutant] = {**MUTANTS, **STORAGE, **CODE_VERSIONS, **VOLUMES, **NOTIFICATIONS, **OUTAGES}
 ALL |= CARELESS
 ALL |= CLIENTS
+ALL |= COPIES
 ALL |= STATUS
 ALL |= STANDBYS
 CASES = [(name, check) for name, (_, _, _, *checks) in ALL.items() for check in checks]

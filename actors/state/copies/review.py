@@ -70,7 +70,8 @@ def _follow_services(tables: ClusterTables, pool: Pool) -> Pool:
     taken += [database.volume for database in tables.databases.values()]
     wanted = sorted({*pool.volumes, *names}.difference(taken)) if count > 1 else []
     users = [one.name for one in tables.services if any(name in pool.volumes for name in one.volumes)]
-    return replace(pool, count=count, wanted=tuple(wanted), services=tuple(users))
+    users += [tables.services.all[number].name for number in tasks_with(tables, *pool.volumes).service_numbers()]
+    return replace(pool, count=count, wanted=tuple(wanted), services=tuple(sorted(set(users))))
 
 
 def _list_copied(volumes: VolumeTable, service: Service) -> list[str]:

@@ -1,0 +1,85 @@
+"""The rules of copies for moments that simulations seldom hit, and what hosts store."""
+
+import socket
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from raftyard.actors.copies.decisions import PoolFacts, decide_step
+from raftyard.actors.copies.leases import STOP_MS, SourceLeases
+from raftyard.actors.copies.orders import PoolStatus, SnapshotId
+from raftyard.actors.replicas.copies.keeper import PoolNote
+from raftyard.actors.scenarios.hosts.machine import make_host_record
+from raftyard.actors.state.copies.survey import PoolHost, Survey
+from raftyard.actors.state.nodes.hosts import Hosts
+from raftyard.actors.state.values.copies import Pool, Target
+from raftyard.actors.transport.host_table import HostTable
+from raftyard.actors.transport.knocking import knock_at_host
+
+HEIR = Target(engine="b", has_copy=True, heir_since=8)
+POOL = Pool(
+    stack="shop", id=1, epoch=2, revision=9, count=2, volumes=("data",), services=("db",), source="a", targets=(HEIR,)
+)
+SURVEY = Survey({"a": PoolHost("node_0", is_reachable=False), "b": PoolHost("node_1")})
+STATUS = PoolStatus(
+    stack="shop", revision=9, is_done=True, newest=SnapshotId(1, 2, 8, 0), age_ms=30_000, silent_ms=25_000, is_free=True
+)
+SEALED = {"successor": "b"}
+
+
+@pytest.mark.parametrize(
+    ("pool", "survey", "status", "verb"),
+    [
+        ({}, {}, {}, "seal"),
+        ({}, {}, {"silent_ms": 24_000}, None),
+        ({}, {}, {"newest": SnapshotId(1, 2, 7, 0)}, None),  # The source may not know that it has an heir.
+        ({"targets": (replace(HEIR, heir_since=0),)}, {}, {}, None),
+        ({"is_restoring": True}, {}, {}, None),
+        ({}, {"uncovered": ("db.1:anonymous",)}, {}, None),
+        ({}, {"is_restart_announced": True}, {}, None),
+        ({}, {"is_restart_announced": True}, {"silent_ms": 90_000}, "seal"),
+        (SEALED, {}, {}, "take-over"),
+        (SEALED, {}, {"is_free": False}, None),
+        (SEALED, {}, {"revision": 8}, None),  # It may still renew the lease.
+        (SEALED, {}, {"newest": None}, "unseal"),
+        (SEALED, {"hosts": SURVEY.hosts | {"a": PoolHost("node_0")}}, {}, "unseal"),
+    ],
+)
+def test_a_takeover_needs_all_of_its_conditions(pool, survey, status, verb):
+    facts = PoolFacts(replace(POOL, **pool), SURVEY._replace(**survey), {"b": replace(STATUS, **status)}, {}, True, 0)
+
+    decision = decide_step(facts)
+
+    assert (decision and decision.step.verb) == verb
+
+
+def test_a_refused_connection_extends_a_lease_but_neither_begins_nor_revives_one():
+    leases = SourceLeases()
+    leases.follow_order(("b",), ("b",), 0)
+
+    leases.record_refusal("b", 4_000)
+    assert (leases.silence_ms(4_000), leases.allow_starts(4_000)) == (0, False)
+    leases.record_answer("b", 5_000)
+    assert leases.allow_starts(5_000)
+    leases.record_refusal("b", 5_000 + STOP_MS)
+    assert not leases.allow_starts(5_000 + STOP_MS)
+
+
+@pytest.mark.slow
+def test_a_machine_without_its_server_refuses_a_knock():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        host = replace(make_host_record(0), address=f"127.0.0.1:{server.getsockname()[1]}")
+        table = HostTable(host, Hosts(all=(host,)))
+        assert knock_at_host(table, host.id) == "accepted"
+
+    assert knock_at_host(table, host.id) == "refused"
+
+
+def test_the_first_format_of_notes_and_snapshot_names_is_read():
+    stored = b'{"order":{"stack":"shop","id":1,"epoch":2,"revision":9,"role":"source","heirs":["b"]},"fenced":[7]}'
+
+    note = msgspec.json.decode(stored, type=PoolNote)
+
+    assert (note.order.heirs, note.fenced) == (("b",), (7,))
+    assert SnapshotId.parse("1-2-9-1798500000000") == SnapshotId(pool=1, epoch=2, revision=9, time_ms=1_798_500_000_000)

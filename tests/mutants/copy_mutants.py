@@ -1,0 +1,68 @@
+"""Deliberate bugs in the takeovers of stacks with copies, and in their fence."""
+
+from noticing import Mutant, Simulation
+
+# isort: split
+import test_copy_decisions as rules
+import test_stack_copies as shop
+from test_copies_campaign import tell_story
+
+STORIES = Simulation("stories of copies", tell_story, tuple(range(40)))
+
+COPIES: dict[str, Mutant] = {
+    "has no fence": ("_close_fence", "if silence_ms < leases.STOP_MS or", "if True or", STORIES),
+    "trusts fenced replicas to stop": (
+        "_close_fence", "is_kill=silence_ms >= leases.KILL_MS", "is_kill=False",
+        shop.test_a_source_in_a_minority_kills_its_replicas_before_the_heir_starts,
+    ),
+    "takes fenced replicas for finished": (
+        "_find_reason", " or self._is_fenced(key)", "",
+        shop.test_after_a_short_partition_fenced_replicas_start_again_without_loss,
+    ),
+    "forgets its heirs in a restart": (
+        "_do_round", "msgspec.json.encode(self._note)", "b''",
+        shop.test_a_server_that_restarts_without_a_leader_still_closes_the_fence,
+    ),
+    "takes over before the lease has expired": (
+        "_finish_takeover", " and status.is_free", "", shop.test_a_takeover_by_hand_waits_for_the_fence,
+    ),
+    "lets an heir take over of which the source knows nothing": (
+        "why_no_takeover", "target.engine, target.heir_since", "target.engine",
+        rules.test_a_takeover_needs_all_of_its_conditions,
+    ),
+    "takes over with a copy of any age": (
+        "why_no_takeover", "status.silent_ms > MAX_LAG_MS", "status.silent_ms > 1e9",
+        shop.test_an_old_copy_only_takes_over_if_a_user_accepts_the_loss,
+    ),
+    "takes over with the older copy": (
+        "_begin_takeover", "max(heirs", "min(heirs", shop.test_of_two_heirs_the_one_with_the_newer_copy_takes_over,
+    ),
+    "takes over from a host that only lacks its server": (
+        "_take_knock", 'knock.result != "silent"', "False",
+        shop.test_stopped_servers_cause_no_takeover_no_stop_and_no_full_copy,
+    ),
+    "closes the fence when the other servers stop": (
+        "_take_knock", 'knock.result == "refused"', "False",
+        shop.test_stopped_servers_cause_no_takeover_no_stop_and_no_full_copy,
+    ),
+    "stops the stack when its target is lost": (
+        "_review_heirs", "engine in source.lost", "False",
+        shop.test_an_heir_that_only_the_source_cannot_reach_is_demoted,
+    ),
+    "revives an expired lease without an answer": (
+        "record_refusal", " < STOP_MS", "",
+        rules.test_a_refused_connection_extends_a_lease_but_neither_begins_nor_revives_one,
+    ),
+    "ends the move of a pool without a last round": (
+        "move_status", "or facts.has_copy(move.target, pool.revision)", "or facts.has_copy(move.target)",
+        shop.test_drains_and_moves_lose_nothing_and_leave_nothing,
+    ),
+    "continues empty after the loss of a pool": (
+        "assume_role", "is_source and not order.volumes", "is_source and not own",
+        shop.test_a_source_that_has_lost_its_pool_does_not_overwrite_the_copy,
+    ),
+    "deletes the copy of an earlier pool": (
+        "assume_role", "if contents.epoch is None:", "if False:",
+        shop.test_a_copy_is_kept_if_the_stack_continues_with_other_data,
+    ),
+}  # fmt: skip
