@@ -9,6 +9,7 @@ from typing import Any
 from raftyard.actors.errors import InvalidRequest
 
 from .compose.build import name_images
+from .compose.copies import has_copies
 from .compose.file import WrongFile
 from .compose.loader import Loaded, load
 from .compose.path_decisions import PathOptions
@@ -60,7 +61,7 @@ def use_paths_in_place(loaded: Loaded, stack: str, folder: Path) -> tuple[str, l
     name_images(loaded.document, stack)
     services = loaded.document["services"]
     elsewhere = frozenset([name for name, service in services.items() if spans_hosts(service)])
-    options = PathOptions(folder=folder, is_in_place=True, elsewhere=elsewhere)
+    options = PathOptions(folder=folder, is_in_place=True, elsewhere=elsewhere, import_data=has_copies(loaded.document))
     note = replace_relative_paths(None, loaded.document, loaded.relative, stack, {}, options).note
     specs = read_specs(stack, loaded.document)
     return note, find_tied_services(specs, find_needs(ServerHost(), stack, specs, loaded.relative), loaded.relative)

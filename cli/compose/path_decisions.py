@@ -185,6 +185,28 @@ def decide(
     return decision
 
 
+def decide_with_copies(
+    path: RelativePath, deployed: Deployed, stack: str, others: Mapping[str, Sequence[str]], options: PathOptions
+) -> Decision:
+    """Decide on a path that has to follow its stack to other hosts, so that it cannot stay in place."""
+    if options.used_in_place.get(path.written) == path.source and not options.in_place_command:
+        options = options._replace(used_in_place={})  # This is the server, so its data is seen here.
+    decision = decide(path, False, deployed, stack, others, options)
+    if decision.kind != "bind":
+        return decision
+    content = local_content(Path(path.source), _mounted_over(path, others))
+    if content.kind == "special":
+        return decision
+    by_content = _by_content(path, content, f"{stack}_{path.volume}")
+    if decision.source == path.source and by_content.kind in ("configs", "refused"):
+        return by_content
+    text = (
+        f"is used in place, where copies cannot include it; to move it into a volume, run `raftyard down -p {stack}` "
+        f"on the server that has {decision.source}, and then there: {options.command} --import-data"
+    )
+    return Decision("refused", text)
+
+
 def _by_content(path: RelativePath, content: LocalContent, volume: str) -> Decision:
     if content.kind == "missing" and _FILE_NAME.fullmatch(posixpath.basename(path.written)):
         return Decision("refused", "does not exist; create the file, or the directory if it is one")

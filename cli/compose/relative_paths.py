@@ -16,6 +16,7 @@ from raftyard.actors.errors import NotFound, NotPermitted
 from raftyard.api.client import Client
 
 from .binds import Bind, bind_of, binds_in, inherited_binds, listed, target_of
+from .copies import has_copies, must_follow_stack
 from .file import WrongFile
 from .owners import ownership_of_file, ownership_of_volume
 from .path_decisions import (
@@ -26,6 +27,7 @@ from .path_decisions import (
     decide,
     decide_in_place,
     decide_to_send,
+    decide_with_copies,
     importer_of,
     separated,
 )
@@ -75,6 +77,8 @@ def replace_relative_paths(
     def decide_path(path: RelativePath) -> Decision:
         if path.source in options.send:
             return decide_to_send(path, targets)
+        if must_follow_stack(document, path):
+            return decide_with_copies(path, deployed, stack, targets, options)
         is_here = options.is_in_place and options.elsewhere.isdisjoint(bind.service for bind in path.binds)
         in_place = decide_in_place(path, deployed, binds, targets) if is_here else None
         is_allowed = path.source in mountable and path.source not in answer["refused"]
@@ -84,7 +88,7 @@ def replace_relative_paths(
     for path in paths:
         if path.volume in answer["volumes"] and path.volume not in complete and decisions[path].kind == "volume":
             decisions[path] = Decision("refused", _unfinished(f"{stack}_{path.volume}"))
-    _check(decisions, options)
+    _check(decisions, options, with_copies=has_copies(document))
     for path, decision in decisions.items():
         for bind in path.binds:
             _replace_mount(document, path, bind, decision)
@@ -153,7 +157,7 @@ def _unfinished(volume: str) -> str:
     )
 
 
-def _check(decisions: Mapping[RelativePath, Decision], options: PathOptions) -> None:
+def _check(decisions: Mapping[RelativePath, Decision], options: PathOptions, *, with_copies: bool) -> None:
     """Raises WrongFile with everything that is refused."""
     lines = [f"{path.shown} {one.text}" for path, one in decisions.items() if one.kind == "refused"]
     lines += [
@@ -163,7 +167,7 @@ def _check(decisions: Mapping[RelativePath, Decision], options: PathOptions) -> 
     with_data = [f"{path.shown} {one.text}" for path, one in decisions.items() if one.kind == "import"]
     lines += [] if options.import_data else with_data
     if lines:
-        lines += _remedies(decisions, options)
+        lines += _remedies(decisions, options._replace(in_place_command="") if with_copies else options)
     unused = [path for path, one in decisions.items() if (one.kind, one.content.kind) == ("volume", "directory")]
     if options.import_data and not with_data:
         lines += [
@@ -172,7 +176,8 @@ def _check(decisions: Mapping[RelativePath, Decision], options: PathOptions) -> 
             for path in unused
         ]
     if lines:
-        raise WrongFile("\n  ".join(("these paths cannot be deployed as they are:", *lines)))
+        why = ", because a stack with copies cannot use them in place" if with_copies else ""
+        raise WrongFile("\n  ".join((f"these paths cannot be deployed as they are{why}:", *lines)))
 
 
 def _remedies(decisions: Mapping[RelativePath, Decision], options: PathOptions) -> Iterator[str]:

@@ -15,6 +15,7 @@ from raftyard.api.client import Client
 
 from ..client.short_names import find_stack
 from ..client.volume_import import IMAGE, import_directories
+from ..compose.copies import has_copies
 from ..compose.sources import Sources
 from ..errors import Invalid
 from ..output.deployment_notes import finish
@@ -81,7 +82,8 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
     takeover = Takeover(client, engine, sources, name, document) if engine and deployment.is_up else None
     if takeover and takeover.containers:
         if imports:
-            raise Invalid("a takeover continues with the project's directories in place; omit --import-data")
+            advice = "run `docker compose down` first" if has_copies(document) else "omit --import-data"
+            raise Invalid(f"a takeover continues with the project's directories in place; {advice}")
         _take_over(client, deployment, document, takeover)
         return
     with naming(sources.label, sources):

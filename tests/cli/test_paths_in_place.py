@@ -21,7 +21,7 @@ from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.api import Client, create_server
 from raftyard.cli import main
 from raftyard.cli.compose import loader
-from raftyard.cli.stacks import server_port
+from raftyard.cli.stacks import deployment, server_port
 from raftyard.cli.stacks.host_ties import services_elsewhere
 from raftyard.cli.stacks.server_host import ServerHost
 from raftyard.server.rest_to_actors import ActorClusters
@@ -186,6 +186,24 @@ def test_settings_are_sent_with_every_deployment_after_the_advised_command(proje
     assert [file["content"] for file in project.spec("app")["configs"]] == ["second"]
     project.write({"data/app.db": "rows"}, app=["./my settings:/etc/app", "./data:/data"])
     assert advised(project.run(UP, 2), "to copy data").endswith("--send './my settings' --import-data")
+
+
+def test_a_stack_with_copies_leaves_its_host_by_the_advised_import(project: Project, monkeypatch) -> None:
+    imported: dict[str, str] = {}
+    monkeypatch.setattr(deployment, "import_directories", lambda *given: imported.update(given[3]))
+    project.write({"data/app.db": "rows", "conf/a.conf": "a"}, app=["./data:/data", "./new:/new", "./conf:/conf:ro"])
+    project.run(UP)
+    Path("compose.yaml").write_text(Path("compose.yaml").read_text() + "x-raftyard: {copies: 2}\n")
+
+    refused = project.run(UP, 2).stderr
+    down, up = re.search(r"\./data is used in place.* `raftyard (.*)` .*: raftyard (.*)", refused).groups()
+    project.run(down)
+    assert advised(project.run(UP, 2), "to copy data") == up
+    project.run(f"{up} --no-wait")
+
+    assert imported == {"shop_dir-data": os.path.abspath("data")}
+    assert sorted(project.sources("app")) == ["", "dir-data", "dir-new"]
+    assert "placement" not in project.spec("app")
 
 
 def test_the_advised_command_deploys_in_place_whatever_cannot_be_sent(project: Project) -> None:
