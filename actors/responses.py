@@ -624,8 +624,9 @@ class Danger(TypedDict):
     """Something that a deployment destroys or exposes."""
 
     kind: str
-    """`service-removed`, `data-left`, `starts-empty`, `other-data`, `backups-removed`, `domain-removed` or
-    `guard-removed`. `more` counts those after the first 100. New versions can add kinds."""
+    """`service-removed`, `data-left`, `starts-empty`, `other-data`, `backups-removed`, `copies-removed`,
+    `replicas-stop`, `domain-removed` or `guard-removed`. `more` counts those after the first 100. New versions can add
+    kinds."""
     service: str
     sentence: str
 
@@ -767,6 +768,28 @@ class BackupSummary(TypedDict):
     restore_problem: str
 
 
+class PoolCopy(TypedDict):
+    """The copy of a stack's volumes on another host."""
+
+    node: str
+    exists: bool
+    """False until the first copy is complete."""
+    age_s: float | None
+    """The time since the moment whose data it has. None if there is none, or if that is unknown."""
+    is_reachable: bool
+    takes_over: bool
+    """Whether the stack would continue there automatically."""
+    problem: str
+    """Why it does not keep up."""
+
+
+class PoolView(TypedDict):
+    """The volumes of a stack with copies, which are copied together."""
+
+    stack: str
+    copies: list[PoolCopy]
+
+
 class VolumeSummary(TypedDict):
     """Where the data of a volume is: the nodes that can use it, the same in words, and all copies."""
 
@@ -781,6 +804,8 @@ class VolumeSummary(TypedDict):
     """Only if it has settings for them."""
     has_standbys: NotRequired[bool]
     """Only if it has the data of a database with standbys."""
+    pool: NotRequired[PoolView]
+    """Only if its stack has copies. These are not among `copies`, because they are no volumes of an engine."""
     removed_service: NotRequired[str]
     """Only for the anonymous volumes of a removed replica: its service."""
     kept_for_s: NotRequired[int]
@@ -1596,6 +1621,8 @@ class ClusterMetrics(TypedDict):
     """None if no node here knows them: without a leader, or on a host that only runs replicas."""
     databases: dict[str, StandbysView]
     """Those with standbys, by service. Empty unless the leader is on this host."""
+    pools: dict[str, PoolView]
+    """The same for stacks with copies."""
     replicas: list[ReplicaMetrics]
     ports: list[PortMetrics]
     exits: dict[str, tuple[int, int]]

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
+from ..leader.answers.copies import pool_views
 from ..leader.answers.history import list_history
 from ..leader.answers.standbys import show_standbys, standbys_views
 from ..messages import (
@@ -122,8 +123,8 @@ class NodeViews:
         }
         is_known = question.counts_services and has_leader and role != "worker"
         state = self._node.state
-        databases = standbys_views(state, self._node.loop)
-        value = metrics | {"counts": state.counts() if is_known else None, "databases": databases}
+        databases, pools = standbys_views(state, self._node.loop), pool_views(state, self._node.loop)
+        value = metrics | {"counts": state.counts() if is_known else None, "databases": databases, "pools": pools}
         self._node.context.send(question.reply_to, NodeAnswer(ref=question.ref, node=self._node.node, value=value))
 
     def _members(self) -> dict[str, Any]:

@@ -11,8 +11,16 @@ from ..state.machine import ClusterState
 from ..state.specs.containers import Mount
 from ..state.specs.domains import find_route, wildcard_of
 from ..state.specs.service import Domain, ServiceSpec, is_temporary
-from ..state.specs.volumes import anonymous, is_on_one_engine, name_of, of_slot, written_mounts
+from ..state.specs.volumes import (
+    anonymous,
+    is_on_one_engine,
+    name_of,
+    of_slot,
+    staying_mounts,
+    written_mounts,
+)
 from ..state.values.records import ServiceRecord
+from .words import some
 
 MAX_DANGERS = 100
 _GUARDS = {"password": "password", "allow": "list of allowed addresses"}
@@ -68,6 +76,8 @@ class _Comparison:
             yield from self._compare_mount(service, mount, successor, corrected or mounts.get(mount.target.rstrip("/")))
         if not service.spec.is_job and corrected is None:
             yield from self._compare_anonymous_volumes(service, successor, mounts)
+        if successor == service.name:
+            yield from self._compare_copies(service)
         for route in service.spec.domains:
             yield from self._compare_route(route, service, self._specs[successor].domains if successor else ())
 
@@ -79,6 +89,19 @@ class _Comparison:
             yield "backups-removed", f"The backups of {self._describe(old)} stop."
         if successor and (new is None or name_of(new, self._stack) != volume):
             yield self._describe_start(successor, old.target, self._describe(old), new)
+
+    def _compare_copies(self, service: ServiceRecord) -> Iterator[Effect]:
+        """Volumes enter and leave a pool while their replicas are stopped."""
+        name, spec, pool = service.name, self._specs[service.name], self._state.volume_table().pools.get(self._stack)
+        inside = () if pool is None else pool.volumes
+        volumes = [name_of(mount, self._stack) for mount in staying_mounts(spec.volumes)]
+        if spec.copies > 1 and (entering := [one for one in volumes if one not in inside and self._has_data(one)]):
+            data = f"the data of {some(entering, 'volume')}"
+            yield "replicas-stop", f"{name} stops while {data} is moved into the stack's pool, which is on one host."
+        leaving = [volume for volume in volumes if volume in inside]
+        if leaving and (spec.standbys or all(other.copies == 1 for other in self._specs.values())):
+            stops = f"{name} stops while that data is moved out of the stack's pool"
+            yield "copies-removed", f"The copies of {some(leaving, 'volume')} are deleted, and {stops}."
 
     def _compare_anonymous_volumes(
         self, service: ServiceRecord, successor: str, mounts: Mapping[str, Mount]

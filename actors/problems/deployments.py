@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from ..responses import ProblemView
 from ..state.specs.domains import url_of
 from ..state.specs.service import ServiceSpec, wanted_runtime
-from ..state.specs.volumes import Owner, located, starts_first
+from ..state.specs.volumes import Owner, located, starts_first, staying_mounts
 from .allowing import divided, with_joint_setting
 from .kinds import problem
 from .loopback import is_loopback
@@ -36,6 +36,8 @@ def notes_on(
     if alone:
         one = f"Each replica of {alone[0]} ends" if len(alone) == 1 else f"Replicas of {some(alone, 'service')} end"
         found.append(problem("stops-first", services=one))
+    if any(spec.copies > 1 and staying_mounts(spec.volumes) for _, spec in real):
+        found += [problem("standbys-not-copied", service=name) for name, spec in real if spec.standbys]
     for is_local in (True, False):
         answers = [
             f"{name} answers at {' and '.join(places)}"

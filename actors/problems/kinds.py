@@ -314,6 +314,18 @@ KINDS: Mapping[str, Kind] = {
         reason="No replica is running. The last one ended with {exit}.",
         command=LOGS,
     ),
+    "takeover-pending": Kind(
+        severity="error",
+        sentence="{service} is about to continue with its copy on {node}, because {source} is down.",
+        reason="That happens once the host has been silent for {wait_s} s. The last writes will be missing.",
+        command="raftyard volume list",
+    ),
+    "takeover-blocked": Kind(
+        severity="error",
+        sentence="{service} waits for its data on {source}, and no copy takes over automatically.",
+        command="raftyard volume inspect {volume}",
+        fails_after_s=10,
+    ),
     "volume-away": Kind(
         severity="error",
         sentence="{replicas} cannot start: the volume {volume} is {where}.",
@@ -397,6 +409,68 @@ KINDS: Mapping[str, Kind] = {
         sentence="The volume {volume} is being moved to {node}.",
         reason="",
         command="raftyard volume inspect {volume}",
+    ),
+    "pool-closed": Kind(
+        severity="error",
+        sentence="The volumes of {stack} cannot be opened on {node}.",
+        command="raftyard volume inspect {volume}",
+        about="{stack}",
+    ),
+    "taken-over": Kind(
+        severity="warning",
+        sentence="{stack} continues on {node} with its data of {time}{later}.",
+        command="raftyard volume list",
+        about="{stack} {epoch}",
+    ),
+    "pool-not-entered": Kind(
+        severity="warning",
+        sentence="{volumes} cannot be prepared for copies.",
+        command="raftyard volume list",
+        about="{stack}",
+    ),
+    "pool-not-left": Kind(
+        severity="warning",
+        sentence="{volumes} cannot be moved out of the pool of {stack}.",
+        command="raftyard volume list",
+        about="{stack}",
+    ),
+    "pool-full": Kind(
+        severity="warning",
+        sentence="The pool with the volumes of {stack} cannot grow on {node}.",
+        reason="{reason} Once it is full, writes to it fail.",
+        command="df -h",
+        about="{stack} {node}",
+    ),
+    "copy-behind": Kind(
+        severity="warning",
+        sentence="The copy of {stack} on {node} is {state}.",
+        command="raftyard volume inspect {volume}",
+        about="{stack}",
+    ),
+    "too-few-copies": Kind(
+        severity="warning",
+        sentence="The data of {stack} should be on {count} hosts, but only {hosts} can have it.",
+        reason="{reason} Add a host that is not a worker, or lower `copies`.",
+        command="raftyard host list",
+        about="{stack}",
+    ),
+    "not-copied": Kind(
+        severity="warning",
+        sentence="{service} has data that is not copied, so it cannot continue on another host.",
+        command=INSPECT,
+    ),
+    "no-takeover": Kind(
+        severity="warning",
+        sentence="{stack} would not continue automatically if {node} failed.",
+        command="raftyard volume list",
+        about="{stack}",
+    ),
+    "first-copy": Kind(
+        severity="notice",
+        sentence="A first copy of {stack} is still being made.",
+        reason="It cannot take over until it is complete.",
+        command="raftyard volume inspect {volume}",
+        about="{stack}",
     ),
     "backup-failed": Kind(
         severity="warning",
@@ -706,6 +780,12 @@ KINDS: Mapping[str, Kind] = {
         sentence="{services} before the next one starts, although start-first is set.",
         reason="Both would write to the same data. If that is safe, set shared: true in x-raftyard of the volume or "
         "mount.",
+    ),
+    "standbys-not-copied": Kind(
+        severity="notice",
+        sentence="The copies leave out {service}, which has standbys.",
+        reason="After a takeover, it may refer to files that the other volumes have lost. Without `standbys`, all data "
+        "would return to the same moment.",
     ),
     "stops-with-host": Kind(severity="notice", sentence="The failure of a single host would stop {services}."),
     "simulated": Kind(

@@ -16,7 +16,7 @@ from .words import counted, some
 
 KIND = "stops-with-host"
 MOST_NAMED = 8
-_ALONE = "one replica"
+_ALONE, _COPIED = "one replica", "until a copy takes over"
 
 
 def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | None:
@@ -25,12 +25,13 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
     causes = [(one["name"], why) for one in services if (why := _why(one))]
     if not causes:
         return None
-    causes.sort(key=lambda cause: cause[1] == _ALONE)
+    causes.sort(key=lambda cause: (cause[1] == _ALONE, cause[1] == _COPIED))
     named = [f"{name} ({why})" for name, why in causes[:MOST_NAMED]]
     if len(causes) > MOST_NAMED:
         named.append(counted(len(causes) - MOST_NAMED, "more service"))
     listed = " and ".join(filter(None, (", ".join(named[:-1]), named[-1])))
-    reason = "" if causes[0][1] == _ALONE else "Services with data wait until their host returns."
+    data = "data that is not copied" if any(why == _COPIED for _, why in causes) else "data"
+    reason = "" if causes[0][1] in (_ALONE, _COPIED) else f"Services with {data} wait until their host returns."
     if reason and (databases := [one["name"] for one in services if one["spec"].get("standbys")]):
         reason += f" The standbys of {some(databases, 'database')} do not cover other volumes."
     return problem(KIND, services=listed, reason=reason)
@@ -50,6 +51,8 @@ def _why(service: Mapping[str, Any]) -> str:
     binding = of_slot(tuple([name for name in volumes if replicas == 1 or SLOT not in name]), 1)
     if not binding:
         return _ALONE if replicas == 1 else ""
-    if is_anonymous(binding[0]):
+    if spec.copies > 1 and not of_image:
+        return _COPIED
+    if spec.copies > 1 or is_anonymous(binding[0]):
         return "anonymous volume of its image" if of_image else "anonymous volume"
     return f"{'directory' if is_directory(binding[0]) else 'volume'} {binding[0]}"

@@ -9,6 +9,7 @@ import msgspec
 
 from ..parsing.compose.document import OURS
 from ..parsing.errors import InvalidCall
+from .copies import list_copied_services
 from .events import Kind, find_backups
 from .known_images import is_cache, is_postgres
 from .project import REMOTE_REPOSITORY, Document, Project, change_project, find_target, merge_documents
@@ -18,7 +19,7 @@ MAX_REMAINING_SHARE = 0.5
 """Advice helps if at most this share of a downtime or a loss remains, and nothing gets worse."""
 _HOURLY = "0 * * * *"
 
-Remedy = Literal["replicas", "standbys", "cache", "backup", "update"]
+Remedy = Literal["replicas", "standbys", "copies", "cache", "backup", "update"]
 
 
 class Harm(msgspec.Struct, frozen=True, kw_only=True):
@@ -40,11 +41,11 @@ class Advice(msgspec.Struct, frozen=True, kw_only=True):
 
 def propose_against_losses(project: Project, rows: Sequence[Verdicts]) -> list[Advice]:
     """Propose changes for the services that a lost host takes down, or whose data it takes along."""
-    lost: dict[str, dict[str, DataVerdict]] = {}
-    for data in [data for row in rows for data in row.data.values() if data.verdict == "lost"]:
-        lost.setdefault(data.service, {})[data.volume] = data
+    lost, copied = _group_losses(rows), list_copied_services(project)
     proposals = []
     for name, spec in project.specs.items():
+        if name in copied:
+            continue
         if name in lost and not spec.is_global:
             proposals.append(_propose_for_data(project, name, [*lost[name].values()]))
         elif measure_harm(project, name, rows).down_s and spec.mode == "replicated" and spec.replicas == 1:
@@ -52,6 +53,29 @@ def propose_against_losses(project: Project, rows: Sequence[Verdicts]) -> list[A
             replicas = {"scale": 2} if "scale" in service else {"deploy": {"replicas": 2}}
             proposals.append(_advise(project, name, "replicas", replicas))
     return [advice for advice in proposals if advice.change]
+
+
+def propose_copies(project: Project, rows: Sequence[Verdicts]) -> list[Advice]:
+    """Propose copies if some data could otherwise only return from a backup. They gather all volumes on one host, so
+    only the loss of every host shows their effect."""
+    has_copies = any(spec.copies > 1 for spec in project.specs.values())
+    remedies = [advice.remedy for advice in propose_against_losses(project, rows)]
+    is_needed = "backup" in remedies or any(data.has_backup for row in rows for data in row.data.values())
+    if has_copies or not is_needed or len(rows) < len(project.surroundings.hosts):
+        return []
+    changes: list[Document] = [{OURS: {"copies": 2}}]
+    for name, spec in project.specs.items():
+        anonymous = [mount for mount in spec.volumes if mount.type == "volume" and not mount.source]
+        changes += [_name_volume(project.shorten(name), mount.target, {}) for mount in anonymous]
+    return [Advice(service=name, remedy="copies", change=merge_documents({}, changes)) for name in _group_losses(rows)]
+
+
+def _group_losses(rows: Sequence[Verdicts]) -> dict[str, dict[str, DataVerdict]]:
+    """Group the data that is lost by service and volume."""
+    lost: dict[str, dict[str, DataVerdict]] = {}
+    for data in [data for row in rows for data in row.data.values() if data.verdict == "lost"]:
+        lost.setdefault(data.service, {})[data.volume] = data
+    return lost
 
 
 def propose_against_releases(project: Project, rows: Sequence[Verdicts]) -> list[Advice]:
@@ -163,5 +187,9 @@ def _configure_volume(project: Project, data: DataVerdict, settings: Document) -
         return {"services": {service: {"volumes": [bind]}}}
     if key := entry.get("source") if isinstance(entry, dict) else entry.rpartition(f":{mount.target}")[0]:
         return {"volumes": {key: {OURS: settings}}}
-    key = f"{service}-{mount.target.rpartition('/')[2]}"
-    return {"services": {service: {"volumes": [f"{key}:{mount.target}"]}}, "volumes": {key: {OURS: settings}}}
+    return _name_volume(service, mount.target, {OURS: settings})
+
+
+def _name_volume(service: str, target: str, definition: Document) -> Document:
+    key = f"{service}-{target.rpartition('/')[2]}"
+    return {"services": {service: {"volumes": [f"{key}:{target}"]}}, "volumes": {key: definition}}

@@ -8,6 +8,7 @@ from ..parsing.compose.document import OURS
 from ..scenarios.format import ClusterSettings, ClusterShape, HostShape
 from ..state.specs.backups import VolumeBackup
 from ..state.specs.volumes import name_of
+from .copies import find_source
 from .hosts import name_node, write_constraint
 from .project import REPLACE_AFTER_S, Document, Project, merge_documents
 
@@ -74,12 +75,14 @@ def list_deployment_actions(project: Project) -> list[Action]:
     actions = [Action("drain", name_node(number)) for number, host in enumerate(surroundings.hosts) if host.is_drained]
     if surroundings.replace_after_s != REPLACE_AFTER_S:
         actions.append(Action("settings", ClusterSettings(replace_after_s=surroundings.replace_after_s)))
-    preferences = {
+    preferences: Document = {
         project.shorten(name): {OURS: {"placement": {"affinities": [{"constraint": rule, "weight": 100}]}}}
         for name, numbers in surroundings.places.items()
         if name in project.specs and numbers
         for rule in (write_constraint(numbers),)
     }
+    for name, numbers in find_source(project).items():  # Pools do not follow preferences.
+        preferences[project.shorten(name)] = {OURS: {"placement": {"constraints": [write_constraint(numbers)]}}}
     return [*actions, _deploy(project, preferences)]
 
 

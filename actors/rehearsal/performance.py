@@ -13,6 +13,7 @@ from ..scenarios.hosts.visitors import is_domain_served, is_service_served
 from ..scenarios.running import play_step
 from ..scenarios.simulation import Simulation
 from ..state.specs.service import restart_of
+from .copies import FIRST_COPY_S, TAKEOVER_S, list_copied_services
 from .events import (
     MAX_RESTORE_DELAY_S,
     REBOOT_S,
@@ -94,7 +95,9 @@ class Performance:
             problems = self._simulation.ask(DescribeHealth(), "the status")["problems"]
             self.problems = tuple([f"{problem['sentence']} {problem['reason']}".strip() for problem in problems])
         self._play_actions(list_final_preparations(project))
-        if find_backups(project):
+        if list_copied_services(project):
+            self._watch_until_calm(FIRST_COPY_S)
+        elif find_backups(project):
             self._watch_until_calm(0.0)
 
     def close(self) -> None:
@@ -146,6 +149,7 @@ class Performance:
             return REBOOT_S + _ELECTION_S if event.kind == "reboot" else 0.0
         project = self._project
         grace_s = max(spec.replace_after_s or project.surroundings.replace_after_s for spec in project.specs.values())
+        grace_s = max(grace_s, TAKEOVER_S if list_copied_services(project) else 0.0)
         is_restored = any(backup.restore_after_s is not None for backup in find_backups(project).values())
         return _ELECTION_S + grace_s + (MAX_RESTORE_DELAY_S + _RESTORE_S if is_restored else 0.0)
 

@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 
 from ..parsing.compose.document import OURS, read_stack
+from ..runtimes.simulated.images import DECLARES_VOLUME
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import staying_mounts
 from .hosts import ConstraintSolver, RehearsedHost, write_constraint
@@ -53,6 +54,8 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
     """The services that a release replaces."""
     assumed_volumes: tuple[str, ...] = ()
     """The services that got an anonymous volume because of the name of their image."""
+    image_volumes: dict[str, str] = {}
+    """In a stack with copies, the path of the volume that the image of a service declares."""
     assumed_hosts: dict[str, int] = {}
     """The constraints that no host is known to satisfy, with the host that is assumed to."""
 
@@ -73,7 +76,7 @@ def prepare_project(
     given = read_stack(stack, document)
     specs, solver = dict(given.services), ConstraintSolver(surroundings.hosts, may_assume=not surroundings.is_copied)
     services: dict[str, Document] = {}
-    assumed_volumes = []
+    assumed_volumes, image_volumes = [], dict[str, str]()
     for name, spec in specs.items():
         short = name.removeprefix(f"{stack}_")
         service = services[short] = _strip_service(document["services"][short], spec)
@@ -82,10 +85,14 @@ def prepare_project(
         if not surroundings.is_copied:
             _drop_devices(service, spec)
         if path := _find_anonymous_volume(spec, is_declared=name in surroundings.with_image_volumes):
-            service["volumes"] = [*service.get("volumes", ()), {"type": "volume", "target": path}]
+            if spec.copies > 1:  # Its file may not have anonymous volumes.
+                service["image"], image_volumes[name] = f"{DECLARES_VOLUME}/{spec.image.rpartition('/')[2]}", path
+            else:
+                service["volumes"] = [*service.get("volumes", ()), {"type": "volume", "target": path}]
             assumed_volumes += [] if name in surroundings.with_image_volumes else [name]
     volumes = {name: _strip_backup(volume or {}) for name, volume in (document.get("volumes") or {}).items()}
     reduced = {"services": services, "volumes": volumes, "networks": deepcopy(document.get("networks") or {})}
+    reduced |= {OURS: document[OURS]} if document.get(OURS) else {}
     return Project(
         stack=stack,
         document=reduced,
@@ -93,6 +100,7 @@ def prepare_project(
         surroundings=msgspec.structs.replace(surroundings, places=_follow_ties(specs, surroundings)),
         released=tuple(released or _guess_released(specs, given.built)),
         assumed_volumes=tuple(assumed_volumes),
+        image_volumes=image_volumes,
         assumed_hosts=solver.assumed,
     )
 

@@ -10,14 +10,18 @@ import msgspec
 from msgspec.structs import replace
 
 from ..scenarios.format import Scenario
-from .advice import Advice, confirm_advice, propose_against_losses, propose_against_releases, select_valid
+from .advice import Advice, confirm_advice, propose_against_losses, propose_against_releases, propose_copies, select_valid
 from .branches import can_branch, run_in_branch
 from .events import Event
 from .performance import Observation, Performance
 from .project import Project, change_project
 from .verdicts import Verdicts, judge_event, select_worst
 
-_ADVISERS = ((("lose",), propose_against_losses), (("good-release", "bad-release"), propose_against_releases))
+_ADVISERS = (
+    (("lose",), propose_against_losses),
+    (("lose",), propose_copies),
+    (("good-release", "bad-release"), propose_against_releases),
+)
 """The kinds of events that reveal a weakness, and who proposes changes. Each group is tried on its own."""
 
 
@@ -88,6 +92,7 @@ class Rehearsal:
             before = [row for row in rows if row.event.kind in kinds]
             proposals = select_valid(project, propose(project, before))
             if not proposals:
+                self._total -= len(before)
                 continue
             # A second replica must be free to go to another host.
             doubled = {advice.service for advice in proposals if advice.remedy == "replicas"}

@@ -11,10 +11,12 @@ from typing import Literal
 import msgspec
 
 from ..leader.services.cron_schedules import due_after
+from ..runtimes.simulated.volumes import DECLARED_PATH
 from ..state.specs.backups import VolumeBackup
 from ..state.specs.containers import Mount
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import is_among, name_of, staying_mounts
+from .copies import find_longest_loss_s, list_copied_services
 from .events import MAX_RESTORE_DELAY_S, Event, find_backups
 from .performance import Interval, Observation, find_domains
 from .project import Project
@@ -141,10 +143,13 @@ def _judge_data(project: Project, event: Event, seen: Observation) -> Iterator[D
     for service, spec in project.specs.items():
         waits = event.is_outage and _measure_s(seen.outages.get(service, ())) == inf
         stays = event.kind == "drain" and service in seen.staying and not spec.is_global and not spec.standbys
-        for mount in _list_data_mounts(spec):
+        for mount in _list_data_mounts(spec, project.image_volumes.get(service)):
             name = name_of(mount, project.stack) if mount.source else f"{service}:{mount.target}"
             verdict = DataVerdict(volume=name, service=service, mount=mount, verdict="waits")
-            if any(_is_volume_of(other, name, service, mount) for other in lost):
+            if name in lost and service in list_copied_services(project):
+                lost_s = max(seen.lost_s[name], find_longest_loss_s(is_isolated=event.kind == "isolate"))
+                yield msgspec.structs.replace(verdict, verdict="lost", lost_s=lost_s)
+            elif any(_is_volume_of(other, name, service, mount) for other in lost):
                 backup = backups.get(name)
                 survivor = None if backup is None or backup.to.startswith("/") else backup
                 lost_s = inf if survivor is None else _find_longest_interval_s(survivor)
@@ -153,16 +158,17 @@ def _judge_data(project: Project, event: Event, seen: Observation) -> Iterator[D
                 yield msgspec.structs.replace(verdict, verdict="waits" if waits else "stays")
 
 
-def _list_data_mounts(spec: ServiceSpec) -> list[Mount]:
+def _list_data_mounts(spec: ServiceSpec, declared: str | None) -> list[Mount]:
     """List the mounts to which a service writes data that only one host has. Jobs only keep that in named ones."""
-    anonymous = [mount for mount in spec.volumes if mount.type == "volume" and not mount.source and not spec.is_job]
+    mounts = (*spec.volumes, Mount(target=declared)) if declared else spec.volumes
+    anonymous = [mount for mount in mounts if mount.type == "volume" and not mount.source and not spec.is_job]
     return [mount for mount in (*staying_mounts(spec.volumes), *anonymous) if not mount.read_only]
 
 
 def _is_volume_of(simulated: str, name: str, service: str, mount: Mount) -> bool:
     if mount.source:
         return is_among(simulated, (name,))
-    return simulated.startswith(f"{service}.") and simulated.endswith(mount.target)
+    return simulated.startswith(f"{service}.") and simulated.endswith((mount.target, DECLARED_PATH))
 
 
 def _find_longest_interval_s(backup: VolumeBackup) -> float:

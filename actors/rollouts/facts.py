@@ -4,8 +4,17 @@ from __future__ import annotations
 
 from typing import Any, Literal, NotRequired, TypedDict
 
+from ..responses import ProblemView
+
 Fate = Literal["current", "rolled-back", "overtaken"]
 """What later changes have done to a version."""
+
+
+class Conversion(TypedDict):
+    """Volumes have yet to enter or leave the pool of a stack with copies."""
+
+    progress: str
+    problem: NotRequired[ProblemView]
 
 
 class RolloutFacts(TypedDict):
@@ -30,3 +39,4 @@ class RolloutFacts(TypedDict):
     """The digest of its guards, if it has any."""
     engine_hosts: NotRequired[list[str]]
     """Along with `guards`: the `host_id` of the nodes that run real replicas. Their hosts have a web server."""
+    conversion: NotRequired[Conversion]

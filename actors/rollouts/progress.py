@@ -29,7 +29,7 @@ def update_state(service: Service) -> str:
 def are_replicas_ready(facts: RolloutFacts, max_monitor_s: float | None) -> bool:
     """Check that exactly the desired replicas run or have completed, and that they were monitored for long enough."""
     service = facts["service"]
-    if _is_looking_for_image(service):
+    if _is_looking_for_image(service) or "conversion" in facts:
         return False
     if service["mode"] == "cron":
         return True
@@ -130,7 +130,9 @@ def describe_delays(facts: RolloutFacts) -> Iterator[str]:
     if _is_looking_for_image(service):
         yield "looking for a newer image"
     reason, waiting = service.get("reason"), service.get("update", {}).get("waiting")
-    if why := (waiting or reason) if "standbys" in service else (reason or waiting):
+    if "conversion" in facts:
+        yield facts["conversion"]["progress"]
+    elif why := (waiting or reason) if "standbys" in service else (reason or waiting):
         yield _COUNTDOWN.sub("", why)
 
 

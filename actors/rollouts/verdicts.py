@@ -64,6 +64,8 @@ class Rollout:
         service = facts["service"]
         name, is_ready = service["name"], are_replicas_ready(facts, max_monitor_s)
         obstacles = self._find_obstacles(facts, own, is_ready=is_ready) + ([] if is_ready else general)
+        if "conversion" in facts and "problem" in facts["conversion"]:
+            obstacles.insert(0, facts["conversion"]["problem"])
         lasting = self._lasting_obstacle(name, obstacles)
         failure = _find_failure(facts, own) or (None if lasting is None else ("stuck", lasting))
         parts = [describe_replicas(service)]

@@ -17,7 +17,7 @@ Samples = Iterable[tuple[Sequence[str], float]]
 
 SERVICE, STATE, NODE = ("cluster", "service"), ("cluster", "state"), ("cluster", "node")
 REPLICA, PORT = (*SERVICE, "replica"), (*SERVICE, "port")
-MEMBER = (*REPLICA, "node")
+MEMBER, STACK = (*REPLICA, "node"), ("cluster", "stack")
 BYTES_PER_MIB = 1 << 20
 ROLES = ("leader", "follower", "candidate", "learner", "worker")
 OF_SERVICES = {"wanted": "Replicas that should run.", "running": "Replicas that are running."}
@@ -56,6 +56,7 @@ class _Collector:
         yield _gauge("build_info", "The version of Raftyard.", ("version",), [((build_version(),), 1)])
         yield from self._cluster()
         yield from self._databases()
+        yield from self._copies()
         yield from self._replicas()
         yield from self._ports()
         yield from self._raft()
@@ -103,6 +104,14 @@ class _Collector:
         yield _gauge("database_primary", "1 for the replica that accepts writes.", MEMBER, primary)
         lags = [(labels, one["lag_bytes"]) for labels, one, _ in members if one["lag_bytes"] is not None]
         yield _gauge("database_lag_bytes", "How far a standby that streams is behind its primary.", MEMBER, lags)
+
+    def _copies(self) -> Iterator[core.Metric]:
+        pools = [((one["id"], stack), pool) for one in self._host.clusters for stack, pool in one["pools"].items()]
+        safe = [(labels, any(copy["takes_over"] for copy in pool["copies"])) for labels, pool in pools]
+        yield _gauge("copy_takes_over", "Whether a copy of a stack's volumes would take over by itself.", STACK, safe)
+        copies = [((*labels, copy["node"]), copy["age_s"]) for labels, pool in pools for copy in pool["copies"]]
+        ages = [(labels, age_s) for labels, age_s in copies if age_s is not None]
+        yield _gauge("copy_age_seconds", "The age of the data in a copy of a stack's volumes.", (*STACK, "node"), ages)
 
     def _replicas(self) -> Iterator[core.Metric]:
         used: dict[tuple[str, str, str], list[float]] = {}

@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 import click
 
-from raftyard.actors.problems.words import some
+from raftyard.actors.problems.words import some, span
 from raftyard.actors.state.specs.directories import is_directory, normalized
 from raftyard.actors.state.specs.volumes import is_anonymous
 from raftyard.api.client import Client
@@ -14,7 +14,7 @@ from raftyard.api.client import Client
 from ..client.declaring import Commands, accept_loss, name_of, shown_as, with_client
 from ..errors import Failed
 from ..output.printing import Answer, Rows
-from ..output.tables import VOLUMES, copies_of
+from ..output.tables import VOLUMES, copies_of, pool_copies
 from ..output.volume_backups import backups_shown, cancel, follow_backup, follow_list, follow_restore
 from ..output.volume_moves import described, follow_move
 
@@ -37,7 +37,10 @@ def _details(shown: Answer) -> list[str | Rows]:
     if standbys := [copy["nodes"][0] for copy in shown["copies"] if copy.get("is_standby") and copy["nodes"]]:
         where += f" Its standbys keep their own copies, on {some(standbys)}."
     move = [] if shown.get("move") is None else [described(shown["move"])]
-    return [where, *move, Rows(VOLUMES, copies_of([shown]))]
+    if "pool" in shown:
+        where += f" It is copied together with the other volumes of {shown['pool']['stack']}."
+    behind = [f"The copy on {one['node']} is behind: {one['problem']}" for one in pool_copies(shown) if one["problem"]]
+    return [where, *behind, *move, Rows(VOLUMES, copies_of([shown]))]
 
 
 @volume.command("inspect")
@@ -98,18 +101,25 @@ def _use(client: Client, name: str, node: str, accept_loss: bool) -> None:
     known = client.ask("GET", _path(name))
     if all(node != one["id"] for one in client.nodes()):
         node = client.node(node)["id"]  # It is another name of its machine.
+    if target := next((copy for copy in pool_copies(known) if copy["node"] == node and copy["exists"]), None):
+        client.ask("POST", _path(name), {"node": node, "accept_loss": accept_loss})
+        data = "their copy there" if target["age_s"] is None else f"their data of {span(target['age_s'])} ago"
+        click.echo(f"within half a minute, all volumes of {known['pool']['stack']} continue on {node} with {data}")
+        return
     chosen = next((copy for copy in known["copies"] if node in copy["nodes"] and not copy.get("is_missing")), None)
     loses = chosen is None or (chosen["data"] in ("other", "old") and not chosen.get("is_standby"))
     if loses and not accept_loss:
         has = "another copy, which may be older" if chosen else "no copy of it"
         if chosen is None and is_directory(name):
             has = "none that Raftyard knows of"
+        if targets := [copy["node"] for copy in pool_copies(known) if copy["exists"]]:
+            has += f" (its stack is copied to {some(targets)})"
         raise Failed(
             f"the data of {name} is {known['where']}, and {node} has {has}; "
             "nothing was changed; to continue with that, add --accept-loss"
         )
-    # Older servers do not know the field, and only databases with standbys need it.
-    accepted = {"accept_loss": True} if accept_loss and known.get("has_standbys") else {}
+    # Older servers do not know the field, and only databases with standbys and stacks with copies need it.
+    accepted = {"accept_loss": True} if accept_loss and (known.get("has_standbys") or "pool" in known) else {}
     client.ask("POST", _path(name), {"node": node} | accepted)
     empty = f"{name} starts empty on {node}{', unless it has files there' if is_directory(name) else ''}"
     click.echo(f"replicas use the data of {name} on {node}" if chosen else empty)
@@ -162,6 +172,12 @@ def _remove(client: Client, name: str, node: str | None, all_copies: bool, accep
     nodes = [copy["nodes"][0] for copy in shown["copies"] if copy["nodes"]]
     if node is None and len(nodes) != 1 and not (all_copies and nodes):
         raise Failed(f"{name} has copies on {', '.join(nodes) or 'no node'}; choose one with --node")
+    targets = [copy["node"] for copy in pool_copies(shown)]
+    if node in targets and node not in nodes:
+        stack = shown["pool"]["stack"]
+        raise Failed(f"{node} has a copy of the whole stack {stack}; to delete it, deploy {stack} with fewer `copies`")
+    if targets and not accept_loss and (node or nodes[0]) in shown["nodes"]:
+        raise Failed(f"deleting {name} also deletes it from the copy on {some(targets)}; to do so, add --accept-loss")
     for chosen in [node] if node else nodes:
         client.ask("DELETE", f"{_path(name)}/nodes/{chosen}", accept_loss="true" if accept_loss else None)
         forgotten = f"{name} forgotten on {chosen}; its files stay there until you delete them"

@@ -1,4 +1,4 @@
-"""Finds the variable files of included Compose files, which `docker compose config` does not apply to secrets."""
+"""Finds what `docker compose config` omits of included files: their variables for secrets, and their extensions."""
 
 from __future__ import annotations
 
@@ -15,8 +15,7 @@ from .sources import Sources, compose_files, project_folder
 def included_variable_files(sources: Sources) -> Iterator[tuple[tuple[str, ...], list[tuple[str, str]]]]:
     """Yield the variable files of each direct `include`, with the kind and name of its secrets and configs."""
     folder = project_folder(sources)
-    for entry in [entry for file in compose_files(sources) for entry in listed(_read_mapping(file), "include")]:
-        include = entry if isinstance(entry, dict) else {"path": entry}
+    for include in _list_includes(sources):
         files = _resolve_paths(folder, include.get("path"))
         directories = _resolve_paths(folder, include.get("project_directory")) or [file.parent for file in files[:1]]
         variables = _resolve_paths(folder, include.get("env_file")) or [path / ".env" for path in directories]
@@ -24,6 +23,20 @@ def included_variable_files(sources: Sources) -> Iterator[tuple[tuple[str, ...],
         defined = [(kind, name) for top in documents for kind in ("secrets", "configs") for name in top.get(kind) or ()]
         if existing := tuple([str(file) for file in variables if file.is_file()]):
             yield existing, defined
+
+
+def check_included_settings(sources: Sources) -> None:
+    """Raise WrongFile if a directly included file has a top-level `x-raftyard`."""
+    for include in _list_includes(sources):
+        for file in _resolve_paths(project_folder(sources), include.get("path")):
+            if _read_mapping(file).get("x-raftyard"):
+                raise WrongFile(f"{file}: its top-level x-raftyard is not included; write it in {sources.label}")
+
+
+def _list_includes(sources: Sources) -> list[dict[str, Any]]:
+    files = [file for file in compose_files(sources) if file.is_file() and b"include" in file.read_bytes()]
+    entries = [entry for file in files for entry in listed(_read_mapping(file), "include")]
+    return [entry if isinstance(entry, dict) else {"path": entry} for entry in entries]
 
 
 def _resolve_paths(folder: Path, given: Any) -> list[Path]:

@@ -20,7 +20,7 @@ from raftyard.actors.parsing.compose.text import note_inactive
 from .binds import binds_in, relative_sources
 from .docker_compose import find_compose, installation_advice
 from .file import NotYaml, WrongFile, parse_yaml, read_yaml
-from .included_variables import included_variable_files
+from .included_variables import check_included_settings, included_variable_files
 from .lines import located
 from .plain import read_plain, variables_of
 from .seccomp import add_profiles
@@ -97,6 +97,8 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
         raise WrongFile(f"{sources.label}: it contains no services")
     if not document["services"]:
         raise WrongFile(f"{sources.label}: {NOT_ENABLED}")
+    if "x-raftyard" not in document:
+        check_included_settings(sources)
     note_inactive(document, _services_of_all_profiles(command, sources, stack))
     values = _values(command, sources, stack, variables_in(document))
     if missing := tuple([name for name, value in values.items() if value is None]):

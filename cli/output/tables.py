@@ -141,7 +141,20 @@ def copies_of(volumes: list[Answer]) -> list[Answer]:
             services = volume["services"] if copy["data"] == "current" or copy.get("is_standby") else []
             users = copy.get("users") or ([] if "kept_for_s" in volume else services)
             rows.append(copy | {"name": volume["name"], "users": users, "kept_for_s": volume.get("kept_for_s")})
+        listed = {node for copy in volume["copies"] for node in copy["nodes"]}
+        rows += [_row_of_pool(volume, copy) for copy in pool_copies(volume) if copy["node"] not in listed]
     return rows
+
+
+def pool_copies(volume: Answer) -> list[Answer]:
+    """List the copies that a volume has because its stack asks for them."""
+    return list(volume.get("pool", {}).get("copies", ()))
+
+
+def _row_of_pool(volume: Answer, copy: Answer) -> Answer:
+    data = "copy, takes over" if copy["takes_over"] else "copy" if copy["exists"] else "no copy yet"
+    return copy | {"name": volume["name"], "nodes": [copy["node"]], "data": data}
+
 
 STACKS = Table(
     Column("Stack", "name"),

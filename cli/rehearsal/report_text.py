@@ -9,6 +9,7 @@ from typing import Any
 
 import yaml
 
+from raftyard.actors.parsing.compose.document import OURS
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted
 from raftyard.actors.rehearsal.advice import Advice, Harm
@@ -23,7 +24,12 @@ MAX_LINES_PER_EVENT = 4
 _UNTIL = {"isolate": "until it returns", "drain": "until activated", "bad-release": "until rolled back"}
 _FATES = {"waits": "waiting", "stays": "not moved"}
 _EVENTS = {"lose": "a lost host", "good-release": "a good release", "bad-release": "a bad release"}
-_CAVEATS = {"replicas": ", if it may run twice", "cache": ", if it is only a cache", "standbys": " (experimental)"}
+_CAVEATS = {
+    "replicas": ", if it may run twice",
+    "cache": ", if it is only a cache",
+    "standbys": " (experimental)",
+    "copies": " (experimental, with slower commits)",
+}
 
 
 def write_report(report: Report) -> Iterator[str]:
@@ -83,7 +89,10 @@ def _write_advice(project: Project, advice: Sequence[Advice]) -> Iterator[str]:
     for one in advice:
         effects = "; ".join(f"{_EVENTS[kind]}: {_write_effect(*harms)}" for kind, harms in one.effects.items())
         name = project.shorten(one.service)
-        lines = [f"{key}: {_write_value(value)}" for key, value in one.change.get("services", {}).get(name, {}).items()]
+        lines = [f"at the top level, {OURS}: {_write_value(one.change[OURS])}"] if OURS in one.change else []
+        for service, keys in one.change.get("services", {}).items():
+            place = f"in {service}, " if OURS in one.change else ""
+            lines += [f"{place}{key}: {_write_value(value)}" for key, value in keys.items()]
         volumes = one.change.get("volumes", {})
         lines += [f"in the top-level volumes, {key}: {_write_value(value)}" for key, value in volumes.items()]
         entries.setdefault((f"{_CAVEATS.get(one.remedy, '')}, for {effects}", tuple(lines)), []).append(name)

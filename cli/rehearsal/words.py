@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from math import ceil, inf
 
 from raftyard.actors.problems.words import counted
+from raftyard.actors.rehearsal.copies import list_copied_services
 from raftyard.actors.rehearsal.events import CRASH_S, REBOOT_S, find_backups
 from raftyard.actors.rehearsal.project import Project
 from raftyard.actors.rehearsal.rehearsal import Report
@@ -65,6 +66,8 @@ def list_assumptions(report: Report) -> Iterator[str]:
         yield f"A reboot takes {REBOOT_S:g} s."
     if kinds & {"good-release", "bad-release"}:
         yield f"A release replaces {join(project.released)} (--release). A bad one crashes after {CRASH_S:g} s."
+    if list_copied_services(project):
+        yield "The first copy of the volumes is complete, and later rounds take almost no time."
     if project.assumed_volumes:
         yield f"The images of {join(project.assumed_volumes)} declare volumes, as the official ones do."
     if local := [project.shorten(name) for name, backup in find_backups(project).items() if backup.to.startswith("/")]:

@@ -81,9 +81,11 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
         deployment = _ask_about_dangers(client, deployment, document)
     takeover = Takeover(client, engine, sources, name, document) if engine and deployment.is_up else None
     if takeover and takeover.containers:
+        if has_copies(document):
+            why = "the volumes cannot be prepared for copies while Docker Compose has containers with them"
+            raise Invalid(f"{why}; run `raftyard up` once without `copies`, and then add it again")
         if imports:
-            advice = "run `docker compose down` first" if has_copies(document) else "omit --import-data"
-            raise Invalid(f"a takeover continues with the project's directories in place; {advice}")
+            raise Invalid("a takeover continues with the project's directories in place; omit --import-data")
         _take_over(client, deployment, document, takeover)
         return
     with naming(sources.label, sources):

@@ -99,6 +99,8 @@ def _remove_with_volumes(
             for node in [copy["nodes"][0] for copy in volume["copies"] if copy["nodes"]]:
                 client.ask("DELETE", f"volumes/{quote(name, safe='')}/nodes/{node}", accept_loss="true")
                 click.echo(f"{name} deleted on {node}")
+        elif name.rpartition(".replaced-")[0] in named:
+            click.echo(f"{name} is kept from a takeover; to delete it: raftyard volume remove {name} --accept-loss")
 
 
 def _describe_data(
@@ -108,6 +110,8 @@ def _describe_data(
     named = [volume for volume in volumes if not is_anonymous(volume["name"])]
     if named:
         yield f"kept until you delete them: {', '.join(volume['name'] for volume in named)}"
+    if any("pool" in volume for volume in named):
+        yield "their pool and its copies stay, too; before you return to Docker Compose, deploy once without `copies`"
     for volume in named:
         if not host.is_alone and volume["nodes"] and set(volume["nodes"]).isdisjoint(host.nodes):
             yield f"{volume['name']} is on another host, so Docker Compose would not find its data here"

@@ -195,7 +195,7 @@ def test_ports_show_their_connections_and_how_long_responses_took() -> None:
     port = {"service": "web", "port": 8080} | traffic.view()
     cluster = {"id": "0", "members": [], "counts": None, "databases": {}, "replicas": [], "ports": [port], "exits": {}}
 
-    found = read(text_of(HostMetrics([cluster], None)).decode())
+    found = read(text_of(HostMetrics([cluster | {"pools": {}}], None)).decode())
 
     labels = "cluster=0 {}port=8080 service=web"
     assert found[f"port_connections_total {labels.format('')}"] == 2

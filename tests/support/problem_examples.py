@@ -36,6 +36,12 @@ def service(name="web", replicas=3, **facts):
     return problem_of(ServiceFacts(name=name, replicas=replicas, **facts))
 
 
+def copies(kind, service=""):
+    names = {"stack": "shop", "volume": "shop_data", "volumes": "shop_data", "source": "node_0", "node": "node_2"}
+    times = {"wait_s": 25, "epoch": 12, "time": "14:02:10 UTC", "state": "3 minutes old"}
+    return problem(kind, service=service, later="", count=2, hosts="1 host", **names, **times)
+
+
 def data(kind, where, others="", nodes=()):
     return DataProblem(kind=kind, volume="shop_data", where=where, others=others, nodes=nodes)
 
@@ -371,6 +377,21 @@ EXAMPLES = {
     "Could not check for a newer image of web; the current one keeps running.": service(
         running=3, image_problem="image app:latest cannot be pulled: the registry does not answer"
     ),
+    "shop_db is about to continue with its copy on node_2, because node_0 is down.": copies(
+        "takeover-pending", "shop_db"
+    ),
+    "shop_db waits for its data on node_0, and no copy takes over automatically.": copies("takeover-blocked", "shop_db"),
+    "The volumes of shop cannot be opened on node_2.": copies("pool-closed"),
+    "shop continues on node_2 with its data of 14:02:10 UTC.": copies("taken-over"),
+    "shop_data cannot be prepared for copies.": copies("pool-not-entered"),
+    "shop_data cannot be moved out of the pool of shop.": copies("pool-not-left"),
+    "The pool with the volumes of shop cannot grow on node_2.": copies("pool-full"),
+    "The copy of shop on node_2 is 3 minutes old.": copies("copy-behind"),
+    "The data of shop should be on 2 hosts, but only 1 host can have it.": copies("too-few-copies"),
+    "shop_db has data that is not copied, so it cannot continue on another host.": copies("not-copied", "shop_db"),
+    "shop would not continue automatically if node_2 failed.": copies("no-takeover"),
+    "A first copy of shop is still being made.": copies("first-copy"),
+    "The copies leave out shop_db, which has standbys.": copies("standbys-not-copied", "shop_db"),
     "Cluster big: web keeps crashing.": problem("other-cluster", cluster="big", problem="web keeps crashing."),
 }
 """By the sentence that everybody shows."""

@@ -45,7 +45,7 @@ class VisitedProxy(SimulatedProxy):
 class ServedSimulation:
     """What `ActorClusters` needs of a system, and a clock for clients. `before_request` sees each request."""
 
-    def __init__(self, sim: Simulation, proxy: VisitedProxy) -> None:
+    def __init__(self, sim: Simulation, proxy: VisitedProxy | None) -> None:
         self.sim, self.proxy, self.lock, self.url = sim, proxy, RLock(), ""
         self.before_request: Callable[[Any], object] = lambda _: None
 
@@ -84,9 +84,17 @@ def served_simulation() -> Iterator[ServedSimulation]:
     """One node, on which nothing is deployed yet."""
     sim, proxy = Simulation(1, cluster=ClusterShape(engine=EngineShape()), always=()), VisitedProxy()
     sim.orchestrator_settings = replace(sim.orchestrator_settings, proxy=proxy)
-    with sim, pytest.MonkeyPatch.context() as patch:
+    with sim:
         sim.eventually("leader is not None")
         sim.wait(1)
+        with serve_simulation(sim, proxy) as served:
+            yield served
+
+
+@contextmanager
+def serve_simulation(sim: Simulation, proxy: VisitedProxy | None = None) -> Iterator[ServedSimulation]:
+    """Put a running simulation behind REST."""
+    with pytest.MonkeyPatch.context() as patch:
         served = ServedSimulation(sim, proxy)
         server = create_server(ActorClusters(served), page="secure")  # type: ignore[arg-type]
         server.start()

@@ -49,12 +49,14 @@ class Metrics(Part):
             members = [answers[node].value for node in nodes if node in answers]
             counted = [member.pop("counts") for member in members]
             databases = {name: one for member in members for name, one in member.pop("databases").items()}
+            pools = {stack: pool for member in members for stack, pool in member.pop("pools").items()}
             ports = answers.get(PORT_PUBLISHER)
             return {
                 "id": self._door.id,
                 "members": members,
                 "counts": next((counts for counts in counted if counts is not None), None),
                 "databases": databases,
+                "pools": pools,
                 "replicas": [one for name in self._engines if name in answers for one in answers[name].value],
                 "ports": [] if ports is None else ports.value,
                 "exits": {

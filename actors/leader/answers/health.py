@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from math import ceil
 from typing import Any
 
+from ...copies.condition import PoolCondition
 from ...messages import ARCHIVER, Question
 from ...problems.allowing import with_joint_setting
+from ...problems.copies import copy_problems, explain_waiting
 from ...problems.headline import Activity
 from ...problems.kinds import by_severity
 from ...problems.nodes import node_problems, silence_problems
@@ -20,6 +22,7 @@ from ...state.machine import ClusterState
 from ..cluster_backups import cluster_backup_problems
 from ..volumes.backup_views import backup_problems
 from .conditions import host_problems
+from .copies import pool_conditions
 from .kinds import QuestionKind, Source, Value
 from .notifying import receiver_problems
 from .standbys import database_problems
@@ -35,6 +38,7 @@ def assess_health(
     silent: Mapping[str, float] | None = None,
     stuck: Mapping[str, str] | None = None,
     of_controllers: Iterable[ProblemView] = (),
+    pools: Sequence[PoolCondition] = (),
 ) -> dict[str, Any]:
     """Return the worst `problems`, the `count` of all problems, and the cluster's `activity`. `wall_ms` is the
     time of day, if this node leads. `silent`: the nodes in their grace period, with its length. `stuck`: what keeps
@@ -43,7 +47,8 @@ def assess_health(
     found = [
         *node_problems(state, without_engine, activity),
         *(silence_problems(state, tuple(silent), ceil(min(silent.values()))) if silent else ()),
-        *with_joint_setting(service_problems(state, now_ms)),
+        *with_joint_setting(explain_waiting(service_problems(state, now_ms), pools)),
+        *copy_problems(state, pools),
         *of_controllers,
         *move_problems(state.volume_table().moving.moves.values()),
         *(() if wall_ms is None else backup_problems(state, wall_ms, stuck or {})),
@@ -83,7 +88,8 @@ def _describe_health(source: Source, _: Question) -> Value:
     others = [*host_problems(loop), *database_problems(source.state, loop)]
     if source.cluster == "0" and loop.term.leader.context.is_alive(ARCHIVER):
         others += cluster_backup_problems(source.state, loop.term.wall_ms())
-    found = assess_health(source.state, source.now_ms, without_engine, loop.term.wall_ms(), silent, stuck, others)
+    wall_ms, pools = loop.term.wall_ms(), pool_conditions(source.state, loop)
+    found = assess_health(source.state, source.now_ms, without_engine, wall_ms, silent, stuck, others, pools)
     found["activity"]["spreading"] = loop.controllers.spreader.in_progress(source.state)
     return found
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from functools import partial
 from typing import TypedDict
 
+from ...copies.condition import PoolCondition
 from ...messages import Question
 from ...responses import MachineFacts, MachineLoss
 from ...scheduling.preview.local_images import LocalImages
@@ -16,6 +17,7 @@ from ...state.tables.node_filters import places_left
 from ...state.values.needs import needs_of
 from ...state.values.records import NodeRecord, ServiceRecord
 from .conditions import add_health
+from .copies import pool_conditions
 from .kinds import QuestionKind, Source
 from .standbys import database_conditions, drained_members
 
@@ -41,6 +43,7 @@ def _list_machines(source: Source, _: Question) -> list[KnownMachine]:
             replicas[table.engine_of(table.known(node_name).number)][name] += count
     data = _group_volumes_by_engine(state)
     databases = database_conditions(state, source.loop)
+    pools = pool_conditions(state, source.loop)
     silent = {} if source.loop is None else source.loop.controllers.nodes.silent
     images = LocalImages() if source.loop is None else source.loop.controllers.spare_images.describe_images()
     found: list[KnownMachine] = []
@@ -59,6 +62,8 @@ def _list_machines(source: Source, _: Question) -> list[KnownMachine]:
         add_health(facts, source.loop, nodes)
         names = [node.name for node in nodes]
         _add_databases_to_loss(loss, databases.values(), names, is_ready=is_ready)
+        if is_ready:
+            _add_takeovers_to_loss(loss, pools, names, images)
         if facts["availability"] == "drain" and table.has_real:
             facts |= _list_staying_services(source, names)
         found.append({"engine": nodes[0].engine, "nodes": names, "is_ready": is_ready, "facts": facts})
@@ -98,6 +103,17 @@ def _add_databases_to_loss(
             loss["stops"] = sorted({*loss["stops"], database.service})
         elif is_ready and primary is not None and primary.node in nodes:
             loss.setdefault("fails_over", []).append(database.service)
+
+
+def _add_takeovers_to_loss(
+    loss: MachineLoss, pools: Iterable[PoolCondition], nodes: list[str], images: LocalImages
+) -> None:
+    """Count the services that would continue with a copy of their volumes as interrupted."""
+    for condition in [condition for condition in pools if condition.heirs and condition.source_node in nodes]:
+        for service in condition.pool.services:
+            if service in loss["stops"] and images.can_get_image(service, condition.heirs[0].node, nodes):
+                loss["stops"].remove(service)
+                loss["interrupts"] = sorted([*loss["interrupts"], service])
 
 
 def _list_staying_services(source: Source, nodes: list[str]) -> MachineFacts:

@@ -24,6 +24,7 @@ from ...state.views import Address
 from ..leading_node import LeadingNode
 from ..loop import ControlLoop
 from .cluster import COPY
+from .copies import pool_conditions
 from .kinds import Value
 from .rebalancing import even_plan_view
 from .standby_plans import plan_with_standbys, survival_with_standbys
@@ -114,6 +115,8 @@ class Previews:
         plan_request = asked.question.of
         assert plan_request is not None, "a question about a plan contains the plan request"
         databases = database_conditions(leader.state, leader.loop)
+        pools = pool_conditions(leader.state, leader.loop)
+        heirs = {condition.pool.stack: [heir.engine for heir in condition.heirs] for condition in pools}
         images = LocalImages() if leader.loop is None else leader.loop.controllers.spare_images.describe_images()
         leader.hold_applying()
         try:
@@ -122,12 +125,12 @@ class Previews:
             leader.go_on_applying()
         term, now_ms, measured = leader.raft.term, self._now_ms(copy), self._measured_usage()
         if isinstance(plan_request, SurvivalPlanRequest):
-            survival = yield from survival_slices(copy, term, now_ms, measured, images)
+            survival = yield from survival_slices(copy, term, now_ms, measured, images, heirs)
             survival = survival_with_standbys(survival, databases)
             return survival_view(survival, leader.address_of) | {"voters": self._count_voters(1)}
         known = copy.stack(plan_request.name) if isinstance(plan_request, StackPlanRequest) else None
         dangers = list_dangers(copy, plan_request) if isinstance(plan_request, StackPlanRequest) else []
-        planned = yield from plan_slices(copy, plan_request, term, now_ms, measured)
+        planned = yield from plan_slices(copy, plan_request, term, now_ms, measured, heirs)
         if isinstance(plan_request, LossPlanRequest):
             planned = images.correct_plan(planned, plan_request.nodes)
         value = plan_view(plan_with_standbys(planned, plan_request, databases), leader.address_of)

@@ -17,6 +17,7 @@ from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template
 from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
+from .copies import describe_conversion
 from .kinds import QuestionKind, Source
 from .services import add_ages, add_progress, summarize_service
 
@@ -56,6 +57,8 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
         "has_crashed": has_crashed,
         "member_ages_s": [(task.id, (now_ms - task.updated_ms) / 1_000) for task in members],
     }
+    if conversion := describe_conversion(state, source.loop, record):
+        facts["conversion"] = conversion
     if guards := guard_digests(sites_of([(name, record.spec)])).get(name):
         nodes = state.node_table()
         facts["guards"] = guards

@@ -8,6 +8,7 @@ from ...standbys.view import Condition
 from ...state.specs.volumes import slot_with
 from ..volumes.backup_views import backup_summaries, backups_view
 from ..volumes.views import lost_with, volume_names, volume_view
+from .copies import pool_views
 from .kinds import QuestionKind, Source, select_page
 from .standbys import database_conditions
 
@@ -27,7 +28,10 @@ def _summarize_volumes(source: Source, names: list[str]) -> list[responses.Volum
     moves = None if loop is None else loop.controllers.moves
     users = state.volumes.users(names)
     views = [volume_view(state, name, users[name], source.address, moves) for name in names]
+    pools = pool_views(state, loop)
     for view in views:
+        if pools and (pool := state.volume_table().pool_with(view["name"])) is not None:
+            view["pool"] = pools[pool.stack]
         if state.volumes.has_vanished(view["name"], source.cluster):
             _mark_copies_missing(view)
         if (kept_ms := state.volumes.kept_for_ms(view["name"], source.now_ms)) is not None:

@@ -29,7 +29,10 @@ def lost_with(state: ClusterState, nodes: tuple[str, ...]) -> list[str] | None:
 
 
 def _leaves_with(volumes: VolumeTable, name: str, engines: Collection[str]) -> bool:
-    table = volumes.nodes
+    table, pool = volumes.nodes, volumes.pool_with(name)
+    has_copy = pool is not None and any(target.has_copy and target.engine in engines for target in pool.targets)
+    if has_copy and not any(map(table.is_reachable, volumes.engines_with(name))):
+        return True  # The stack may have to continue with that copy.
     leaving = [engine for engine in volumes.copies(name) if engine in engines]
     # If several copies are in use or undecided, their data differs.
     may_be_newest = volumes.is_undecided(name) or any(engine in volumes.engines_with(name) for engine in leaving)

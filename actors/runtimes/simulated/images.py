@@ -11,6 +11,9 @@ from ..interface import DesiredReplica, EngineRefused, ImageHere, WantedImage
 from .copies import SimulatedImageReader, SimulatedImageWriter
 from .steps import Step, Steps
 
+DECLARES_VOLUME = "declares-volume"
+"""An image with this in its name does so."""
+
 
 class SimulatedRegistry:
     """What engines pull from. `publish` gives a name to a newer image."""
@@ -39,7 +42,7 @@ class SimulatedImages:
         self._check_responds = check_responds
         self.logins: Mapping[str, RegistryLogin] = {}
         self.present: dict[str, None] = {}
-        self.with_volumes: tuple[str, ...] = ()
+        self.with_volumes: tuple[str, ...] = (DECLARES_VOLUME,)
         """Parts of the names of images that declare volumes."""
         self.registry = SimulatedRegistry()
         """Engines can have the same one."""

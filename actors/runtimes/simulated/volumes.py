@@ -10,6 +10,8 @@ from ..interface import DesiredReplica, ReplicaKey, SlotData
 from ..resource_names import volume_name
 from .database_data import DatabaseData
 
+DECLARED_PATH = "/declared"
+
 
 class SimulatedVolume(msgspec.Struct, kw_only=True):
     """The data of a volume. Replicas write to it all the time while they run.
@@ -53,7 +55,7 @@ def with_declared_volume(wanted: DesiredReplica) -> DesiredReplica:
     """Give a replica the anonymous volume that its image declares, unless its spec has one for that."""
     if anonymous_volumes(wanted):
         return wanted
-    spec = msgspec.structs.replace(wanted.spec, volumes=(*wanted.spec.volumes, Mount(target="/declared")))
+    spec = msgspec.structs.replace(wanted.spec, volumes=(*wanted.spec.volumes, Mount(target=DECLARED_PATH)))
     return msgspec.structs.replace(wanted, spec=spec)
 
 

@@ -14,6 +14,7 @@ from ...state.specs.redaction import redacted
 from ...state.specs.service import LOADS, TEMPLATE, ServiceSpec
 from ...state.values.records import Outcome, ServiceRecord
 from ..placement.measured_usage import Measured
+from .copies import TAKEOVER, Heirs, take_over_pools
 from .credentials import exposure_by
 from .forecast import Forecast, ForecastStep, Tally
 from .plan_requests import (
@@ -86,7 +87,12 @@ Slices = Generator[None, None, Planned]
 
 
 def plan_slices(
-    copy: ClusterState, plan_request: PlanRequest, term: int, now_ms: int, measured: Measured | None = None
+    copy: ClusterState,
+    plan_request: PlanRequest,
+    term: int,
+    now_ms: int,
+    measured: Measured | None = None,
+    heirs: Heirs | None = None,
 ) -> Slices:
     """Compute the plan for a request in steps. Yields after a few milliseconds of work.
 
@@ -108,6 +114,7 @@ def plan_slices(
         if not outcome.ok:
             return Planned(made_at=made_at, refusal=outcome)
         yield
+    taken_over = take_over_pools(forecast, heirs or {}, term)
     yield from forecast.settle()
     yield
     after = {record.name: record for record in copy.services()}
@@ -115,7 +122,9 @@ def plan_slices(
     services = []
     for name in _concerned(plan_request, before, after, forecast, lost):
         tally = forecast.tallies.get(name) or Tally()
-        services.append(_service(copy, before.get(name), after.get(name), tally, lost.get(name, Counter())))
+        service = _service(copy, before.get(name), after.get(name), tally, lost.get(name, Counter()))
+        continues = name in taken_over and not service.reason
+        services.append(msgspec.structs.replace(service, reason=TAKEOVER) if continues else service)
         yield
     return Planned(
         made_at=made_at,

@@ -20,6 +20,7 @@ from ...state.values.needs import Needs, needs_of
 from ...state.values.number_runs import Ints
 from ...state.values.records import NodeRecord, ServiceRecord
 from ..placement.measured_usage import Measured
+from .copies import Heirs
 from .effects import plan_slices
 from .forecast import Forecast
 from .local_images import LocalImages
@@ -49,7 +50,12 @@ class Survival(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def survival_slices(
-    copy: ClusterState, term: int, now_ms: int, measured: Measured | None = None, images: LocalImages | None = None
+    copy: ClusterState,
+    term: int,
+    now_ms: int,
+    measured: Measured | None = None,
+    images: LocalImages | None = None,
+    heirs: Heirs | None = None,
 ) -> Generator[None, None, Survival]:
     """Compute the report in steps. Yields after a few milliseconds of work. copy: a fork of the state for this
     purpose. measured: the leader's measurements, for services that are placed by them. images: those that no registry
@@ -74,7 +80,7 @@ def survival_slices(
             unknown.append(record.name)
         else:
             planned += 1
-            loss = yield from _loss(copy, record.name, term, now_ms, measured, images)
+            loss = yield from _loss(copy, record.name, term, now_ms, measured, images, heirs or {})
             losses += [loss] if loss.waits else []
             survivable += not loss.waits
     return Survival(
@@ -87,10 +93,10 @@ def survival_slices(
 
 
 def _loss(
-    state: ClusterState, node: str, term: int, now_ms: int, measured: Measured | None, images: LocalImages
+    state: ClusterState, node: str, term: int, now_ms: int, measured: Measured | None, images: LocalImages, heirs: Heirs
 ) -> Generator[None, None, Loss]:
     copy = yield from fork_slices(state)
-    plan = yield from plan_slices(copy, LossPlanRequest(nodes=(node,)), term, now_ms, measured)
+    plan = yield from plan_slices(copy, LossPlanRequest(nodes=(node,)), term, now_ms, measured, heirs)
     plan = images.correct_plan(plan, (node,))
     more = [(service.name, service.waits - service.waited) for service in plan.services]
     more = [(name, waits) for name, waits in more if waits > 0]

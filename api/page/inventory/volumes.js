@@ -18,6 +18,7 @@ const isBusy = volume => isMoving(volume) || Boolean(volume.backups?.under_way);
 const hasNoBackup = ({backups}) => backups?.age_s == null;
 /** The copies with which replicas run, or might. */
 const inUse = ({copies}) => copies.filter(copy => ['current', 'undecided'].includes(copy.data) && !copy.is_missing);
+const poolCopies = ({pool}) => pool?.copies ?? [];
 const isAway = volume => !inUse(volume).some(copy => copy.is_reachable);
 
 export class Volumes {
@@ -31,7 +32,7 @@ export class Volumes {
 
   constructor(app, changed) {
     [this.#app, this.#changed] = [app, changed];
-    const volumes = new Listing(() => all(`/clusters/${app.cluster}/volumes`, '&sizes=false'), found => (found.some(isBusy) ? 0 : 30), () => { this.#measure(); changed(); });
+    const volumes = new Listing(() => all(`/clusters/${app.cluster}/volumes`, '&sizes=false'), found => (found.some(isBusy) ? 0 : found.some(({pool}) => pool) ? 5 : 30), () => { this.#measure(); changed(); });
     this.listings = [volumes, new Listing(() => machinesOf(app.cluster), () => Infinity, changed)];
   }
 
@@ -79,7 +80,7 @@ export class Volumes {
     const kept = volume.removed_service && `left by ${volume.removed_service}, deleted in ${age(volume.kept_for_s)}`;
     return row(name, trouble?.level ?? (hasNoBackup(volume) ? 'warn' : 'well'),
       heading(name, kept || (services.length ? ['used by ', users, services.length > USERS && ` and ${number(services.length - USERS)} more`] : 'no service uses it')),
-      titled('where', 'Host', hosts.length ? some(hosts) : '–', this.#place(volume)),
+      titled('where', 'Host', hosts.length ? some(hosts) : '–', this.#place(volume), poolCopies(volume).map(copy => this.#copy(copy))),
       titled('count', 'Size', bytes(this.#sizes.get(name))),
       titled('how', 'Last backup', stateMark(backup), h('small', null, backup.note)),
       titled('trial', 'Trial restore', trialOf(backups)),
@@ -95,6 +96,12 @@ export class Volumes {
     const more = [standbys.length > 0 && `${standbys.length > 1 ? 'standbys' : 'a standby'} on ${some(standbys.map(({nodes}) => this.#hostOf(nodes[0])))}`,
       others > 0 && `and ${plural(others, 'other copy', 'other copies')}`].filter(Boolean);
     return more.length > 0 && h('small', null, more.join(', '));
+  }
+
+  /** One of the copies that its stack has on other hosts. */
+  #copy({age_s: since, exists, node, problem}) {
+    const state = since != null ? `${age(since)} old` : exists ? 'age unknown' : 'not complete';
+    return h('small', {class: problem ? 'bad' : null}, `copy on ${this.#hostOf(node)}: ${state}`);
   }
 
   #buttons(volume) {
@@ -134,6 +141,7 @@ function troubleOf(volume) {
     backups.restore_problem && `It could not be restored: ${backups.restore_problem}`, backups.problem && `The last backup failed: ${backups.problem}`,
     backups.check_problem && `The test restore failed: ${backups.check_problem}`, move?.problem && `It could not be moved: ${move.problem}`,
     inUse(volume).length > 1 && `It has different data ${where}.`,
+    ...poolCopies(volume).map(({problem}) => problem && `A copy is behind: ${problem}`),
   ].find(Boolean);
   return note || backups.is_overdue || isAway(volume) ? {level: 'bad', note} : null;
 }

@@ -105,6 +105,22 @@ def test_a_backup_limits_the_loss_to_its_interval_and_a_restore_waits_for_its_de
     assert after.lost_s == 3_600 and 600 < after.down_s < 630
 
 
+def test_copies_are_advised_with_a_name_for_the_volume_of_an_image() -> None:
+    report = rehearse("services: {db: {image: mariadb}}", "lose-node_0", "lose-node_1", "lose-node_2", with_advice=True)
+    [advice] = [advice for advice in report.advice if advice.remedy == "copies"]
+    assert advice.change["x-raftyard"] == {"copies": 2} and advice.change["volumes"] == {"db-mysql": {}}
+    _, after = advice.effects["lose"]
+    assert after.lost_s == 10 and 25 < after.down_s < 35
+
+
+def test_copies_limit_the_loss_except_for_the_volume_of_an_image() -> None:
+    text = "x-raftyard: {copies: 2}\nservices: {app: {image: app, volumes: ['data:/data']}, cache: {image: redis}}"
+    report = rehearse(text, "lose-node_1", "isolate-node_1", places={"shop_app": (1,), "shop_cache": (1,)})
+    losses = [{name: data.lost_s for name, data in row.data.items()} for row in report.rows]
+    assert losses == [{"shop_data": 10, "shop_cache:/data": inf}, {"shop_data": 25, "shop_cache:/data": 0}]
+    assert [down.verdict for down in report.rows[0].downtimes.values()] == ["returns", "waits"]
+
+
 def test_a_saved_event_has_no_secret_and_ends_as_the_rehearsal_and_the_plan_say(shop: Report) -> None:
     text = as_yaml(shop.scenarios["lose-node_0"], 0)
     assert "very-secret" not in text

@@ -1,0 +1,112 @@
+"""How well a stack with copies is protected, for everything that shows it to users."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from ..state.tables.volumes import VolumeTable
+from ..state.values.copies import Pool, Target, kept_suffix
+from .decisions import FRESH_MS, PoolFacts, why_no_takeover
+from .orders import PoolStatus
+
+MAX_AGE_MS = 60_000
+"""An older copy is a problem, even if nothing has failed."""
+
+
+class Copy(NamedTuple):
+    """What a target has. `age_ms` is None without a copy, or if this leader has never heard from the target."""
+
+    engine: str
+    node: str
+    exists: bool
+    age_ms: int | None
+    is_reachable: bool
+    problem: str
+    """Why it does not keep up."""
+    no_takeover: str
+    """Why it would not take over by itself."""
+
+
+class PoolCondition(NamedTuple):
+    """A pool with its copies."""
+
+    facts: PoolFacts
+    copies: tuple[Copy, ...]
+
+    @property
+    def pool(self) -> Pool:
+        return self.facts.pool
+
+    @property
+    def source_node(self) -> str:
+        return self.facts.name_node(self.pool.source)
+
+    @property
+    def source_status(self) -> PoolStatus | None:
+        return None if self.pool.source is None else self.facts.statuses.get(self.pool.source)
+
+    @property
+    def usable_copies(self) -> list[Copy]:
+        """Those with which a user could continue now, newest first."""
+        usable = [copy for copy in self.copies if copy.exists and copy.is_reachable]
+        return sorted(usable, key=lambda copy: (copy.age_ms is None, copy.age_ms))
+
+    @property
+    def heirs(self) -> list[Copy]:
+        """Those that would take over by themselves."""
+        return [copy for copy in self.usable_copies if not copy.no_takeover]
+
+
+def assess_pool(facts: PoolFacts, last_statuses: Mapping[str, PoolStatus | None]) -> PoolCondition:
+    """Assess a pool. `last_statuses` has the last report of each target, however old it is."""
+    return PoolCondition(facts, tuple([_assess_copy(facts, to, last_statuses[to.engine]) for to in facts.pool.targets]))
+
+
+def _assess_copy(facts: PoolFacts, target: Target, last: PoolStatus | None) -> Copy:
+    host = facts.survey.hosts.get(target.engine)
+    age_ms = last.age_ms if last and last.newest and last.newest.pool == facts.pool.id else None
+    is_reachable = host is not None and host.is_reachable
+    return Copy(
+        engine=target.engine,
+        node=facts.name_node(target.engine),
+        exists=target.has_copy and (age_ms is not None or last is None or not last.epoch),
+        age_ms=age_ms,
+        is_reachable=is_reachable,
+        problem=_explain_lag(facts, target.engine, age_ms, is_reachable=is_reachable),
+        no_takeover=why_no_takeover(facts, target),
+    )
+
+
+def _explain_lag(facts: PoolFacts, engine: str, age_ms: int | None, *, is_reachable: bool) -> str:
+    """Say why a copy is behind. A single failed round or a restart is no reason to worry."""
+    pool, node, source = facts.pool, facts.name_node(engine), facts.name_node(facts.pool.source)
+    if (age_ms is not None and age_ms <= FRESH_MS) or pool.converting or pool.is_restoring:
+        return ""
+    for other, status in facts.statuses.items():
+        if other in (pool.source, engine) and status.problem:
+            return f"{facts.name_node(other)} reports: {status.problem}"
+    if is_reachable and (facts.useless_ms[engine] if age_ms is None else age_ms) <= MAX_AGE_MS:
+        return ""
+    if engine not in facts.statuses:
+        return f"{node} does not respond"
+    if pool.source not in facts.statuses:
+        return f"{source} does not respond"
+    if engine in facts.statuses[pool.source].lost:
+        return f"{source} cannot reach {node}"
+    return "" if age_ms is None else "the latest changes are still being sent"
+
+
+def list_kept_volumes(volumes: VolumeTable, pool: Pool) -> list[str]:
+    """List the volumes with the writes that the last takeover has left behind. An absent host has yet to name them."""
+    if pool.takeover is None:
+        return []
+    suffix, there = kept_suffix(pool.takeover.former_epoch), volumes.found.get(pool.takeover.former_engine, ())
+    unnamed = pool.volumes if is_former_source_away(volumes, pool) else ()
+    return sorted({*[name + suffix for name in unnamed], *[name for name in there if name.endswith(suffix)]})
+
+
+def is_former_source_away(volumes: VolumeTable, pool: Pool) -> bool:
+    """Check whether the host that the last takeover has replaced still has its live data."""
+    former = pool.source if pool.takeover is None else pool.takeover.former_engine
+    return former != pool.source and any(former in volumes.copies(name) for name in pool.volumes)

@@ -1,0 +1,184 @@
+"""Finds what keeps a stack with copies from surviving the loss of its host, and says what follows such a loss."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import UTC, datetime
+
+from ..copies.condition import Copy, PoolCondition, is_former_source_away, list_kept_volumes
+from ..copies.decisions import REBOOT_MS, why_no_heirs
+from ..copies.leases import LOST_MS, PROMISE_MS
+from ..responses import ProblemView
+from ..state.machine import ClusterState
+from ..state.specs.service import is_temporary
+from ..state.specs.volumes import is_anonymous
+from ..state.tables.volumes import VolumeTable
+from .kinds import problem
+from .lasting import LASTS_S
+from .words import counted, sentence, some, span
+
+MIN_TAKEOVER_S, MAX_TAKEOVER_S = 2 * LASTS_S, 86_400
+"""For how long a takeover is reported. Only problems that last are notified."""
+_WITHOUT_DATA = ("volume-away", "volume-left", "volume-lost")
+
+
+def copy_problems(state: ClusterState, conditions: Sequence[PoolCondition]) -> Iterator[ProblemView]:
+    """Find the problems of all stacks with copies."""
+    volumes = state.volume_table()
+    for condition in conditions:
+        found = _describe_takeover(volumes, condition), conversion_problem(volumes, condition)
+        yield from filter(None, found)
+        if condition.pool.volumes and condition.pool.wanted and condition.facts.has_source:
+            yield from filter(None, [next(_list_weaknesses(volumes, condition), None)])
+        for engine, status in condition.facts.statuses.items():
+            if status.shortage:
+                node = condition.facts.name_node(engine)
+                yield problem("pool-full", stack=status.stack, node=node, reason=sentence(status.shortage))
+    yield from _find_uncovered(state)
+
+
+def conversion_problem(volumes: VolumeTable, condition: PoolCondition) -> ProblemView | None:
+    """Say why volumes cannot enter or leave a pool."""
+    pool = condition.pool
+    changing = *pool.entering, *pool.leaving
+    why = _explain_conversion(volumes, condition) if changing else ""
+    if not why:
+        return None
+    kind = "pool-not-entered" if pool.entering else "pool-not-left"
+    found = problem(kind, stack=pool.stack, volumes=some(changing, "volume"), reason=why)
+    is_waited_for = any(name in volumes.moving.held for name in changing)
+    return found | {"severity": "error", "stops": "service"} if is_waited_for else found
+
+
+def _explain_conversion(volumes: VolumeTable, condition: PoolCondition) -> str:
+    pool, survey, node, status = condition.pool, condition.facts.survey, condition.source_node, condition.source_status
+    if pool.failure:
+        return f"{sentence(f'{node} reports: {pool.failure}')} Correct that, and deploy the stack again."
+    if not survey.hosts:
+        return "No host can have a pool: that needs a local container engine, on a host that is not a worker."
+    if status is not None and status.problem:
+        return f"{sentence(f'{node} reports: {status.problem}')} Raftyard will try again."
+    together = f"All of them have to be on {node}"
+    for name in pool.entering:
+        move = volumes.moving.move_of(name)
+        if move is not None and move.problem and volumes.engines_with(name) != (pool.source,):
+            return f"{together}. {sentence(move.problem)} To try again, run `raftyard volume move {name} {node}`."
+    is_moving = any(volumes.moving.under_way())
+    return f"{together}. {sentence(survey.scattered)}" if survey.scattered and not is_moving else ""
+
+
+def _list_weaknesses(volumes: VolumeTable, condition: PoolCondition) -> Iterator[ProblemView]:
+    """Yield what is wrong with the copies of a source that responds. The first explains the others."""
+    pool, facts, status = condition.pool, condition.facts, condition.source_status
+    stack, volume, needed = pool.stack, pool.volumes[0], pool.count - 1
+    if status is not None and status.problem and status.epoch != pool.epoch:
+        reason = " ".join([sentence(status.problem), *[_offer_copy(volume, to) for to in condition.usable_copies[:1]]])
+        yield problem("pool-closed", stack=stack, volume=volume, node=condition.source_node, reason=reason)
+    current = [copy for copy in condition.copies if copy.exists and not copy.problem]
+    behind = [copy for copy in condition.copies if copy not in current] if len(current) < needed else []
+    for copy in [copy for copy in behind if copy.problem]:
+        state = "out of date" if copy.exists else "missing"
+        state = state if copy.age_ms is None else f"{span(copy.age_ms / 1_000)} old"
+        reason = sentence(copy.problem)
+        yield problem("copy-behind", stack=stack, volume=volume, node=copy.node, state=state, reason=reason)
+    others = [host for engine, host in facts.survey.hosts.items() if engine not in (pool.source, *pool.target_engines)]
+    unfit = [host for host in others if host.has_own_data or not host.is_reachable]
+    if (possible := len(pool.targets) + len(others) - len(unfit)) < needed:
+        hosts, reason = counted(possible + 1, "host"), " ".join([sentence(host.obstacle) for host in unfit[:3]])
+        yield problem("too-few-copies", stack=stack, count=pool.count, hosts=hosts, reason=reason)
+    if current and pool.services and not condition.heirs and not pool.entering:
+        yield from _explain_no_takeover(volumes, condition, current)
+    if len(current) < needed:
+        yield problem("first-copy", stack=stack, volume=volume)
+
+
+def _explain_no_takeover(volumes: VolumeTable, condition: PoolCondition, current: list[Copy]) -> Iterator[ProblemView]:
+    """It is only a notice if it follows from a drain or from the number of hosts, or passes after a move."""
+    facts, pool, nodes = condition.facts, condition.pool, volumes.nodes
+    obstacles = [facts.find_obstacle(copy.engine) for copy in current]
+    why = why_no_heirs(facts) or (obstacles[0] if all(obstacles) else "")
+    if not why:
+        return
+    is_expected = not facts.keeps_majority or any(
+        not nodes.count(nodes.using(copy.engine) & nodes.open)
+        or not facts.has_copy(copy.engine)
+        or any(volumes.moving.has_leftover(copy.engine, name) for name in pool.volumes)
+        for copy in current
+    )
+    found = problem("no-takeover", stack=pool.stack, node=condition.source_node, reason=sentence(why))
+    yield found | {"severity": "notice"} if is_expected else found
+
+
+def _find_uncovered(state: ClusterState) -> Iterator[ProblemView]:
+    """Find the services of stacks with copies that keep data outside of the pool."""
+    services, volumes = state.service_table(), state.volume_table()
+    for stack in dict.fromkeys([service.stack for service in services.with_copies()]):
+        wanted = volumes.pools[stack].wanted if stack in volumes.pools else ()
+        for service in services.of_stack(stack):
+            spec, outside = service.spec, [name for name in service.volumes if name not in wanted]
+            if spec.standbys or is_temporary(spec) or not service.replicas:
+                continue
+            if spec.copies == 1 and not all(map(is_anonymous, outside)):
+                reason = "It was last deployed without copies. Deploy the whole stack, with all profiles in use."
+            elif any(map(is_anonymous, outside)) and (not spec.is_job or len(outside) < len(service.volumes)):
+                reason = (
+                    f"Its image declares a volume; `docker image inspect {spec.image}` shows the path. Mount a named "
+                    "volume there, which starts empty: save what you need with `raftyard cp` first."
+                )
+            else:
+                continue
+            yield problem("not-copied", service=service.name, reason=reason)
+
+
+def _describe_takeover(volumes: VolumeTable, condition: PoolCondition) -> ProblemView | None:
+    pool, takeover = condition.pool, condition.pool.takeover
+    if takeover is None or not pool.volumes:
+        return None
+    kept, former = list_kept_volumes(volumes, pool), takeover.former_node
+    if (condition.facts.wall_ms - takeover.at_ms) / 1_000 > (MAX_TAKEOVER_S if kept else MIN_TAKEOVER_S):
+        return None
+    reason = "Save what you need from these volumes, then delete each with `raftyard volume remove NAME --accept-loss`."
+    if is_former_source_away(volumes, pool):
+        reason = f"They appear once {former} returns. {reason}"
+    listed = some(kept) if len(kept) <= 3 else f"{kept[0]} and {len(kept) - 1} more volumes"
+    return problem(
+        "taken-over",
+        stack=pool.stack,
+        node=takeover.node,
+        epoch=takeover.former_epoch,
+        time=f"{datetime.fromtimestamp(takeover.data_ms // 1_000, UTC):%H:%M:%S} UTC",
+        later=f"; later writes are only on {former}, in {listed}" if kept else "",
+        reason=reason if kept else f"It was on {former} before.",
+    )
+
+
+def explain_waiting(problems: Iterable[ProblemView], conditions: Sequence[PoolCondition]) -> Iterator[ProblemView]:
+    """Replace the advice for services whose data is away, if a copy of it is within reach."""
+    lost = [condition for condition in conditions if not condition.facts.has_source and condition.usable_copies]
+    by_service = {service: condition for condition in lost for service in condition.pool.services}
+    for found in problems:
+        condition = by_service.get(found["service"]) if found["kind"] in _WITHOUT_DATA else None
+        if condition is None:
+            yield found
+        else:
+            better = _describe_lost_source(found["service"], tuple(found.get("nodes", ())), condition)
+            yield better | {"stops": found["stops"]} if "stops" in found else better
+
+
+def _describe_lost_source(service: str, nodes: tuple[str, ...], condition: PoolCondition) -> ProblemView:
+    facts, source, volume = condition.facts, condition.source_node, condition.pool.volumes[0]
+    copy = (condition.heirs or condition.usable_copies)[0]
+    status, why = facts.statuses.get(copy.engine), copy.no_takeover
+    if not why and status is not None and status.silent_ms < LOST_MS:
+        why = f"the machine of {source} still answers, so replicas may be running there"
+    if not why:
+        wait_s = (REBOOT_MS if facts.survey.is_restart_announced else PROMISE_MS) // 1_000
+        return problem("takeover-pending", service=service, nodes=nodes, source=source, node=copy.node, wait_s=wait_s)
+    reason = f"{sentence(why)} The service continues as soon as its host is back. {_offer_copy(volume, copy)}"
+    return problem("takeover-blocked", service=service, nodes=nodes, source=source, volume=volume, reason=reason)
+
+
+def _offer_copy(volume: str, copy: Copy) -> str:
+    data = "a copy" if copy.age_ms is None else f"the data of {span(copy.age_ms / 1_000)} ago"
+    command = f"raftyard volume use {volume} {copy.node} --accept-loss"
+    return f"To continue with {data} instead, make sure that its replicas no longer run there, and run `{command}`."

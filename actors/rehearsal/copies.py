@@ -1,0 +1,30 @@
+"""What a rehearsal has to know about a stack with copies."""
+
+from __future__ import annotations
+
+from ..copies.leases import PROMISE_MS, STOP_MS
+from ..copies.orders import ROUND_S
+from ..state.specs.volumes import staying_mounts
+from .project import Project
+
+FIRST_COPY_S = 3.0
+"""After this time, a simulated copy can take over."""
+TAKEOVER_S = PROMISE_MS / 1_000 + 3.0
+"""After this one, it has done so."""
+
+
+def list_copied_services(project: Project) -> list[str]:
+    """List the services with volumes that another host has a copy of."""
+    copied = [name for name, spec in project.specs.items() if spec.copies > 1 and staying_mounts(spec.volumes)]
+    return copied if project.surroundings.hosts[1:] else []
+
+
+def find_source(project: Project) -> dict[str, tuple[int, ...]]:
+    """Find the host of the copied services, if they are known to run together."""
+    places = {name: hosts for name in list_copied_services(project) if (hosts := project.surroundings.places.get(name))}
+    return places if len({*places.values()}) == 1 else {}
+
+
+def find_longest_loss_s(*, is_isolated: bool) -> float:
+    """A host can fail just before a round. If it is only cut off, it takes writes until its fence closes."""
+    return ROUND_S + (STOP_MS / 1_000 if is_isolated else 0.0)
