@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import UTC, datetime
 
 from ..copies.condition import Copy, PoolCondition, is_former_source_away, list_kept_volumes
 from ..copies.decisions import REBOOT_MS, why_no_heirs
@@ -137,16 +136,17 @@ def _describe_takeover(volumes: VolumeTable, condition: PoolCondition) -> Proble
     kept, former = list_kept_volumes(volumes, pool), takeover.former_node
     if (condition.facts.wall_ms - takeover.at_ms) / 1_000 > (MAX_TAKEOVER_S if kept else MIN_TAKEOVER_S):
         return None
-    reason = "Save what you need from these volumes, then delete each with `raftyard volume remove NAME --accept-loss`."
+    reason = "Save what you need from them, then delete each with `raftyard volume remove NAME --accept-loss`."
     if is_former_source_away(volumes, pool):
-        reason = f"They appear once {former} returns. {reason}"
+        reason = f"These volumes appear once {former} returns. {reason}"
+    minutes, seconds = divmod(takeover.data_ms // 1_000, 60)
     listed = some(kept) if len(kept) <= 3 else f"{kept[0]} and {len(kept) - 1} more volumes"
     return problem(
         "taken-over",
         stack=pool.stack,
         node=takeover.node,
         epoch=takeover.former_epoch,
-        time=f"{datetime.fromtimestamp(takeover.data_ms // 1_000, UTC):%H:%M:%S} UTC",
+        time=f"{minutes // 60 % 24:02}:{minutes % 60:02}:{seconds:02} UTC",
         later=f"; later writes are only on {former}, in {listed}" if kept else "",
         reason=reason if kept else f"It was on {former} before.",
     )

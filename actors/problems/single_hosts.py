@@ -16,7 +16,7 @@ from .words import counted, some
 
 KIND = "stops-with-host"
 MOST_NAMED = 8
-_ALONE, _COPIED = "one replica", "until a copy takes over"
+_ALONE, _COPIED = "one replica", "volume with copies"
 
 
 def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | None:
@@ -30,10 +30,13 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
     if len(causes) > MOST_NAMED:
         named.append(counted(len(causes) - MOST_NAMED, "more service"))
     listed = " and ".join(filter(None, (", ".join(named[:-1]), named[-1])))
-    data = "data that is not copied" if any(why == _COPIED for _, why in causes) else "data"
+    has_copies = any(why == _COPIED for _, why in causes)
+    data = "data that is not copied" if has_copies else "data"
     reason = "" if causes[0][1] in (_ALONE, _COPIED) else f"Services with {data} wait until their host returns."
     if reason and (databases := [one["name"] for one in services if one["spec"].get("standbys")]):
         reason += f" The standbys of {some(databases, 'database')} do not cover other volumes."
+    if has_copies:
+        reason += " To see whether a copy would take over, run `raftyard volume list`."
     return problem(KIND, services=listed, reason=reason)
 
 

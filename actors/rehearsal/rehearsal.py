@@ -10,7 +10,14 @@ import msgspec
 from msgspec.structs import replace
 
 from ..scenarios.format import Scenario
-from .advice import Advice, confirm_advice, propose_against_losses, propose_against_releases, propose_copies, select_valid
+from .advice import (
+    Advice,
+    confirm_advice,
+    propose_against_losses,
+    propose_against_releases,
+    propose_copies,
+    select_valid,
+)
 from .branches import can_branch, run_in_branch
 from .events import Event
 from .performance import Observation, Performance

@@ -176,7 +176,8 @@ def _remove(client: Client, name: str, node: str | None, all_copies: bool, accep
     if node in targets and node not in nodes:
         stack = shown["pool"]["stack"]
         raise Failed(f"{node} has a copy of the whole stack {stack}; to delete it, deploy {stack} with fewer `copies`")
-    if targets and not accept_loss and (node or nodes[0]) in shown["nodes"]:
+    current = [one for copy in shown["copies"] if copy["data"] == "current" for one in copy["nodes"]]
+    if targets and not accept_loss and (node or nodes[0]) in current:
         raise Failed(f"deleting {name} also deletes it from the copy on {some(targets)}; to do so, add --accept-loss")
     for chosen in [node] if node else nodes:
         client.ask("DELETE", f"{_path(name)}/nodes/{chosen}", accept_loss="true" if accept_loss else None)

@@ -17,8 +17,10 @@ from ..client.volume_list import list_volumes
 from ..compose.sources import Sources
 from ..errors import Failed
 from ..output.printing import Answer
+from .lifecycle import MAX_OVERTIME_S
 from .local_engine import LocalEngine, find_local_engine
 from .options import with_project
+from .ordering import wait_until
 from .questions import require_consent
 from .removal import leave_placeholders, remove_stack
 from .server_host import ServerHost
@@ -93,6 +95,8 @@ def _remove_with_volumes(
         require_consent(f"Permanently delete {', '.join(doomed)}?", is_agreed=is_agreed)
     remove_stack(client, engine, stack)
     click.echo(f"stack {stack['name']} removed")
+    if named and not (engine and engine.host.is_alone):
+        wait_until(lambda: not _have_containers(client, named, services), MAX_OVERTIME_S)
     for volume in list_volumes(client):
         name = volume["name"]
         if name in named or (is_anonymous(name) and slot_with(name)[0] in services):
@@ -101,6 +105,12 @@ def _remove_with_volumes(
                 click.echo(f"{name} deleted on {node}")
         elif name.rpartition(".replaced-")[0] in named:
             click.echo(f"{name} is kept from a takeover; to delete it: raftyard volume remove {name} --accept-loss")
+
+
+def _have_containers(client: Client, volumes: Sequence[str], services: set[str]) -> bool:
+    """Check whether any host has yet to remove a container of these services that has one of these volumes."""
+    listed = [volume for volume in client.all("volumes")["results"] if volume["name"] in volumes]
+    return any(services.intersection(copy.get("users", ())) for volume in listed for copy in volume["copies"])
 
 
 def _describe_data(

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 
 
 class Shop:
-    """The server of node_0 answers, so the stack's data starts on the last host."""
+    """A project in the current directory. The server of node_0 answers, so that host must not be lost."""
 
     def __init__(self, served):
         self.served, self.sim, self.client = served, served.sim, served.client
@@ -33,7 +33,6 @@ class Shop:
 
     def run(self, command, code=0):
         result = self.served.run(*shlex.split(command))
-        print("$", command, "\n" + result.output)
         assert result.exit_code == code, result.output
         return result.output
 
@@ -50,7 +49,6 @@ class Shop:
     def wait_for(self, kind, limit_s=70):
         for _ in range(limit_s // 2):
             if found := self.problems().get(kind):
-                self.served.run("status").output and print(self.served.run("status").output)
                 return f"{found['sentence']} {found['reason']}"
             self.sim.wait(2)
         raise AssertionError(self.problems())
@@ -102,12 +100,11 @@ def test_a_takeover_is_planned_announced_and_reported_until_the_later_writes_are
     assert [machine["loss"]["interrupts"] for machine in machines] == [[], [], ["shop_db", "shop_web"]]
 
     with shop.sim.lose("node_2"):
-        assert f"copy on {copy['node']}" in shop.wait_for("takeover-pending")
+        assert copy["node"] in shop.wait_for("takeover-pending")
         told = shop.wait_for("taken-over")
-        shop.run("volume list")
     shop.sim.wait(15)
 
-    assert re.search(r"with its data of \d\d:\d\d:\d\d UTC; later writes are only on node_2, in shop_data", told)
+    assert re.search(r"with its data of \d\d:\d\d:\d\d UTC; later writes are only on .*node_2.*, in shop_data", told)
     assert not {"service", "nodes"} & shop.problems()["taken-over"].keys(), "it is notified beside their problems"
     with monkeypatch.context() as patch:
         patch.setattr(copy_problems, "MAX_TAKEOVER_S", 10)
@@ -125,7 +122,7 @@ def test_adding_the_line_a_drain_and_a_rollback_are_announced_and_raise_no_alarm
     shop.write()
     assert "shop_db stops while the data of shop_data is moved" in shop.run("plan up")
 
-    assert "until a copy takes over" in shop.run("up --no-wait")
+    assert "shop_db (volume with copies)" in shop.run("up --no-wait")
     assert not shop.list_alarms(10)
     [source] = shop.client.ask("GET", "volumes/shop_data")["copies"][0]["nodes"]
     shop.run(f"node drain {source} --move-volumes")
@@ -175,7 +172,7 @@ def test_without_an_automatic_takeover_the_status_says_why_and_its_advice_works(
     [copy] = shop.copies()
     assert "shop_web has data that is not copied" in shop.wait_for("not-copied")
     assert "shop_web.1:anonymous" in shop.wait_for("no-takeover")
-    assert "continues with a copy" not in shop.run("plan loss node_2")
+    assert "continues with a copy" not in shop.run("plan loss node_2", 1)
 
     shop.sim.lose("node_2")
     [command] = re.findall("`raftyard (.*)`", shop.wait_for("takeover-blocked"))

@@ -380,7 +380,9 @@ EXAMPLES = {
     "shop_db is about to continue with its copy on node_2, because node_0 is down.": copies(
         "takeover-pending", "shop_db"
     ),
-    "shop_db waits for its data on node_0, and no copy takes over automatically.": copies("takeover-blocked", "shop_db"),
+    "shop_db waits for its data on node_0, and no copy takes over automatically.": copies(
+        "takeover-blocked", "shop_db"
+    ),
     "The volumes of shop cannot be opened on node_2.": copies("pool-closed"),
     "shop continues on node_2 with its data of 14:02:10 UTC.": copies("taken-over"),
     "shop_data cannot be prepared for copies.": copies("pool-not-entered"),

@@ -89,7 +89,12 @@ class SimulatedVolumes:
         yield from ()
         return tuple([NamedVolume(name=name) for name in sorted(self.named) if not is_directory(name)])
 
-    measured = list_named
+    def measured(self) -> Steps[tuple[NamedVolume, ...]]:
+        def list_users(name: str) -> tuple[str, ...]:
+            return tuple(sorted({replica.service for replica in self._replicas() if name in named_volumes(replica)}))
+
+        volumes = yield from self.list_named()
+        return tuple([NamedVolume(name=volume.name, users=list_users(volume.name)) for volume in volumes])
 
     def writers(self, mounts: tuple[DataMount, ...]) -> Steps[tuple[VolumeWriter, ...]]:
         yield Step(kind="list")
