@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ..copies.condition import Copy, PoolCondition, is_former_source_away, list_kept_volumes
+from ..copies.condition import MAX_AGE_MS, Copy, PoolCondition, is_former_source_away, list_kept_volumes
 from ..copies.decisions import REBOOT_MS, why_no_heirs
 from ..copies.leases import LOST_MS, PROMISE_MS
 from ..responses import ProblemView
@@ -98,12 +98,14 @@ def _explain_no_takeover(volumes: VolumeTable, condition: PoolCondition, current
     why = why_no_heirs(facts) or (obstacles[0] if all(obstacles) else "")
     if not why:
         return
-    is_expected = not facts.keeps_majority or any(
-        not nodes.count(nodes.using(copy.engine) & nodes.open)
-        or not facts.has_copy(copy.engine)
-        or any(volumes.moving.has_leftover(copy.engine, name) for name in pool.volumes)
-        for copy in current
-    )
+    engines = [copy.engine for copy in current]
+    with_old_data = [
+        engine
+        for name in pool.volumes
+        for engine in (*volumes.copies(name), *volumes.moving.engines_with_leftovers(name))
+        if engine in engines and facts.useless_ms[engine] <= MAX_AGE_MS
+    ]
+    is_expected = not facts.keeps_majority or with_old_data or not nodes.count(nodes.using(*engines) & nodes.open)
     found = problem("no-takeover", stack=pool.stack, node=condition.source_node, reason=sentence(why))
     yield found | {"severity": "notice"} if is_expected else found
 

@@ -33,6 +33,7 @@ EXPLAINED = 100
 """The maximum number of services for which nodes are examined, because that takes time."""
 DELAYED_S = 15
 """After this time, a service that waits for its restart is down, although it may have crashed only once."""
+POOL_WAIT_S = 30
 
 
 class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
@@ -74,6 +75,9 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     why_pending: str = ""
     why_misplaced: str = ""
     """Why replicas do not run where they should, although all run."""
+    pool_wait: str = ""
+    """What replicas of a stack with copies wait for on their host. That is normal for some seconds."""
+    pool_wait_s: float = 0.0
     data: DataProblem | None = None
     """What is wrong with its volumes."""
     vanished: str = ""
@@ -239,6 +243,12 @@ def _waits_for_node(data: DataProblem, other: str) -> str:
     )
 
 
+def _pool(service: ServiceFacts) -> Found:
+    if service.pool_wait_s < POOL_WAIT_S:
+        return None
+    return problem("cannot-start", service=service.name, problem=f"it is {service.pool_wait}")
+
+
 def _misplaced(service: ServiceFacts) -> Found:
     if not service.why_misplaced:
         return None
@@ -280,6 +290,7 @@ FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
     _data,
     _placement,
     _delayed,
+    _pool,
     _misplaced,
     _broken_check,
     _rolled_back,
@@ -355,7 +366,10 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         facts = msgspec.structs.replace(facts, data=state.volumes.data_problem(name))
     if not record.pending and (record.misplaced or record.spec.volumes or record.spec.is_global):
         why = state.why_not_running(name, now_ms)
-        if not why.startswith(("given up", "starting", "moving")):
+        if why.startswith("waiting") and any(name in pool.services for pool in state.volume_table().pools.values()):
+            waited_s = (now_ms - state.desired_tasks(name).last_change_ms(0)) / 1_000
+            facts = msgspec.structs.replace(facts, pool_wait=why, pool_wait_s=waited_s)
+        elif not why.startswith(("given up", "starting", "moving")):
             facts = msgspec.structs.replace(facts, why_misplaced=why)
     found = obstacle(state, record, now_ms) if record.pending and explains and not facts.is_rejected else None
     if found is None:

@@ -607,3 +607,12 @@ def test_the_secrets_of_each_included_file_get_its_own_variables(tmp_path: Path)
     secrets = load(Sources(files=(str(tmp_path / "compose.yaml"),)), "shop").document["secrets"]
 
     assert [secrets[name]["content"] for name in "ab"] == ["of a", "named"]
+
+
+@pytest.mark.slow
+def test_copies_in_an_included_file_are_not_silently_dropped(tmp_path: Path) -> None:
+    (tmp_path / "app.yaml").write_text("x-raftyard: {copies: 2}\nservices: {web: {image: x}}")
+    (tmp_path / "compose.yaml").write_text("include: [app.yaml]")
+
+    with pytest.raises(WrongFile, match="top-level x-raftyard is not included"):
+        load(Sources(files=(str(tmp_path / "compose.yaml"),)), "shop")

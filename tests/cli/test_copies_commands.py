@@ -8,10 +8,11 @@ from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
+from msgspec.structs import replace
 from served_simulation import serve_simulation
 
 from raftyard.actors.errors import InvalidRequest, RaftyardError
-from raftyard.actors.problems import copies as copy_problems
+from raftyard.actors.problems import copies as copy_problems, services as service_problems
 from raftyard.actors.runtimes.simulated.images import DECLARES_VOLUME
 from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape
@@ -166,6 +167,10 @@ def test_a_copy_that_falls_behind_is_reported_with_the_reason_but_a_restart_is_n
     shop.sim.wait(12)
     assert not shop.problems()
 
+    pools = shop.sim.hosts.find_host("node_0").engine.pools
+    pools.open = lambda name, open_pool=pools.open: replace(open_pool(name), shortage="only 10 MiB are free")
+    assert "Only 10 MiB are free" in shop.wait_for("pool-full")
+
 
 def test_without_an_automatic_takeover_the_status_says_why_and_its_advice_works(shop):
     shop.start_on("node_2", web={"image": DECLARES_VOLUME, "volumes": ["files:/f"]})
@@ -182,6 +187,20 @@ def test_without_an_automatic_takeover_the_status_says_why_and_its_advice_works(
 
     shop.sim.eventually("served('shop_db')", within=35)
     shop.wait_for("taken-over")
+
+
+def test_a_source_without_its_pool_is_an_outage_and_offers_the_copy(shop, monkeypatch):
+    shop.start_on("node_2")
+    engine = shop.sim.hosts.find_host("node_2").engine
+    with shop.sim.lose("node_2"):
+        engine.pools.all.clear()
+        engine.volumes.named.clear()
+
+    assert "raftyard volume use shop_data" in shop.wait_for("pool-closed")
+    shop.sim.wait(3)
+    assert [*shop.problems()] == ["pool-closed"], "replicas may wait for a pool for a moment"
+    monkeypatch.setattr(service_problems, "POOL_WAIT_S", 1)
+    assert shop.problems()["cannot-start"]["stops"] == "service"
 
 
 def test_two_hosts_have_copies_which_only_go_with_their_volumes():

@@ -10,7 +10,7 @@ const isHome = (machine, home) => machine.nodes.some(node => home.includes(node)
 /** Machines as options: one of their nodes, and their name. */
 const optionsOf = (chosen, all) => chosen.map(machine => [machine.nodes[0], nameOf(machine, all)]);
 
-export async function restoreQuestion({actions, cluster}, {name, services}, home, machines) {
+export async function restoreQuestion({actions, cluster}, {name, pool, services}, home, machines) {
   const {results: backups} = await ask(`/clusters/${cluster}/volumes/${encodeURIComponent(name)}/backups`);
   if (!backups.length) throw new Error(`There is no backup of ${name}.`);
   const own = machines.find(machine => isHome(machine, home));
@@ -22,6 +22,7 @@ export async function restoreQuestion({actions, cluster}, {name, services}, home
   const linesFor = (id, node) => [
     `Everything written since ${dateOf(backups.find(backup => backup.id === id).time)} will be missing from the volume.`,
     home.includes(node) && 'The current data is backed up first.',
+    pool && !home.includes(node) && `The copies of ${pool.stack} are probably newer than this backup, and will no longer take over.`,
     own && !own.is_reachable && `${nameOf(own, machines)} is unreachable, but may have newer data. If it is only restarting, wait for it instead.`,
     services.length > 0 && `${some(services)} ${services.length > 1 ? 'are' : 'is'} stopped until the data is back.`,
   ];
@@ -33,13 +34,14 @@ export async function restoreQuestion({actions, cluster}, {name, services}, home
   return {title: `Replace the data of ${name} with a backup?`, fields, linesFor, confirm: 'Restore', isDanger: true, requestsFor: (id, node) => [actions.restoreVolume(name, id, node)]};
 }
 
-export function moveQuestion({actions}, {name, services}, home, machines) {
+export function moveQuestion({actions}, {name, pool, services}, home, machines) {
   const options = optionsOf(machines.filter(machine => machine.is_reachable && machine.availability === 'active' && !isHome(machine, home)), machines);
   if (!options.length) throw new Error(`No other host can take ${name} at the moment.`);
   const linesFor = node => {
     const free = machines.find(({nodes}) => nodes[0] === node).usage?.disk_free_mib, [runs, stops, their] = services.length > 1 ? ['keep', 'stop', 'Their'] : ['keeps', 'stops', 'Its'];
     return [
       services.length > 0 && `${some(services)} ${runs} running while the data is copied, and ${stops} for the last changes. ${their} other volumes move, too.`,
+      pool && `All volumes of ${pool.stack} move together, with their services.`,
       free != null && `${new Map(options).get(node)} has ${bytes(free)} free.`,
     ];
   };
