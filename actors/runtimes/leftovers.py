@@ -16,6 +16,7 @@ from pathlib import Path
 import msgspec
 
 from .containers.client.api import EngineApi, EngineFailure
+from .containers.copies.leftovers import leave_pools
 from .containers.networks.spanning_networks import SpanningNetworks
 from .containers.request_body import LABEL
 from .containers.stack_resources import StackResources
@@ -129,6 +130,7 @@ def remove_unused(api: EngineApi, home: str, *, keep_volumes: bool) -> None:
     spanning = SpanningNetworks(api, home)
     if home not in [one.home for one in left_containers(api)]:
         spanning.end()
+        leave_pools(api, home)
     StackResources(api, home, spanning).prune()
     if not keep_volumes:
         remove_slot_volumes(api, home)

@@ -17,12 +17,12 @@ _NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]*")
 def volume_name(wanted: DesiredReplica, mount: Mount) -> str:
     """The engine's name of a volume. Raises EngineRefused."""
     [name] = of_slot((mount.source,), wanted.slot)
-    return _checked("volume", _full_name(wanted, mount, name))
+    return check_name("volume", _full_name(wanted, mount, name))
 
 
 def network_name(wanted: DesiredReplica, name: str, network: Network) -> str:
     """The engine's name of a network. Raises EngineRefused."""
-    return _checked("network", _full_name(wanted, network, name))
+    return check_name("network", _full_name(wanted, network, name))
 
 
 def slot_volume_name(wanted: DesiredReplica, path: str) -> str:
@@ -87,7 +87,8 @@ def check_cluster(kind: str, name: str, wanted: DesiredReplica, cluster: str, st
         )
 
 
-def _checked(kind: str, name: str) -> str:
+def check_name(kind: str, name: str) -> str:
+    """Return the name if engines accept it. Raises EngineRefused."""
     if not _NAME.fullmatch(name):
         raise EngineRefused(f"{name!r} is not a {kind} name: use letters, digits, _, . and -")
     return name

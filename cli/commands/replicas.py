@@ -72,6 +72,7 @@ def _remove(installations: tuple[str, ...], is_all: bool, is_sure: bool) -> None
     folders = tuple(dict.fromkeys(_data(one) for one in found))
     with _nobody_serves(folders):
         _end(found)
+        _mention_pools(one.home for one in found if one.kind == "container")
         _end_proxies(folders)
     click.echo(f"removed {counted(len(found), 'replica')}")
 
@@ -136,8 +137,19 @@ def _end_unused(folders: Iterable[str], *, keep_volumes: bool) -> None:
         try:
             if (home := stored_id(Path(folder) / RUNTIMES)) and (api := _engine()):
                 remove_unused(api, home, keep_volumes=keep_volumes)
+                _mention_pools([home])
         except (EngineAway, EngineRefused) as error:
             click.echo(f"raftyard: the networks of {folder} were not removed: {error}", err=True)
+
+
+def _mention_pools(homes: Iterable[str]) -> None:
+    from raftyard.actors.runtimes.containers.copies.leftovers import describe_left_pools
+    from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
+
+    for home in dict.fromkeys(homes):
+        with suppress(EngineAway, EngineRefused):
+            if (api := _engine()) and (note := describe_left_pools(api, home)):
+                click.echo(note)
 
 
 def _end_proxies(folders: Iterable[str]) -> None:

@@ -25,7 +25,7 @@ Consent = Literal["yes", "ask", "no"]
 """Whether missing programs are installed."""
 _VERSION = re.compile(r"(?<!\d)\d+\.\d+(\.\d+)?")
 _ANSWER_S = 120.0
-_IN_EPEL = ("certbot", "restic")
+_IN_EPEL = ("btrfs-progs", "certbot", "restic")
 """RHEL and its rebuilds only have these packages in an additional repository."""
 
 
@@ -53,6 +53,7 @@ FOR_CONTAINERS = (
     Dependency("nftables", "nft --version", "1.0", "addresses of services", "nftables", "nftables"),
     Dependency("iproute2", "ip -V", "", "networks of stacks", "iproute2", "iproute"),
 )
+BTRFS = Dependency("btrfs-progs", "btrfs --version", "5.10", "copies of volumes", "btrfs-progs", "btrfs-progs")
 WIREGUARD_GO = Dependency(
     "wireguard-go", "wireguard-go --version", "", "networks across hosts on this kernel", "wireguard-go", ""
 )
@@ -94,7 +95,9 @@ def look_for_dependencies(settings: Settings) -> list[Found]:
         return [_look_for(one) for one in FOR_ALL]
     has_module = Path("/sys/module/wireguard").exists() or succeeds(_path("modinfo") or "modinfo", "wireguard")
     wanted = (*FOR_ALL, *FOR_CONTAINERS, *(() if has_module else (WIREGUARD_GO,)))
-    return [_engine(), *map(_look_for, wanted)]
+    # Copies do not work with Podman, which is also what dnf would install.
+    may_copy = has_docker() or not (has_podman() or _path("dnf"))
+    return [_engine(), *map(_look_for, (*wanted, BTRFS) if may_copy else wanted)]
 
 
 def described(found: Sequence[Found]) -> Iterator[str]:

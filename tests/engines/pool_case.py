@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -13,20 +14,23 @@ POOL, VOLUME = "shop", "shop_data"
 FILL = """
 mkdir folder && chown 999:998 . folder && chmod 2750 folder
 seq 100000 >folder/file && ln folder/file same && ln -s folder link && mkfifo pipe && truncate -s 20M sparse
-python3 -Sc 'import os; os.setxattr("same", "user.a", b"b")'
+"$0" -Sc 'import os; os.setxattr("same", "user.a", b"b")'
 """
 DESCRIBE = """
 find . -printf '%p %y %m %U:%G %T@\\n' | sort && stat -c '%h %s' same sparse && cksum same && du -m sparse
-python3 -Sc 'import os; print(os.getxattr("same", "user.a"))'
+"$0" -Sc 'import os; print(os.getxattr("same", "user.a"))'
 """
 
 
 def shell(folder: Path, script: str) -> str:
-    return subprocess.check_output(["sh", "-ec", script], cwd=folder, text=True)
+    return subprocess.check_output(["sh", "-ec", script, sys.executable], cwd=folder, text=True)
 
 
 class PoolHost:
     """Only one of them can have live data at a time, because its volumes have the same names."""
+
+    root = ""
+    """Where this process sees the files of the engine."""
 
     def __init__(self, url: str, home: str, folder: Path) -> None:
         self.url, self.home, self.folder = url, home, folder / home
@@ -47,7 +51,7 @@ class PoolHost:
 
     def data(self, volume: str = VOLUME) -> Path:
         details = self.inspect(volume)
-        return Path((details["Options"] or {}).get("device") or details["Mountpoint"])
+        return Path(self.root + ((details["Options"] or {}).get("device") or details["Mountpoint"]))
 
     def volumes(self) -> list[str]:
         return [volume.name for volume in self.runtime.volumes.list_named() if volume.name.startswith(VOLUME)]

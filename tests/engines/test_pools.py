@@ -14,8 +14,10 @@ from pool_case import DESCRIBE, FILL, POOL, VOLUME, PoolHost, shell
 
 from raftyard.actors.runtimes.containers.client.api import EngineApi
 from raftyard.actors.runtimes.containers.copies import container
+from raftyard.actors.runtimes.containers.copies.leftovers import describe_left_pools
 from raftyard.actors.runtimes.containers.copies.requirements import find_obstacle
 from raftyard.actors.runtimes.interface import EngineConflict, EngineRefused
+from raftyard.actors.runtimes.leftovers import remove_unused
 from raftyard.actors.runtimes.pools import PoolContents
 from raftyard.actors.state.specs.containers import Mount, VolumeOwner
 
@@ -69,10 +71,13 @@ def test_a_volume_enters_and_leaves_a_pool_unchanged_and_nothing_remains(host: P
         host.pools.move_in(POOL, VOLUME, may_be_new=False)
     with pytest.raises(EngineRefused, match="does not exist"):
         host.pools.move_in(POOL, "shop_other", may_be_new=False)
+    with pytest.raises(EngineRefused, match="not a volume name"):
+        host.pools.move_in(POOL, "a/b", may_be_new=True)
     host.docker("rm", "--force", "stopped")
 
     data = host.become_source()
     assert data.parts[-6:] == (POOL, "mount", "live", "volumes", VOLUME, "data")
+    assert shell(data, "cat ../../../epoch ../labels.json") == '1{"a": "b"}'
     assert (shell(data, DESCRIBE), host.pools.open(POOL).volumes) == (before, (VOLUME,))
     with pytest.raises(EngineRefused, match="has live data"):
         host.pools.release(POOL)
@@ -200,3 +205,13 @@ def test_replicas_do_not_depend_on_the_container_of_pools(host: PoolHost, monkey
     with pytest.raises(subprocess.CalledProcessError):
         host.docker("run", "--rm", "--network=none", "--volume", f"{VOLUME}:/data", "busybox:1", "true")
     assert run(host, "ls /data") == ["file"]
+
+
+def test_pools_outlive_their_installation_and_the_next_one_takes_their_volumes(new_host: NewHost) -> None:
+    old, new = new_host(HOME), new_host("next")
+    data = old.become_source()
+    before = shell(data, FILL + DESCRIBE)
+    remove_unused(old.runtime._api, HOME, keep_volumes=False)
+    assert f"stay in {data.parents[5]}," in describe_left_pools(old.runtime._api, HOME)
+    assert str(old.folder) not in old.docker("inspect", old.container)
+    assert new.become_source() != data and shell(new.data(), DESCRIBE) == before

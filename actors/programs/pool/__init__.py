@@ -4,6 +4,7 @@
     loop_device  attaches a pool's file                   space, sizes  let it grow
     snapshots    takes, sends and receives snapshots      trees         the live data and the kept data
     conversions  moves volumes in and out                 system        programs, syncs and subvolumes
+    docker_volumes  repairs the files of the engine
 
 `docs/pools.md` shows the files.
 """

@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from threading import Thread
 
+from .docker_volumes import restore_mount_points
 from .host import HostPools
 from .requests import answer_request
 from .system import Refused
@@ -30,6 +31,7 @@ def _mount_pool(pools: HostPools, name: str) -> None:
 
 def main(folder: Path, ordinary: Path, address: Path) -> None:
     folder.mkdir(0o700, exist_ok=True)
+    restore_mount_points(ordinary, folder)
     pools = HostPools(folder, ordinary)
     for name in pools.names():
         Thread(target=_mount_pool, args=(pools, name), daemon=True).start()

@@ -14,20 +14,19 @@ from contextlib import suppress
 from pathlib import Path
 from subprocess import Popen, TimeoutExpired
 
+from .docker_volumes import ORDINARY_DATA
 from .system import (
     Refused,
     delete_folder,
     failure_of,
     list_names,
     run,
-    sync_file,
     sync_file_system,
     write_file,
 )
 from .trees import DATA, LABELS, VOLUMES, Trees
 
-ORDINARY_DATA = "_data"
-_ASIDE, _OPTIONS = "_raftyard", "opts.json"
+_ASIDE = "_raftyard"
 _CHECK_S = 0.2
 
 
@@ -60,7 +59,7 @@ class Conversions:
     def switch_in(self, volume: str) -> None:
         folder = self._ordinary / volume
         write_file(self._marker, f"in {volume}")
-        if folder.exists():
+        if list_names(folder / ORDINARY_DATA):
             (folder / ORDINARY_DATA).rename(folder / _ASIDE)
         self.settle()
 
@@ -95,16 +94,6 @@ class Conversions:
             sync_file_system(entry)
         self._marker.unlink()
         sync_file_system(self._marker.parent)
-
-
-def store_options(folder: Path, device: str) -> None:
-    """Write the options of a volume that Docker is about to create. Docker does not sync them, so a power cut could
-    leave an empty ordinary volume, or an empty file with which Docker 20.10 does not start."""
-    if list_names(folder / ORDINARY_DATA):
-        raise Refused(f"another program has just created the volume {folder.name}")
-    folder.mkdir(0o701, exist_ok=True)
-    write_file(folder / _OPTIONS, json.dumps({"MountType": "none", "MountOpts": "bind", "MountDevice": device}))
-    sync_file(folder.parent)
 
 
 def measure_mib(folder: Path) -> int:

@@ -13,7 +13,7 @@ from .conversions import Conversions
 from .loop_device import attached, remove_device
 from .snapshots import Snapshots
 from .space import Space
-from .system import Refused, run
+from .system import MIB, Refused, run
 from .trees import DATA, LABELS, Trees
 
 FILE = "pool.img"
@@ -72,6 +72,7 @@ class Pool:
             "volumes": volumes,
             "snapshots": self.snapshots.names(),
             "used_mib": self.space.used_mib(),
+            "size_mib": (self._folder / FILE).stat().st_size // MIB,
             "shortage": f"the disk of {self._folder} is full" if self.space.is_short() else self._failure,
         }
 

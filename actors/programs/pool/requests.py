@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Any, BinaryIO
 
 from ..mirror.frames import FRAME, Frames
-from .conversions import ORDINARY_DATA, measure_mib, store_options
+from .conversions import measure_mib
+from .docker_volumes import ORDINARY_DATA, store_options
 from .host import HostPools
 from .space import check_room
 from .system import Refused, list_names, sync_file_system

@@ -541,7 +541,11 @@ class DockerRuntime:
         return self._usage.read(ids)
 
     def disks(self, with_uses: bool) -> tuple[FullDisk, ...]:
-        return full_disks(self._folder, self.disk.look(), self.disk.uses, with_uses=with_uses)
+        return full_disks(self._folder, self.disk.look(), self._disk_uses, with_uses=with_uses)
+
+    def _disk_uses(self) -> tuple[tuple[str, int], ...]:
+        pooled = self._pools.volumes_if_any()
+        return *self.disk.uses(), *([("pools of copies", pooled.measure_files_mib())] if pooled else [])
 
     def machine_usage(self) -> MachineUsage | None:
         return None if self._api.is_remote else self._meter.measure(self.disk.look())

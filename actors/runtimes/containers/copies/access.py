@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from ....portable.files import sync_folder
 from ....storage.durable_files import make_folder, replace_file
 from ...interface import EngineRefused
+from ...resource_names import check_name
 from ..client.api import EngineApi
 
 if TYPE_CHECKING:
@@ -61,7 +62,7 @@ class PoolAccess:
     def write_note(self, pool: str, note: bytes) -> None:
         try:
             make_folder(self._folder, 0o700)
-            replace_file(self._folder / (pool + _NOTE), note)
+            replace_file(self._folder / (check_name("stack", pool) + _NOTE), note)
         except OSError as error:
             raise EngineRefused(f"{self._folder} cannot be written: {error.strerror}") from error
 

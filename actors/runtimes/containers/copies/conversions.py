@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import closing
 
 from ...interface import EngineRefused
+from ...resource_names import check_name
 from ..client.api import EngineApi, refusing
 from ..compose_containers import OFFER
 from ..request_body import LABEL
@@ -27,7 +28,7 @@ class Conversions:
         entering = tuple([name for name in entering if name not in description.volumes])
         leaving = tuple([name for name in leaving if name in description.volumes])
         for name in (*entering, *leaving):
-            self._check_other_users(name)
+            self._check_other_users(check_name("volume", name))
         if entering:
             paths = [self._locate_data(volume) for volume in map(self._pointers.find_volume, entering) if volume]
             self._program.ask("reserve", pool, description.used_mib + self._measure_mib(pool, paths))
@@ -36,7 +37,7 @@ class Conversions:
             self._program.ask("check_ordinary_room", pool, self._measure_mib(pool, paths))
 
     def move_in(self, pool: str, name: str, *, may_be_new: bool) -> None:
-        description = self._pointers.require(pool, [name])
+        description = self._pointers.require(pool, [check_name("volume", name)])
         if name in description.volumes:
             return
         if description.epoch is None:

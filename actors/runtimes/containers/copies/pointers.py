@@ -86,6 +86,7 @@ class Pointers:
         if self.find_volume(name):
             with refusing(self._api) as client:
                 client.remove_volume(name)
+            self._program.ask("sync_ordinary", "")  # Otherwise, it could return without its labels.
 
     def list_users(self, name: str, *, even_stopped: bool) -> dict[str, Mapping[str, str]]:
         """Return the labels of the containers that have a volume, by their names."""

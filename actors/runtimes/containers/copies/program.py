@@ -39,6 +39,7 @@ class Description(msgspec.Struct, frozen=True, kw_only=True):
     volumes: dict[str, Entry] = {}
     snapshots: tuple[str, ...] = ()
     used_mib: int = 0
+    size_mib: int = 0
     shortage: str = ""
 
     @property

@@ -50,6 +50,10 @@ class PoolVolumes:
                     sizes[name] = self._program.ask("measure", pool, entry.path)
         return sizes
 
+    def measure_files_mib(self) -> int:
+        """Return what all pools take of the disk."""
+        return sum(self._glance(pool).size_mib for pool in self._list_pools())
+
     def make_room(self, name: str, more_mib: int) -> bool:
         """Let the pool of a volume grow. Return False if it has none. Raises EngineRefused if the disk is too full."""
         if pool := self._find_pool(name):

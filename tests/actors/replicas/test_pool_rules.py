@@ -1,0 +1,56 @@
+"""How large pools become, and which hosts can have them."""
+
+from pathlib import Path
+
+import pytest
+
+from raftyard.actors.programs.pool.sizes import Disk, plan_size
+from raftyard.actors.runtimes.containers.copies import requirements
+from raftyard.actors.runtimes.containers.runtime import DockerRuntime
+from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
+from raftyard.actors.state.specs.service import ServiceSpec
+
+SERVICES = (("plain", ServiceSpec()), ("copied", ServiceSpec(copies=2)))
+
+
+@pytest.mark.parametrize(
+    ("size", "used", "assigned", "free", "planned"),
+    [
+        pytest.param(0, 0, 0, 90_000, 1536, id="new"),
+        pytest.param(1536, 300, 0, 90_000, 1536, id="enough"),
+        pytest.param(1536, 1024, 0, 90_000, 3584, id="twice-the-data"),
+        pytest.param(1536, 1024, 0, 9000, 2560, id="only-the-necessary-on-a-filling-disk"),
+        pytest.param(1536, 1024, 0, 1100, 1600, id="up-to-the-reserve"),
+        pytest.param(1536, 1500, 0, 1000, 1536, id="never-the-reserve"),
+        pytest.param(1536, 100, 1536, 90_000, 2560, id="room-for-metadata"),
+    ],
+)
+def test_a_pool_grows_as_its_disk_allows(size: int, used: int, assigned: int, free: int, planned: int) -> None:
+    assert plan_size(size, used, Disk(free, 100_000), assigned) == planned
+
+
+def test_copies_are_refused_with_the_reason(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    runtime = DockerRuntime(f"unix://{tmp_path}/socket", "home", tmp_path)
+    monkeypatch.setattr(requirements, "OLDEST_LINUX", "1")
+    monkeypatch.setattr(requirements, "_has_module", lambda *_: True)
+    for owner, name, value, reason in [
+        (requirements, "PATH", str(tmp_path), "apt install btrfs-progs"),
+        (requirements, "_has_module", lambda *_: False, "module btrfs"),
+        (requirements, "OLDEST_LINUX", "99", "Linux 99"),
+        (runtime._api, "publishes_at", "127.0.0.1", "rootless"),
+        (runtime._api, "is_podman", True, "Podman"),
+        (runtime._api, "is_remote", True, "remote engine"),
+    ]:
+        monkeypatch.setattr(owner, name, value)
+        [(service, text)] = runtime.refusals(SERVICES)
+        assert service == "copied" and reason in text
+    assert "cluster 0" in dict(runtime.refusals(SERVICES, "test"))["copied"]
+    assert "containers" in dict(ProcessRuntime(tmp_path, "home").refusals(SERVICES))["copied"]
+
+
+def test_notes_need_neither_an_engine_nor_the_real_pools(tmp_path: Path) -> None:
+    pools = DockerRuntime(f"unix://{tmp_path}/socket", "home", tmp_path).pools
+    assert pools.read_notes() == {} and pools.volumes_if_any() is None
+    pools.write_note("my.shop", b"text")
+    assert (tmp_path / "pools/my.shop.note").read_bytes() == b"text"
+    assert pools.read_notes() == {"my.shop": b"text"} and pools._pools is None
