@@ -90,7 +90,7 @@ def _explain_lag(facts: PoolFacts, engine: str, age_ms: int | None, *, is_reacha
         return ""
     if engine not in facts.statuses:
         return f"{node} does not respond"
-    if pool.source not in facts.statuses:
+    if pool.source is None or pool.source not in facts.statuses:
         return f"{source} does not respond"
     if engine in facts.statuses[pool.source].lost:
         return f"{source} cannot reach {node}"

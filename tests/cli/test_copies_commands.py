@@ -203,6 +203,19 @@ def test_a_source_without_its_pool_is_an_outage_and_offers_the_copy(shop, monkey
     assert shop.problems()["cannot-start"]["stops"] == "service"
 
 
+def test_the_rollback_of_a_service_keeps_the_copies_of_its_stack():
+    with shop_on(1) as shop:
+        shop.write(copies=1, db={"image": "db:old", "volumes": ["data:/data"]})
+        shop.run("up")
+        shop.write()
+        shop.run("up")
+
+        for option in ("", "--to-version 1"):
+            shop.run(f"service rollback shop_db {option}")
+            spec = shop.client.service("shop_db")["spec"]
+            assert (spec["image"], spec.get("copies")) == ("db:old", 2)
+
+
 def test_two_hosts_have_copies_which_only_go_with_their_volumes():
     with shop_on(2) as shop:
         shop.start_on("node_0")

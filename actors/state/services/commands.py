@@ -25,7 +25,7 @@ from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from . import image_lookups, nested, removals, stay_simulated as simulation, updates
-from .copy_checks import check_copied_once, check_keeps_copies
+from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
 from .dependencies import find_circle, in_words
 from .standby_checks import check_standbys
 from .stopping import start_replicas, stop_replicas
@@ -179,6 +179,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
             spec = keep_guards_since(spec, service, command.to_version)
         if keeps_count:
             spec = with_count_of(spec, service)
+        spec = with_copies_of(spec, service)
         check_ports(tables, {command.name: spec})
         check_standbys(tables, service.stack, {command.name: spec})
         is_same = is_same_template(service.spec, spec) and not _had_other_image(service, command.to_version)

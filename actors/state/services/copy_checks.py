@@ -1,8 +1,10 @@
-"""Refuses changes with which the volumes of a stack could not be copied together."""
+"""Prevents changes with which the volumes of a stack could not be copied together."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+
+from msgspec.structs import replace
 
 from ..specs.service import ServiceSpec
 from ..specs.volumes import Owner, volumes_of
@@ -17,6 +19,11 @@ def check_keeps_copies(name: str, service: Service | None, spec: ServiceSpec) ->
     if spec.copies != present:
         how = f"deploy a Compose file with `x-raftyard: {{copies: {spec.copies}}}` at its top level"
         raise Refused("invalid", f"copies applies to a whole stack; keep `copies: {present}` for {name}, or {how}")
+
+
+def with_copies_of(spec: ServiceSpec, service: Service) -> ServiceSpec:
+    """Give an earlier spec the present number of copies, which belongs to the stack and not to a version."""
+    return spec if spec.standbys or spec.copies == service.spec.copies else replace(spec, copies=service.spec.copies)
 
 
 def check_copied_once(tables: ClusterTables, stack: str, specs: Mapping[str, ServiceSpec]) -> None:

@@ -18,6 +18,7 @@ from ..tables.services import Service, UpdateStatus, with_count_of
 from ..tables.tasks import Tasks
 from ..values.changes import Change
 from ..values.task_states import TaskState
+from .copy_checks import with_copies_of
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
@@ -132,7 +133,7 @@ def roll_back(
     is_renewed = previous[0] != service.template and is_same_template(previous[1], service.spec)
     if is_renewed:
         service.remember_template()
-    become(service, spec, change.index)
+    become(service, with_copies_of(spec, service), change.index)
     if is_renewed:
         service.lookup, service.template = None, previous[0]
         service.set_restarts(b"")

@@ -28,7 +28,7 @@ from raftyard.actors.scenarios import (
 SEED = int(os.environ.get("RAFTYARD_SEED", "0"))
 CAMPAIGN = 100 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 1
 NAMES = list(stories())
-LONG = ("autoscaling", "chaos", "election", "one-cut-link")
+LONG = ("autoscaling", "chaos", "copy-takes-over", "election", "one-cut-link")
 
 
 @functools.cache
@@ -61,6 +61,7 @@ def test_every_story_passes_on_the_live_clock(caplog: pytest.LogCaptureFixture):
 
     # First on the virtual clock, which would take the processor from those in real time.
     every = [read_scenario_file(stories()[name]) for name in NAMES]
+    every = [read for read in every if not read.cluster.hosts]  # Simulated hosts need the virtual clock.
     chosen = [read for read in every if CAMPAIGN == 100 or play(read, seed=SEED).t_ns < 35e9]
     with ThreadPoolExecutor(6) as pool:
         outcomes = [*pool.map(lambda read: play(read, seed=SEED, clock="live"), chosen)]
