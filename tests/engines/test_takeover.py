@@ -92,7 +92,7 @@ def test_refusals_leave_compose_running_and_their_advice_helps(notes: MovingProj
         notes.write(f"services: {{app: {{{mistake}}}}}", "mistake.yaml")
         assert message in notes.run(f"{up} -f mistake.yaml --yes", code=1)
     notes.write("x-raftyard: {copies: 2}", "copies.yaml")
-    assert "once without `copies`" in notes.run(f"{up} -f copies.yaml --yes", code=1)
+    assert "once without `copies`" in notes.run(f"{up} -f copies.yaml --yes", code=2)
     assert notes.compose_containers() == before
 
     notes.run(f"{up} --yes")
