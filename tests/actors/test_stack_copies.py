@@ -236,6 +236,24 @@ def test_copies_outlive_their_stack_until_its_volumes_are_removed():
         assert not any(host.engine.pools.all or host.engine.volumes.named for host in shop.sim.hosts.hosts)
 
 
+def test_cleaning_up_after_a_lost_source_does_not_delete_the_copy():
+    with copied_shop() as shop:
+        first, [second] = shop.source, shop.targets
+        shop.sim.undeploy("shop", within="20s")
+        shop.sim.wait(12)
+        shop.sim.lose(first)
+        shop.sim.wait(15)
+
+        with pytest.raises(StepFailed, match="would also delete the copy"):
+            shop.sim.ask(RemoveVolume(volume="shop_data", node=first, accept_loss=True), "remove")
+        shop.sim.remove(first)
+        shop.use(second)
+        shop.deploy()
+
+        shop.until(lambda: shop.is_running(second))
+        assert shop.lost_s() == 0
+
+
 def test_a_copy_is_preferred_to_a_backup_and_backups_continue_after_the_takeover():
     with copied_shop(data=BACKUP | {"on_loss": {"restore_after": "5s"}}) as shop:
         [second] = shop.targets

@@ -14,7 +14,7 @@ from ...copies import leases
 from ...copies.orders import PoolOrder, PoolStatus
 from ...messages import Message
 from ...messages.pools import LeaseRenewed, PoolsReport, RenewLease
-from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey, Runtime
+from ...runtimes.interface import DesiredReplica, EngineRefused, ObservedReplica, ReplicaKey, Runtime
 from ...system import NameTaken, Restart
 from ...transport.host_table import HostTable
 from ...units import NS_PER_MS
@@ -68,7 +68,12 @@ class EnginePools:
         """Continue with the stored orders."""
         self._session = self._engine.context.wall_ns()
         pools = None if self._hosts is None else self._engine.runtime.pools
-        for stack, data in ({} if pools is None else pools.read_notes()).items():
+        try:
+            notes = {} if pools is None else pools.read_notes()
+        except EngineRefused as error:
+            self._engine.context.log.warning("pools wait for their orders reason=%s", error)
+            return
+        for stack, data in notes.items():
             note = PoolNote()
             with suppress(msgspec.DecodeError):  # The leader sends the order again.
                 note = msgspec.json.decode(data, type=PoolNote)

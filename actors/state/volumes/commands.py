@@ -63,6 +63,7 @@ def forget_volume(tables: ClusterTables, change: Change, command: ForgetVolume) 
     for task in tasks_with(tables, name).on(nodes.using(engine)):
         service = tables.services.all[task.service].name
         raise Refused("in-use", f"{service} uses {name} on {command.node}; scale it to 0 first")
+    _check_pool_source(tables, name, engine)
     others = [other for other in volumes.copies(name) if other != engine and nodes.is_reachable(other)]
     known = volumes.places.get(name)
     is_newest = known is not None and engine in known.engines
@@ -85,6 +86,15 @@ def forget_volume(tables: ClusterTables, change: Change, command: ForgetVolume) 
     forget_copy(tables, engine, name)
     change.emit("volume-removed", volume=name, name=command.node)
     return Outcome(services=True)
+
+
+def _check_pool_source(tables: ClusterTables, name: str, engine: str) -> None:
+    """Whoever gives up the volume of a lost host does not mean to delete the copies of its pool."""
+    nodes, pool = tables.nodes, tables.volumes.pool_with(name)
+    if pool is not None and engine == pool.source and not nodes.is_reachable(engine):
+        for node in nodes.with_engine(*[target.engine for target in pool.targets if target.has_copy]):
+            advice = f"continue there first with `raftyard volume use {name} {node.name} --accept-loss`"
+            raise Refused("other-copy", f"this would also delete the copy on {node.name}; {advice}")
 
 
 def other_copy_refusal(volume: str, node: str) -> Refused:
