@@ -85,7 +85,7 @@ def _list_steps(facts: PoolFacts) -> Iterator[Decision]:
         yield Decision(PoolStep("place", best), action, "they are copied together")
     elif not facts.has_source:
         yield from _begin_takeover(facts)
-    elif pool.source in facts.statuses:
+    elif pool.source is not None and pool.source in facts.statuses:
         yield from _review_heirs(facts, facts.statuses[pool.source])
         yield from _convert_volumes(facts)
         if pool.volumes:

@@ -21,6 +21,7 @@ from ..state.specs.service import ServiceSpec
 from ..state.values.registry_logins import RegistryLogin
 from ..state.values.volume_backups import BackupJobKind, Snapshot, SshKey
 from ..state.values.volume_sharing import AllowedWriters
+from .copy_program import CopyProgram as CopyProgram
 from .permissions import HostAccess
 
 if TYPE_CHECKING:
@@ -591,16 +592,3 @@ class OpenEnd(Protocol):
     def signal(self, name: str) -> None: ...
     def close(self) -> None:
         """End everything that still runs."""
-
-
-class CopyProgram(Protocol):
-    """Reads or writes the data of a volume. The frames are those of `mirror/frames.py`."""
-
-    def write(self, data: bytes) -> None:
-        """Wait until the program has taken it. Raises EngineRefused."""
-
-    def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
-        """The letter and content of the next frame, or None if there is none yet. Raises EngineRefused."""
-
-    def close(self) -> None:
-        """The program ends, if it still runs."""

@@ -5,12 +5,11 @@ Only the host that runs the stack has *live* data, and only there do the engine'
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 import msgspec
 
-if TYPE_CHECKING:
-    from .interface import CopyProgram
+from .copy_program import CopyProgram
 
 
 class PoolContents(msgspec.Struct, frozen=True, kw_only=True):

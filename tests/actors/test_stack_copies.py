@@ -1,9 +1,12 @@
 """Stacks with copies, on simulated hosts."""
 
+from functools import partial
+
 import pytest
 from copied_shop import VOLUMES, copied_shop
 
 from raftyard.actors.requests import RemoveVolume, UpdateNodeRequest
+from raftyard.actors.runtimes.simulated.steps import Step
 from raftyard.actors.scenarios import StepFailed
 from raftyard.actors.state.machine import ClusterState
 
@@ -186,7 +189,8 @@ def test_drains_and_moves_lose_nothing_and_leave_nothing():
     with copied_shop() as shop:
         first, [second], [third] = shop.source, shop.targets, shop.others
 
-        shop.sim.ask(UpdateNodeRequest(node=first, body={"availability": "drain", "drain": {"move_volumes": True}}), "drain")
+        drain = {"availability": "drain", "drain": {"move_volumes": True}}
+        shop.sim.ask(UpdateNodeRequest(node=first, body=drain), "drain")
         shop.until(lambda: shop.is_running(second), 15)
         shop.move(third)
         shop.until(lambda: shop.is_running(third) and shop.is_protected())
@@ -222,6 +226,12 @@ def test_a_pool_that_cannot_be_created_stops_nothing():
         assert shop.is_running() and shop.count_starts() == 2
 
 
+def remove_slowly(remove, name):
+    for _ in range(20):
+        yield Step(kind="list")
+    yield from remove(name)
+
+
 def test_copies_outlive_their_stack_until_its_volumes_are_removed():
     with copied_shop() as shop:
         source = shop.source
@@ -229,6 +239,8 @@ def test_copies_outlive_their_stack_until_its_volumes_are_removed():
         shop.sim.wait(12)
         assert shop.pool.volumes == VOLUMES
 
+        volumes = shop.engine(source).volumes
+        volumes.remove = partial(remove_slowly, volumes.remove)
         for name in VOLUMES:
             shop.sim.ask(RemoveVolume(volume=name, node=source, accept_loss=True), "remove")
 

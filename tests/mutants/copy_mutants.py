@@ -61,6 +61,10 @@ COPIES: dict[str, Mutant] = {
         "assume_role", "is_source and not order.volumes", "is_source and not own",
         shop.test_a_source_that_has_lost_its_pool_does_not_overwrite_the_copy,
     ),
+    "keeps the last volume that a user removes": (
+        "_assume_role", 'order.role == "retired" and', "False and",
+        shop.test_copies_outlive_their_stack_until_its_volumes_are_removed,
+    ),
     "deletes the copy of an earlier pool": (
         "assume_role", "if contents.epoch is None:", "if False:",
         shop.test_a_copy_is_kept_if_the_stack_continues_with_other_data,

@@ -108,7 +108,7 @@ class PoolKeeper(Actor):
 
     def _end_transfers(self) -> None:
         """The sender stays, because it knows what the next source has."""
-        for part in filter(None, (self._sender, self._receiver)):
+        if (part := self._receiver or self._sender) is not None:
             part.close()
         self._receiver = None
 
@@ -155,6 +155,9 @@ class PoolKeeper(Actor):
                 self._finish_order(order)
 
     def _assume_role(self, order: PoolOrder) -> None:
+        if order.role == "retired" and self._is_order_new() and self._pools.open(self._stack).volumes:
+            # The log forgets a volume just before the engine deletes it. Any that is still there later is kept.
+            raise EngineConflict("its last volume is being removed")
         copied = self._sender.confirmed.get(order.source) if self._sender else None
         self._contents = assume_role(self._pools, order, copied)
         parts = self.context, self._pools, self._stack, self._contents
