@@ -15,7 +15,7 @@ from ...state.specs.containers import Mount, Network, is_exact
 from ..interface import DesiredReplica, EngineRefused
 from ..resource_names import check_cluster, volume_name
 from .client.api import EngineApi, EngineFailure
-from .copies.access import is_pointer
+from .copies.labels import is_pointer
 from .network_names import original_name
 from .networks.connector_request import LABEL as CONNECTOR
 from .networks.podman_networks import create_in_podman

@@ -1,1 +1,1 @@
-"""The pools of a container engine. Only `access.py` is imported on a host without any."""
+"""The pools of a container engine. `access.py` loads them once a host has any."""

@@ -1,9 +1,8 @@
-"""What a runtime knows of pools without loading them: their notes, and which volumes point into them."""
+"""What a runtime knows of pools without loading them: their notes."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
 from pathlib import Path
 from threading import Lock
 from typing import TYPE_CHECKING, Any
@@ -18,13 +17,7 @@ if TYPE_CHECKING:
     from .pools import ContainerPools
     from .volumes import PoolVolumes
 
-POOL = "raftyard.pool"
-"""The label of a *pointer*: a volume of the engine that binds a directory of a pool. Its value is `HOME/POOL`."""
 _NOTE = ".note"
-
-
-def is_pointer(volume: Mapping[str, Any]) -> bool:
-    return POOL in (volume.get("Labels") or {})
 
 
 class PoolAccess:

@@ -9,7 +9,7 @@ from ...resource_names import check_name
 from ..client.api import EngineApi, refusing
 from ..compose_containers import OFFER
 from ..request_body import LABEL
-from .access import POOL, is_pointer
+from .labels import POOL, is_pointer
 from .pointers import Pointers, Volume, is_convertible
 from .program import MAX_COPY_S, PoolProgram
 

@@ -21,7 +21,7 @@ from ...mirror_program import SOURCE, MirrorProgram, ReceiverOptions, Role, comm
 from .. import attached_program
 from ..client.api import EngineApi, EngineFailure
 from ..compose_containers import ADOPTS
-from ..copies.access import POOL
+from ..copies.labels import POOL
 from ..helper_containers import HelperContainers, machine_program
 from ..request_body import LABEL
 from .anonymous import name_here
