@@ -26,8 +26,8 @@ from .requirements import PATH
 SOCKET = "socket"
 _LABEL, _DIGEST = "raftyard.pools", "raftyard.pools-program"
 _CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "MKNOD", "SETFCAP", "SYS_ADMIN")
-_DEVICES = "/sys/devices/virtual/block"
-"""Contains the settings of loop devices."""
+_DEVICES = "/sys/devices/virtual"
+"""Contains the settings of loop devices, in a directory that is missing until their module has been loaded."""
 _SOURCES = ("__init__.py", "mirror/__init__.py", "mirror/frames.py", "pool/*.py")
 _START = (
     "import base64, os, pathlib, runpy, sys; sys.path.insert(0, '/run/pool.zip'); "
