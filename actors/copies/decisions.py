@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ..state.copies.survey import Survey
 from ..state.values.copies import Pool, PoolStep, Target
 from .leases import PROMISE_MS
-from .orders import PoolStatus
+from .orders import PoolStatus, SnapshotId
 
 FRESH_MS = 30_000
 """A copy of at most this age keeps up with its source."""
@@ -18,6 +18,7 @@ REBOOT_MS = 90_000
 """How long a host that was shut down in order is waited for, because it will probably return with all data."""
 REPLACE_MS = 300_000
 """How long a target may be of no use before another host gets a complete copy."""
+_OLDEST = SnapshotId(0, 0, 0, 0)
 
 
 class PoolFacts(NamedTuple):
@@ -48,7 +49,7 @@ class PoolFacts(NamedTuple):
     def has_copy(self, engine: str, revision: int = 0, max_age_ms: float = float("inf")) -> bool:
         """Check whether a target reports a copy from the present source, of this revision or a later one."""
         status = self.statuses.get(engine)
-        if status is None or status.newest is None or status.newest[:2] != (self.pool.id, self.pool.epoch):
+        if status is None or status.newest is None or status.newest.epoch != self.pool.epoch:
             return False
         return status.newest.revision >= revision and status.age_ms <= max_age_ms
 
@@ -125,7 +126,7 @@ def _begin_takeover(facts: PoolFacts) -> Iterator[Decision]:
     heirs = [target.engine for target in facts.pool.targets if not why_no_takeover(facts, target)]
     silent_ms = min([facts.statuses[engine].silent_ms for engine in heirs], default=0)
     if silent_ms >= (REBOOT_MS if facts.survey.is_restart_announced else PROMISE_MS):
-        yield Decision(PoolStep("seal", max(heirs, key=lambda engine: facts.statuses[engine].newest or ())))
+        yield Decision(PoolStep("seal", max(heirs, key=lambda engine: facts.statuses[engine].newest or _OLDEST)))
 
 
 def _finish_takeover(facts: PoolFacts, successor: str) -> Iterator[Decision]:

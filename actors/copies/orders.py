@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, NamedTuple
+from typing import Literal
 
 import msgspec
 
@@ -10,7 +10,7 @@ ROUND_S = 10.0
 """The interval between snapshots."""
 
 
-class SnapshotId(NamedTuple):
+class SnapshotId(msgspec.Struct, frozen=True, order=True, array_like=True):
     """Identifies a snapshot by the order under which the source took it, and by the time of day there. Within one pool,
     later snapshots sort higher."""
 
@@ -20,7 +20,7 @@ class SnapshotId(NamedTuple):
     time_ms: int
 
     def __str__(self) -> str:
-        return "-".join(map(str, self))
+        return "-".join(map(str, msgspec.structs.astuple(self)))
 
     @staticmethod
     def parse(name: str) -> SnapshotId:
