@@ -79,10 +79,11 @@ class Host(Namespaces):
         with suppress(subprocess.TimeoutExpired):
             engine.wait(SHUTDOWN_S)
 
-    def restart(self) -> None:
+    def restart(self, mount_disks: Callable[[], None] = lambda: None) -> None:
         """Turn the machine off and on. Only the engine starts again."""
         self.end()
         self._begin()
+        mount_disks()
         # On a machine, these files would be in memory.
         shutil.rmtree(self.folder / "exec", ignore_errors=True)
         for name in ("docker.pid", "docker.sock"):

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-import os
-import shutil
-import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from pathlib import Path
 from random import Random
 
 from engine_case import until
-from power_cuts import is_attached, lose_unsynced_data
+from host_disks import Disk
 from shared_cluster import MTU, PATIENCE_S
 from standbys import PSQL, Database
 
@@ -28,58 +24,6 @@ LOAD = """drop table if exists load;
 KILL = 'kill -KILL "$(psql -XAtU postgres -c "$0")"'
 
 
-class Disk:
-    """An ext4 file system in a file, which only its host mounts. It has the databases' volumes and Raftyard's data."""
-
-    def __init__(self, host: Host, stacks: list[str]) -> None:
-        """Takes over what the host, which is off, has stored so far."""
-        self._host, self._image = host, host.folder / f"disk-{host.address}.ext4"
-        self._mounted = host.folder / "disk"
-        self._places = {f"volume-{stack}": f"docker/volumes/{stack}_data/_data" for stack in stacks}
-        self._places["raftyard"] = "data-8000"
-        self._mounted.mkdir()
-        for name, place in self._places.items():
-            (host.folder / place).rename(self._mounted / name)
-            (host.folder / place).mkdir()
-        subprocess.run(["mke2fs", "-qt", "ext4", "-m0", "-d", self._mounted, self._image, "4G"], check=True)
-        for name in self._places:
-            shutil.rmtree(self._mounted / name)
-
-    def mount(self, *, loses_volume: bool) -> None:
-        # Two mounts of one image would destroy it.
-        until(lambda: not is_attached(self._image), PATIENCE_S)
-        # No commit of the journal comes to the rescue.
-        steps = [f"mount -o loop,commit=300 {self._image} disk"]
-        steps += ["find disk/volume-* -mindepth 1 -delete && sync -f disk"] if loses_volume else []
-        steps += [f"mount --bind disk/{name} {place}" for name, place in self._places.items()]
-        subprocess.run(
-            self._host.inside("sh", "-ec", "\n".join([f"cd {self._host.folder}", *steps])), check=True
-        )
-
-    def lose_page_cache(self) -> None:
-        lose_unsynced_data(self._root(), self._image)
-
-    def _root(self) -> Path:
-        root = Path(f"/proc/{self._host.pid}/root{self._mounted}")
-        assert root.stat().st_dev != root.parent.stat().st_dev, "this is not the test's disk"
-        return root
-
-    @contextmanager
-    def frozen(self) -> Iterator[None]:
-        subprocess.run(["fsfreeze", "--freeze", self._root()], check=True)
-        try:
-            yield
-        finally:
-            subprocess.run(["fsfreeze", "--unfreeze", self._root()], check=True)
-
-    def fill(self) -> None:
-        with (self._root() / "filler").open("ab") as file, suppress(OSError):
-            os.posix_fallocate(file.fileno(), 0, self._image.stat().st_size)
-
-    def free(self) -> None:
-        (self._root() / "filler").unlink()
-
-
 class Faults:
     """Each fault is a context manager, and yields the hosts that should be able to write meanwhile."""
 
@@ -90,7 +34,8 @@ class Faults:
         """For how long the statements of a fault itself have failed."""
         for host in self.hosts:
             host.end()
-        self._disks = {host: Disk(host, [one.stack for one in databases]) for host in self.hosts}
+        places = {f"volume-{one.stack}": f"docker/volumes/{one.stack}_data/_data" for one in databases}
+        self._disks = {host: Disk(host, places, "4G") for host in self.hosts}
         for host in self.hosts:
             self._power_on(host)
 

@@ -10,7 +10,6 @@ from __future__ import annotations
 import itertools
 import json
 import os
-import subprocess
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -24,21 +23,16 @@ import pytest
 from campaign_slices import only_in_full
 from engine_case import until
 from inside_replicas import printed
+from month.images import MONTH, build_images, run_docker
 from month.visitors import request
 from shared_cluster import MTU, PATIENCE_S, Lab, SharedCluster, print_logs
-from yard_process import ROOT
 
 from benchmarks._hosts import Host
 from raftyard.actors.rehearsal.events import CRASH_S, REBOOT_S
 
 pytestmark = [pytest.mark.engines, pytest.mark.campaign, pytest.mark.live, pytest.mark.timeout(900), only_in_full]
 
-MONTH = Path(__file__).with_name("month")
 STACKS = ("shop", "blog", "ledger")
-IMAGES = {
-    "shop": {"nginx:1.22": "nginx", "shop:1": "app"},
-    "blog": {"mariadb:10.11": "mariadb", "wordpress:6.1": "wordpress"},
-}
 LEDGER = "ledger.example.com"
 ORDER_PATHS = {"shop.example.com": "/order", "direct.example.com": "/order", LEDGER: "/cgi-bin/order"}
 DOMAINS = (*ORDER_PATHS, "blog.example.com")
@@ -197,30 +191,12 @@ class Site:
         self.deploy_all()
 
 
-def build_images() -> tuple[str, ...]:
-    """Build those that the engine lacks, and return the names of all."""
-
-    def docker(*words: object) -> bytes:
-        engine = {"DOCKER_HOST": os.environ["RAFTYARD_TEST_DOCKER"], "DOCKER_BUILDKIT": "0"}
-        command = ["docker", *map(str, words)]
-        return subprocess.run(command, env=os.environ | engine, check=True, capture_output=True).stdout
-
-    for name, folders in IMAGES.items():
-        files = ROOT / "build" / "engines" / f"{name}.tar"
-        assert files.exists(), f"run tests/engines/month/build-images {name} first"
-        if not all(docker("images", "--quiet", image) for image in folders):
-            docker("import", files, f"{name}-base")
-            for image, folder in folders.items():
-                docker("build", "--tag", image, "--build-arg", "RELEASE=1", MONTH / name / folder)
-    docker("tag", "postgres:15", "ledger:1")
-    return *IMAGES["shop"], *IMAGES["blog"], "ledger:1", "postgres:15", "redis:7"
-
-
 @pytest.fixture(scope="module")
 def site(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     folder = tmp_path_factory.mktemp("site")
     (folder / "backups").mkdir()
-    hosts = lab.new_hosts(*build_images())
+    run_docker("tag", "postgres:15", "ledger:1")
+    hosts = lab.new_hosts(*build_images("shop", "blog"), "ledger:1", "postgres:15", "redis:7")
     try:
         with closing(Site(SharedCluster(hosts, ALLOW_MOUNTS=str(folder / "backups")), folder)) as made:
             yield made

@@ -1,0 +1,204 @@
+"""The blog gets `copies: 2` on three hosts, lives through their faults, and gives up its copies again.
+
+The tests are the chapters of one story. `bash .ci/long copies` prints its commands and figures.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+from campaign_slices import only_in_full
+from copied_site import (
+    COPIES,
+    MAX_LOST_S,
+    MAX_OUTAGE_S,
+    Customers,
+    DiskCluster,
+    Site,
+    count_received_mib,
+    measure_loss_s,
+    measure_outage_s,
+)
+from engine_case import until
+from month.images import MONTH, build_images
+from month.visitors import request
+from power_cuts import IS_POSSIBLE
+from shared_cluster import PATIENCE_S, Lab, print_logs
+
+from benchmarks._hosts import Host
+from raftyard.actors.copies.leases import PROMISE_MS
+
+pytestmark = [
+    pytest.mark.engines,
+    pytest.mark.campaign,
+    pytest.mark.live,
+    only_in_full,
+    pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
+    pytest.mark.timeout(900),
+]
+ABSENCE_S = PROMISE_MS / 1_000 + 10
+"""Longer than both the fence and a takeover wait."""
+MAX_CATCH_UP_MIB = 50
+"""A complete copy has about four times as much."""
+INSTALLATION = "weblog_title=Blog&user_name=ann&admin_password=x&admin_password2=x&admin_email=ann@example.com"
+
+
+@pytest.fixture(scope="module")
+def blog(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    cluster = DiskCluster(lab, build_images("blog"), tmp_path_factory.mktemp("blog"))
+    try:
+        yield install_blog(cluster)
+    finally:
+        print_logs(cluster.hosts)
+        lab.close()
+
+
+def install_blog(cluster: DiskCluster) -> Site:
+    blog, address = Site(cluster, "blog", round_s=1.0), cluster.hosts[0].address
+    blog.deploy({})
+    blog.wait_for(lambda: request(address, blog.domain, "/wp-admin/install.php?step=2", INSTALLATION)[0] == "200")
+    blog.run("cp", str(MONTH / "blog" / "orders.php"), "blog_wordpress:/var/www/html/")
+    return blog
+
+
+@contextmanager
+def losing_nothing(blog: Site, event: str) -> Iterator[Customers]:
+    with blog.visited() as customers:
+        yield customers
+        customers.wait_until_served(blog.cluster.hosts)
+    print(f"{event}: longest pause {measure_outage_s(customers, [blog.find_source()]):.1f} s")
+    assert not blog.find_lost_orders(customers)
+
+
+@contextmanager
+def undisturbed(blog: Site, event: str, without: Host | None = None) -> Iterator[None]:
+    """The same containers answer every request, and the copy catches up afterwards."""
+    source = blog.find_source()
+    containers = blog.list_containers(source)
+    with losing_nothing(blog, event) as customers:
+        yield
+        blog.wait_for_heir()
+    assert blog.list_containers(source) == containers
+    assert not customers.count_failures(without), customers.count_failures(without)
+
+
+def test_one_line_gathers_and_copies_existing_volumes(blog: Site) -> None:
+    assert blog.ask("volumes/blog_db")["nodes"] != blog.ask("volumes/blog_html")["nodes"]
+    with losing_nothing(blog, "adding the line"):
+        blog.deploy(COPIES)
+        blog.wait_for_heir()
+    assert "All is well" in blog.show_status()
+
+
+def lose_source(blog: Site) -> None:
+    with blog.visited() as customers:
+        source, heir = blog.find_source(), blog.wait_for_heir()
+        # The copy lacks these last orders, but their uploads reach the disk of the source.
+        customers.wait_until_served([source])
+        synced = {order.key for order in customers.list_acknowledged()}
+        blog.run("exec", "blog_wordpress", "--", "sync", "--file-system", ".")
+        with blog.cluster.without_power(source):
+            blog.wait_for(lambda: blog.has_problem("takeover-pending"))
+            blog.show_status()
+            customers.wait_until_served(blog.cluster.present)
+            outage_s = measure_outage_s(customers, blog.cluster.present)
+            assert f"blog continues on {blog.nodes[heir]}" in blog.show_status()
+        assert blog.wait_for_heir() is source
+    lost_s, received_mib = measure_loss_s(blog.find_lost_orders(customers)), count_received_mib(source)
+    print(f"losing {source.address}: outage {outage_s:.1f} s, lost {lost_s:.1f} s, caught up by {received_mib:.0f} MiB")
+    assert synced <= blog.list_kept_files(source, "blog_html", "wp-content/uploads")
+    assert "blog_html.replaced-" in blog.show_status()
+    blog.remove_kept_volumes()
+    assert outage_s <= MAX_OUTAGE_S and lost_s <= MAX_LOST_S and received_mib <= MAX_CATCH_UP_MIB
+
+
+def test_the_blog_returns_after_the_loss_of_each_host(blog: Site) -> None:
+    for host in dict.fromkeys([blog.find_source(), blog.wait_for_heir(), *blog.cluster.hosts]):
+        if host is not blog.find_source():
+            with losing_nothing(blog, "moving"):
+                blog.run("volume", "move", "blog_db", blog.nodes[host])
+        lose_source(blog)
+
+
+def test_a_lost_target_is_reported_and_fails_no_request(blog: Site) -> None:
+    target = blog.wait_for_heir()
+    with undisturbed(blog, "lost target", without=target), blog.cluster.without_power(target):
+        time.sleep(ABSENCE_S)
+        assert f"The copy of blog on {blog.nodes[target]}" in blog.show_status()
+
+
+@pytest.mark.parametrize("where", ["source", "everywhere"])
+def test_stopping_raftyard_causes_no_takeover_stop_or_complete_copy(blog: Site, where: str) -> None:
+    cluster, target = blog.cluster, blog.wait_for_heir()
+    hosts, before_mib = [blog.find_source()] if where == "source" else cluster.hosts, count_received_mib(target)
+    with undisturbed(blog, f"stopping Raftyard ({where})"):
+        for host in hosts:
+            cluster.stop(host)
+        time.sleep(ABSENCE_S)
+        for host in hosts:
+            cluster.serve(host, "serve")
+        blog.wait_for(lambda: all(map(cluster.is_complete, hosts)))
+    assert count_received_mib(target) - before_mib <= MAX_CATCH_UP_MIB
+
+
+def test_a_drain_loses_nothing(blog: Site) -> None:
+    source = blog.find_source()
+    with losing_nothing(blog, "draining"):
+        blog.run("node", "drain", blog.nodes[source], "--move-volumes")
+        blog.wait_for(lambda: blog.find_source() is not source)
+    blog.show_status()
+    blog.run("node", "activate", blog.nodes[source])
+    assert not blog.list_containers(source) and not blog.list_kept_volumes()
+
+
+def test_a_backup_is_restored_into_the_pool(blog: Site) -> None:
+    backup = {"to": str(blog.cluster.backups), "password": "not-a-real-password", "pause": True}
+    blog.deploy(COPIES | {"volumes": {"db": {"x-raftyard": {"backup": backup}}}})
+    blog.stored = blog.read_orders()
+    blog.run("volume", "backup", "blog_db")
+    with blog.visited():
+        assert blog.read_orders() > blog.stored
+    blog.run("volume", "restore", "blog_db")
+    assert blog.read_orders() == blog.stored
+
+
+def test_a_user_need_not_wait_for_a_host_that_was_shut_down(blog: Site) -> None:
+    source, heir = blog.find_source(), blog.wait_for_heir()
+    with blog.cluster.rebooting(source):
+        blog.wait_for(lambda: blog.has_problem("takeover-pending"))
+        blog.show_status()
+        assert "--accept-loss" in blog.run("volume", "use", "blog_db", blog.nodes[heir], may_fail=True)
+        blog.run("volume", "use", "blog_db", blog.nodes[heir], "--accept-loss")
+        assert blog.read_orders() == blog.stored
+        assert "a user has chosen that copy" in str(blog.ask("history"))
+    assert blog.wait_for_heir() is source
+    blog.remove_kept_volumes()
+
+
+def test_a_full_target_is_reported_and_fails_no_request(blog: Site) -> None:
+    target = blog.wait_for_heir()
+    disk = blog.cluster.disks[target]
+
+    def outgrows_target() -> bool:
+        disk.fill()  # Again, because Raftyard gives up its reserve.
+        blog.run("exec", "blog_wordpress", "--", "sh", "-c", "head -c 64M /dev/zero >>video")
+        return blog.has_problem("copy-behind")
+
+    with undisturbed(blog, "full target"):
+        until(outgrows_target, 3 * PATIENCE_S)
+        time.sleep(ABSENCE_S)
+        status = blog.show_status()
+        blog.run("exec", "blog_wordpress", "--", "rm", "video")
+        disk.free()
+    assert f"The copy of blog on {blog.nodes[target]}" in status
+
+
+def test_removing_the_line_leaves_ordinary_volumes_and_no_pool(blog: Site) -> None:
+    with losing_nothing(blog, "removing the line"):
+        blog.deploy({})
+    assert "device" not in blog.find_source().docker("volume", "inspect", "blog_db", "blog_html")
+    blog.wait_for(lambda: not any(host.docker("ps", "-qf", "name=raftyard-pools") for host in blog.cluster.hosts))
+    assert "All is well" in blog.show_status()
