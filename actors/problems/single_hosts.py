@@ -36,7 +36,7 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
     if reason and (databases := [one["name"] for one in services if one["spec"].get("standbys")]):
         reason += f" The standbys of {some(databases, 'database')} do not cover other volumes."
     if has_copies:
-        reason += " To see whether a copy would take over, run `raftyard volume list`."
+        reason += " Services with copies continue elsewhere if `raftyard volume list` shows a copy that takes over."
     return problem(KIND, services=listed, reason=reason)
 
 
