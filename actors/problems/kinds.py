@@ -437,7 +437,7 @@ KINDS: Mapping[str, Kind] = {
     "pool-full": Kind(
         severity="warning",
         sentence="The pool with the volumes of {stack} cannot grow on {node}.",
-        reason="{reason} Once it is full, writes to it fail.",
+        reason="{reason} A full pool takes no more copies, or on the stack's own host, no more writes.",
         command="df -h",
         about="{stack} {node}",
     ),
