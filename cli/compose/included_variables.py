@@ -34,13 +34,18 @@ def check_included_settings(sources: Sources) -> None:
 
 
 def _list_includes(sources: Sources) -> list[dict[str, Any]]:
-    files = [file for file in compose_files(sources) if file.is_file() and b"include" in file.read_bytes()]
+    files = [file for file in compose_files(sources) if file.is_file() and _may_include(file)]
     entries = [entry for file in files for entry in listed(_read_mapping(file), "include")]
     return [entry if isinstance(entry, dict) else {"path": entry} for entry in entries]
 
 
 def _resolve_paths(folder: Path, given: Any) -> list[Path]:
     return [folder / str(path) for path in (given if isinstance(given, list) else [given]) if path]
+
+
+def _may_include(file: Path) -> bool:
+    """Check for the word without parsing the file, which may be in UTF-16."""
+    return b"include" in file.read_bytes().replace(b"\0", b"")
 
 
 def _read_mapping(file: Path) -> dict[str, Any]:
