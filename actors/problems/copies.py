@@ -146,6 +146,7 @@ def _describe_takeover(volumes: VolumeTable, condition: PoolCondition) -> Proble
     return problem(
         "taken-over",
         stack=pool.stack,
+        continues="continues" if condition.facts.has_source and condition.source_node == takeover.node else "continued",
         node=takeover.node,
         epoch=takeover.former_epoch,
         time=f"{minutes // 60 % 24:02}:{minutes % 60:02}:{seconds:02} UTC",

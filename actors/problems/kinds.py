@@ -418,7 +418,7 @@ KINDS: Mapping[str, Kind] = {
     ),
     "taken-over": Kind(
         severity="warning",
-        sentence="{stack} continues on {node} with its data of {time}{later}.",
+        sentence="{stack} {continues} on {node} with its data of {time}{later}.",
         command="raftyard volume list",
         about="{stack} {epoch}",
     ),

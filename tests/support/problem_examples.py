@@ -39,7 +39,7 @@ def service(name="web", replicas=3, **facts):
 def copies(kind, service=""):
     names = {"stack": "shop", "volume": "shop_data", "volumes": "shop_data", "source": "node_0", "node": "node_2"}
     times = {"wait_s": 25, "epoch": 12, "time": "14:02:10 UTC", "state": "3 minutes old"}
-    return problem(kind, service=service, later="", count=2, hosts="1 host", **names, **times)
+    return problem(kind, service=service, continues="continues", later="", count=2, hosts="1 host", **names, **times)
 
 
 def data(kind, where, others="", nodes=()):
