@@ -304,3 +304,23 @@ def test_without_a_third_host_there_is_no_fence(hosts):
         shop.sim.wait(25)
 
         assert shop.is_running()
+
+
+def test_a_replica_that_is_still_being_created_does_not_start_beside_its_successor():
+    def create_slowly(create, wanted):
+        attempts.append(wanted)
+        until_s = shop.sim.now + (8 if len(attempts) == 1 else 0)
+        while shop.sim.now < until_s:
+            yield Step(kind="list")
+        return (yield from create(wanted))
+
+    with copied_shop(hosts=1, copies=1) as shop:
+        attempts, engine = [], shop.engine("node_0")
+        engine._create = partial(create_slowly, engine._create)
+        shop.sim.restart_service("shop_db")
+        shop.until(lambda: attempts)
+
+        shop.deploy(2)
+        shop.sim.wait(20)
+
+        assert shop.is_running() and shop.pool.volumes == VOLUMES

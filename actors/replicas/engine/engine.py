@@ -318,6 +318,11 @@ class Engine(Actor):
         places = {one.key: (one.key.cluster, one.node) for one in replicas}
         places |= {key: (key.cluster, one.node) for key, one in table.wanted.items()}
         before, table.states = table.states, {place: {} for place in table.assignments}
+        # A replica that is being created will run, even if it is no longer wanted. Its successor has to wait for it.
+        for key in [key for key in self._touched if key not in places]:
+            for place, tasks in before.items():
+                if place[0] == key.cluster and tasks.get(key.task, TaskState.RUNNING) < TaskState.RUNNING:
+                    places[key] = place
         for key, place in places.items():
             state = states.get(key, before.get(place, {}).get(key.task))
             if state is None and key in self._touched:
