@@ -18,10 +18,9 @@ from typing import Any
 from raftyard.actors.runtimes.containers.client.api import EngineApi
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 
-from . import Options, UsageError, cpu_s_of, number, talk
+from . import Options, UsageError, cpu_s_of, number, sample, talk
 
-POOL, VOLUME = "shop", "shop_data"
-HOMES = ("source", "target")
+POOL = "shop"
 MIB, PAGE = 1 << 20, 16 << 10
 FILES_PER_MIB, CHANGED_PAGES, SHORT_ROUNDS, REST_S = 100, 20, 100, 10
 
@@ -29,18 +28,19 @@ FILES_PER_MIB, CHANGED_PAGES, SHORT_ROUNDS, REST_S = 100, 20, 100, 10
 class Pair:
     """Two pools. The source has a database file of this size, and many small files."""
 
-    def __init__(self, url: str, folder: Path, mib: int) -> None:
-        self._runtimes: list[Any] = [DockerRuntime(url, home, folder / home) for home in HOMES]
+    def __init__(self, url: str, folder: Path, name: str, mib: int) -> None:
+        homes, self._volume = (f"{name}-source", f"{name}-target"), f"{POOL}_{name}"
+        self._runtimes: list[Any] = [DockerRuntime(url, home, folder / home) for home in homes]
         self._source, self._target = (runtime.pools for runtime in self._runtimes)
         self._mib, self._round, self._random = mib, 0, random.Random(1)
         for pools in (self._source, self._target):
             pools.write_note(POOL, b"")
             pools.reserve(POOL, mib)
         self._source.activate(POOL, 1, "")
-        self._source.move_in(POOL, VOLUME, may_be_new=True)
+        self._source.move_in(POOL, self._volume, may_be_new=True)
         with EngineApi(url).client() as client:
-            self._data = Path(client.inspect_volume(VOLUME)["Options"]["device"])
-            self._programs = [client.inspect_container(f"raftyard-pools-{home}")["State"]["Pid"] for home in HOMES]
+            self._data = Path(client.inspect_volume(self._volume)["Options"]["device"])
+            self._programs = [client.inspect_container(f"raftyard-pools-{home}")["State"]["Pid"] for home in homes]
         with (self._data / "database").open("wb") as database:
             for part in range(mib):
                 database.write(self._random.randbytes(MIB))
@@ -75,7 +75,7 @@ class Pair:
         return round((self._cpu_s() - began_cpu_s) * 1000, 1)
 
     def close(self) -> None:
-        self._runtimes[0].volumes.remove(VOLUME)
+        self._runtimes[0].volumes.remove(self._volume)
         self._source.deactivate(POOL, ".unused", "")
         for pools in (self._source, self._target):
             pools.release(POOL)
@@ -105,9 +105,16 @@ class Pair:
 
 
 @contextmanager
-def open_pair(mib: int) -> Iterator[Pair]:
-    with TemporaryDirectory() as folder, closing(Pair(os.environ["RAFTYARD_TEST_DOCKER"], Path(folder), mib)) as pair:
+def open_pair(name: str, mib: int) -> Iterator[Pair]:
+    url = os.environ["RAFTYARD_TEST_DOCKER"]
+    with TemporaryDirectory() as folder, closing(Pair(url, Path(folder), name, mib)) as pair:
         yield pair
+
+
+def compare_rounds(pair: Pair, base: Pair) -> dict[str, Any]:
+    """Return ratios. The pairs take turns, so that other load on the machine affects both."""
+    turns = [[one.measure_rounds(SHORT_ROUNDS // 10, CHANGED_PAGES) for one in (pair, base)] for _ in range(10)]
+    return {key: sample(one[key] / other[key] for one, other in turns) for key in ("cpu_ms", "duration_ms")}
 
 
 def run(options: Options) -> dict[str, Any]:
@@ -117,15 +124,17 @@ def run(options: Options) -> dict[str, Any]:
         raise UsageError("pools need an engine: .ci/engines run .venv/bin/python -m benchmarks pools")
     report: dict[str, Any] = {"mib": mib, "rounds": rounds, "tenths": []}
     for name, size_mib in (("small", mib), ("large", 10 * mib)):
-        with open_pair(size_mib) as pair:
+        with open_pair(name, size_mib) as pair:
             report[name] = {
                 "idle": pair.measure_rounds(SHORT_ROUNDS, 0),
                 "busy": pair.measure_rounds(SHORT_ROUNDS, CHANGED_PAGES),
                 "rest_cpu_ms": pair.measure_rest_cpu_ms(),
             }
         talk(f"pools: {size_mib} MiB: {report[name]}")
-    with open_pair(mib) as pair:
+    with open_pair("worn", mib) as pair:
         for tenth in range(10):
             report["tenths"].append(pair.measure_rounds(max(1, rounds // 10), CHANGED_PAGES))
             talk(f"pools: tenth {tenth + 1}: {report['tenths'][-1]}")
+        with open_pair("new", mib) as new:
+            report["worn_of_new"] = compare_rounds(pair, new)
     return report
