@@ -75,6 +75,8 @@ class _Port:
         if now_s < self._slow_until_s:  # Its answers are worth waiting for, as with long polling.
             new = new._replace(unanswered=0)
         self._counts, self._late = counts, late
+        if new.good and not new.unserved and any(old.unserved for _, old in self._recent):  # A replica is back.
+            self._recent = deque([(at_s, old._replace(unserved=0)) for at_s, old in self._recent])
         if new.good or new.failed:
             self._recent.append((now_s, new))
         while self._recent and now_s - self._recent[0][0] > OLDEST_S:

@@ -58,5 +58,9 @@ def test_the_problem_ends_by_itself_even_without_further_clients(afterwards, wit
     assert 29 <= failing([{"5xx": 10}] * 30 + [afterwards] * 60)[-1] < 30 + within_s
 
 
+def test_a_lack_of_replicas_ends_with_the_first_answer():
+    assert failing([{"unserved": 10}] * 30 + [{"2xx": 1}] + [{}] * 30)[-1] == 29
+
+
 def test_a_proxy_that_counts_from_zero_again_has_no_negative_requests():
     assert failing([*WELL, {"2xx": -3_000}, *[{"5xx": 100}] * 5])[-1] == 35
