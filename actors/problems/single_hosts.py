@@ -35,9 +35,10 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
     reason = "" if causes[0][1] in (_ALONE, _COPIED) else f"Services with {data} wait until their host returns."
     if reason and (databases := [one["name"] for one in services if one["spec"].get("standbys")]):
         reason += f" The standbys of {some(databases, 'database')} do not cover other volumes."
+    stop = "interrupt" if has_copies and not reason else "stop"
     if has_copies:
         reason += " Services with copies continue elsewhere if `raftyard volume list` shows a copy that takes over."
-    return problem(KIND, services=listed, reason=reason)
+    return problem(KIND, stop=stop, services=listed, reason=reason)
 
 
 def _why(service: Mapping[str, Any]) -> str:

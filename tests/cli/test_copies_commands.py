@@ -123,7 +123,7 @@ def test_adding_the_line_a_drain_and_a_rollback_are_announced_and_raise_no_alarm
     shop.write()
     assert "shop_db stops while the data of shop_data is moved" in shop.run("plan up")
 
-    assert "shop_db (volume with copies)" in shop.run("up --no-wait")
+    assert "would interrupt shop_db (volume with copies)" in shop.run("up --no-wait")
     assert not shop.list_alarms(10)
     [source] = shop.client.ask("GET", "volumes/shop_data")["copies"][0]["nodes"]
     shop.run(f"node drain {source} --move-volumes")
@@ -160,6 +160,7 @@ def test_a_copy_that_falls_behind_is_reported_with_the_reason_but_a_restart_is_n
 
     assert "the disk is full" in shop.wait_for("copy-behind")
     assert "the disk is full" in shop.run("volume inspect shop_data")
+    assert "old copy, takes over" in shop.run("volume list")
     metrics = urlopen(f"{shop.served.url}/metrics").read().decode()
     assert float(re.search(r"raftyard_copy_age_seconds\{.*\} (.*)", metrics)[1]) > 30
 
