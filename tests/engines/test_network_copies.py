@@ -5,9 +5,13 @@ The tests are the chapters of one story. `bash .ci/long copies` prints its comma
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from threading import Thread
 
 import pytest
 from campaign_slices import only_in_full
@@ -26,6 +30,7 @@ from engine_case import until
 from month.images import MONTH, build_images
 from month.visitors import request
 from power_cuts import IS_POSSIBLE
+from released_versions import changed_command
 from shared_cluster import PATIENCE_S, Lab, print_logs
 
 from benchmarks._hosts import Host
@@ -43,6 +48,8 @@ ABSENCE_S = PROMISE_MS / 1_000 + 10
 """Longer than both the fence and a takeover wait."""
 MAX_CATCH_UP_MIB = 50
 """A complete copy has about four times as much."""
+OUTSIDE = "10.0.0.254"
+"""Where the hosts reach this process."""
 INSTALLATION = "weblog_title=Blog&user_name=ann&admin_password=x&admin_password2=x&admin_email=ann@example.com"
 
 
@@ -123,6 +130,37 @@ def test_the_blog_returns_after_the_loss_of_each_host(blog: Site) -> None:
         lose_source(blog)
 
 
+@contextmanager
+def receiving_notifications(blog: Site) -> Iterator[list[str]]:
+    titles: list[str] = []
+
+    class Webhook(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            titles.append(json.loads(self.rfile.read(int(self.headers["Content-Length"])))["title"])
+            self.send_response(204)
+            self.end_headers()
+
+    with HTTPServer((OUTSIDE, 0), Webhook) as server:
+        Thread(target=server.serve_forever).start()
+        try:
+            blog.run("notify", "add", f"http://{OUTSIDE}:{server.server_port}/hook", "--name", "hook")
+            yield titles
+            blog.run("notify", "remove", "hook")
+        finally:
+            server.shutdown()
+            print(*titles, sep="\n")
+
+
+def test_a_notification_names_the_moment_of_the_copy_and_the_later_writes(blog: Site) -> None:
+    source, heir = blog.find_source(), blog.wait_for_heir()
+    with receiving_notifications(blog) as titles, blog.cluster.without_power(source):
+        blog.wait_for(lambda: blog.find_source() is heir)
+        [title] = blog.wait_for(lambda: [title for title in titles if "blog continues" in title])
+    assert "UTC; later writes are only on" in title and "blog_db.replaced-" in title
+    assert blog.wait_for_heir() is source
+    blog.remove_kept_volumes()
+
+
 def test_a_lost_target_is_reported_and_fails_no_request(blog: Site) -> None:
     target = blog.wait_for_heir()
     with undisturbed(blog, "lost target", without=target), blog.cluster.without_power(target):
@@ -141,6 +179,22 @@ def test_stopping_raftyard_causes_no_takeover_stop_or_complete_copy(blog: Site, 
         for host in hosts:
             cluster.serve(host, "serve")
         blog.wait_for(lambda: all(map(cluster.is_complete, hosts)))
+    assert count_received_mib(target) - before_mib <= MAX_CATCH_UP_MIB
+
+
+def test_an_upgrade_causes_no_takeover_stop_or_complete_copy(blog: Site, tmp_path: Path) -> None:
+    def list_pool_containers() -> set[str]:
+        return {id for host in cluster.hosts for id in host.docker("ps", "-qf", "name=raftyard-pools").split()}
+
+    cluster, target = blog.cluster, blog.wait_for_heir()
+    before, before_mib = list_pool_containers(), count_received_mib(target)
+    cluster.program = changed_command("actors/programs/pool/sizes.py", tmp_path)
+    with undisturbed(blog, "upgrading"):
+        for host in cluster.hosts:
+            cluster.stop(host)
+            cluster.serve(host, "serve")
+            blog.wait_for(lambda: all(map(cluster.is_complete, cluster.hosts)))
+    assert before and not before & list_pool_containers()
     assert count_received_mib(target) - before_mib <= MAX_CATCH_UP_MIB
 
 

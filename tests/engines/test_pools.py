@@ -142,6 +142,18 @@ def test_replaced_data_is_kept_until_it_is_removed(host: PoolHost) -> None:
         assert not data.parents[2].exists()
 
 
+def test_a_pool_of_version_0_3_opens_with_its_live_kept_and_copied_data(host: PoolHost) -> None:
+    folder = Path(container.PoolContainer(host.runtime._api, HOME, None).locate_folders()[0], POOL)
+    folder.mkdir(parents=True)
+    subprocess.run(["tar", "-xf", Path(__file__).with_name("pool-0.3.tar.gz"), "-C", folder], check=True)
+
+    contents = host.pools.open(POOL)
+    assert (contents.epoch, contents.volumes, contents.snapshots) == (2, (VOLUME,), ("1-1-1-1000",))
+    host.pools.keep_snapshot(POOL, "1-1-1-1000", ".copy")
+    files = {name: (host.data(name) / "file").read_text() for name in host.volumes()}
+    assert files == {VOLUME: "live", "shop_data.replaced-1": "kept", "shop_data.copy": "copied"}
+
+
 def test_an_unfinished_copy_never_counts(host: PoolHost) -> None:
     data = host.become_source()
     shell(data, FILL)
