@@ -132,11 +132,12 @@ def test_the_blog_returns_after_the_loss_of_each_host(blog: Site) -> None:
 
 @contextmanager
 def receiving_notifications(blog: Site) -> Iterator[list[str]]:
-    titles: list[str] = []
+    lines: list[str] = []
 
     class Webhook(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
-            titles.append(json.loads(self.rfile.read(int(self.headers["Content-Length"])))["title"])
+            body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            lines.extend(problem["sentence"] for problem in body["problems"])
             self.send_response(204)
             self.end_headers()
 
@@ -144,19 +145,19 @@ def receiving_notifications(blog: Site) -> Iterator[list[str]]:
         Thread(target=server.serve_forever).start()
         try:
             blog.run("notify", "add", f"http://{OUTSIDE}:{server.server_port}/hook", "--name", "hook")
-            yield titles
+            yield lines
             blog.run("notify", "remove", "hook")
         finally:
             server.shutdown()
-            print(*titles, sep="\n")
+            print(*lines, sep="\n")
 
 
 def test_a_notification_names_the_moment_of_the_copy_and_the_later_writes(blog: Site) -> None:
     source, heir = blog.find_source(), blog.wait_for_heir()
-    with receiving_notifications(blog) as titles, blog.cluster.without_power(source):
+    with receiving_notifications(blog) as lines, blog.cluster.without_power(source):
         blog.wait_for(lambda: blog.find_source() is heir)
-        [title] = blog.wait_for(lambda: [title for title in titles if "blog continues" in title])
-    assert "UTC; later writes are only on" in title and "blog_db.replaced-" in title
+        [told] = blog.wait_for(lambda: [line for line in lines if f"blog continues on {blog.nodes[heir]}" in line])
+    assert "UTC; later writes are only on" in told and "blog_db.replaced-" in told
     assert blog.wait_for_heir() is source
     blog.remove_kept_volumes()
 
