@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from mmap import PAGESIZE
 from pathlib import Path
 from threading import Lock
 from uuid import UUID
@@ -41,7 +42,8 @@ def create_file(file: Path, data_mib: int) -> None:
         with _ALLOCATING:
             check_room(file.parent, data_mib + MIN_POOL_MIB)
             _allocate(new, 0, plan_size(0, data_mib, measure_disk(new)))
-        run("mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", new)
+        # After each snapshot, the first write to a node updates the references of all its extents, so nodes are small.
+        run("mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", "--nodesize", str(PAGESIZE), new)
         sync_file(new)
         new.rename(file)
     finally:
