@@ -154,7 +154,7 @@ def pool_copies(volume: Answer) -> list[Answer]:
 def _row_of_pool(volume: Answer, copy: Answer) -> Answer:
     data = "copy, takes over" if copy["takes_over"] else "copy" if copy["exists"] else "no copy yet"
     if copy["exists"] and copy["problem"]:
-        data = f"old {data}"
+        data = f"lagging {data}"
     return copy | {"name": volume["name"], "nodes": [copy["node"]], "data": data}
 
 

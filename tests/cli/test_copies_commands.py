@@ -160,7 +160,7 @@ def test_a_copy_that_falls_behind_is_reported_with_the_reason_but_a_restart_is_n
 
     assert "the disk is full" in shop.wait_for("copy-behind")
     assert "the disk is full" in shop.run("volume inspect shop_data")
-    assert "old copy, takes over" in shop.run("volume list")
+    assert "lagging copy, takes over" in shop.run("volume list")
     metrics = urlopen(f"{shop.served.url}/metrics").read().decode()
     assert float(re.search(r"raftyard_copy_age_seconds\{.*\} (.*)", metrics)[1]) > 30
 
