@@ -4,8 +4,9 @@ errors that last."""
 from __future__ import annotations
 
 import os
+import time
 from contextlib import suppress
-from mmap import PAGESIZE
+from mmap import PAGESIZE, mmap
 from pathlib import Path
 from threading import Lock
 from uuid import UUID
@@ -15,6 +16,7 @@ from .sizes import MIN_POOL_MIB, Disk, plan_size
 from .system import MIB, Refused, opened, read_ioctl, run, sync_file
 
 _FS_INFO = 0x8400941F
+_MAX_ZEROS_MIB, _MAX_ZEROS_S = 1024, 5.0
 _ALLOCATING = Lock()
 """Two pools must not count on the same free space."""
 
@@ -38,10 +40,13 @@ def create_file(file: Path, data_mib: int) -> None:
     try:
         new.touch(0o600)
         with suppress(Refused, OSError):
-            run("chattr", "+C", new)  # If the disk has btrfs itself, overwriting would otherwise need new space.
+            run(
+                "chattr", "+C", new
+            )  # If the disk has btrfs itself, overwriting would otherwise need new space.
         with _ALLOCATING:
             check_room(file.parent, data_mib + MIN_POOL_MIB)
             _allocate(new, 0, plan_size(0, data_mib, measure_disk(new)))
+        _write_zeros(new)
         # After each snapshot, the first write to a node updates the references of all its extents, so nodes are small.
         run("mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", "--nodesize", str(PAGESIZE), new)
         sync_file(new)
@@ -56,13 +61,27 @@ def _allocate(file: Path, from_mib: int, to_mib: int) -> None:
         os.fsync(descriptor)
 
 
+def _write_zeros(file: Path) -> None:
+    """Write the start of a new file, which btrfs uses first. Commits are slower in blocks that are only allocated,
+    because the disk's file system also has to record their first use."""
+    until_s = time.monotonic() + _MAX_ZEROS_S
+    # Direct I/O needs aligned memory, and not every file system has it.
+    with suppress(OSError), opened(file, os.O_WRONLY | os.O_DIRECT) as descriptor, mmap(-1, MIB) as zeros:
+        for _ in range(min(file.stat().st_size // MIB, _MAX_ZEROS_MIB)):
+            os.write(descriptor, zeros)
+            if time.monotonic() > until_s:
+                break
+
+
 class Space:
     """The space of a mounted pool."""
 
     def __init__(self, file: Path, device: Path, mount: Path) -> None:
         self._file, self._device, self._mount = file, device, mount
         with opened(mount) as descriptor:
-            self._counters = f"/sys/fs/btrfs/{UUID(bytes=read_ioctl(descriptor, _FS_INFO, 1024)[16:32])}/allocation"
+            self._counters = (
+                f"/sys/fs/btrfs/{UUID(bytes=read_ioctl(descriptor, _FS_INFO, 1024)[16:32])}/allocation"
+            )
         self._lock = Lock()
 
     def used_mib(self) -> int:
@@ -71,7 +90,9 @@ class Space:
 
     def data_mib(self) -> int:
         """Return the size of all data. Unlike `statvfs`, this includes what is still in the page cache."""
-        return self._sum_mib("data/bytes_used", "data/bytes_may_use", "data/bytes_reserved", "data/bytes_pinned")
+        return self._sum_mib(
+            "data/bytes_used", "data/bytes_may_use", "data/bytes_reserved", "data/bytes_pinned"
+        )
 
     def free_mib(self) -> int:
         return measure_disk(self._mount).total_mib - self._taken_mib()
