@@ -94,8 +94,8 @@ def add_copies(cluster: HostCluster) -> None:
 
 
 def run(options: Options) -> dict[str, Any]:
-    """`--runs 10 --seconds 60`: so many turns of 1,000 commits, and idle windows of this length."""
-    runs, seconds = number(options, "runs", 10), number(options, "seconds", 60)
+    """`--runs 30 --seconds 100`: so many turns of 1,000 commits, and idle windows of this length."""
+    runs, seconds = number(options, "runs", 30), number(options, "seconds", 100)
     if "RAFTYARD_ENGINES" not in os.environ:
         raise UsageError("hosts need engines: .ci/engines run .venv/bin/python -m benchmarks copies")
     for image in IMAGES:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import random
+import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -23,6 +24,7 @@ from . import Options, UsageError, cpu_s_of, number, sample, talk
 POOL = "shop"
 MIB, PAGE = 1 << 20, 16 << 10
 FILES_PER_MIB, CHANGED_PAGES, SHORT_ROUNDS, REST_S = 100, 20, 100, 10
+CLEANER_ROUNDS = 50
 
 
 class Pair:
@@ -40,7 +42,9 @@ class Pair:
         self._source.move_in(POOL, self._volume, may_be_new=True)
         with EngineApi(url).client() as client:
             self._data = Path(client.inspect_volume(self._volume)["Options"]["device"])
-            self._programs = [client.inspect_container(f"raftyard-pools-{home}")["State"]["Pid"] for home in homes]
+            self._programs = [
+                client.inspect_container(f"raftyard-pools-{home}")["State"]["Pid"] for home in homes
+            ]
         with (self._data / "database").open("wb") as database:
             for part in range(mib):
                 database.write(self._random.randbytes(MIB))
@@ -55,17 +59,22 @@ class Pair:
         for _ in range(rounds):
             with (self._data / "database").open("r+b") as database:
                 for _ in range(pages):
-                    os.pwrite(database.fileno(), b"y" * PAGE, self._random.randrange(self._mib * MIB // PAGE) * PAGE)
+                    os.pwrite(
+                        database.fileno(), b"y" * PAGE, self._random.randrange(self._mib * MIB // PAGE) * PAGE
+                    )
             began_s = time.monotonic()
             sent += self._copy()
             durations_s.append(time.monotonic() - began_s)
+            if self._round % CLEANER_ROUNDS == 0:
+                self._wait_for_cleaners()
         return {
             "cpu_ms": round((self._cpu_s() - began_cpu_s) * 1000 / rounds, 1),
             "duration_ms": round(median(durations_s) * 1000, 1),
             "sent_bytes": sent // rounds,
             "source_used_mib": self._source.open(POOL).used_mib,
             "target_used_mib": self._target.open(POOL).used_mib,
-            "files_mib": sum(file.stat().st_size for file in self._data.parents[6].glob("*/*/pool.img")) // MIB,
+            "files_mib": sum(file.stat().st_size for file in self._data.parents[6].glob("*/*/pool.img"))
+            // MIB,
         }
 
     def measure_rest_cpu_ms(self) -> float:
@@ -97,6 +106,12 @@ class Pair:
             pools.delete_snapshots(POOL, (base,))
         return sent
 
+    def _wait_for_cleaners(self) -> None:
+        """btrfs frees deleted snapshots every 30 s. That is after three real rounds, but after hundreds of these."""
+        for command in ("filesystem", "subvolume"):
+            for mount in self._data.parents[6].glob("*/*/mount"):
+                subprocess.run(["btrfs", command, "sync", mount], check=True, stdout=subprocess.DEVNULL)
+
     def _cpu_s(self) -> float:
         """Count this process, and the programs with their children, but neither Docker nor the kernel's threads."""
         stats = [Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split() for pid in self._programs]
@@ -113,7 +128,9 @@ def open_pair(name: str, mib: int) -> Iterator[Pair]:
 
 def compare_rounds(pair: Pair, base: Pair) -> dict[str, Any]:
     """Return ratios. The pairs take turns, so that other load on the machine affects both."""
-    turns = [[one.measure_rounds(SHORT_ROUNDS // 10, CHANGED_PAGES) for one in (pair, base)] for _ in range(10)]
+    turns = [
+        [one.measure_rounds(SHORT_ROUNDS // 10, CHANGED_PAGES) for one in (pair, base)] for _ in range(10)
+    ]
     return {key: sample(one[key] / other[key] for one, other in turns) for key in ("cpu_ms", "duration_ms")}
 
 
