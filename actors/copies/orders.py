@@ -7,7 +7,7 @@ from typing import Literal
 import msgspec
 
 ROUND_S = 10.0
-"""The interval between snapshots."""
+"""The interval between rounds."""
 
 
 class SnapshotId(msgspec.Struct, frozen=True, order=True, array_like=True):
@@ -60,6 +60,7 @@ class PoolStatus(msgspec.Struct, frozen=True, kw_only=True):
     """The order has been carried out, including any preparation or conversion."""
     volumes: tuple[str, ...] = ()
     newest: SnapshotId | None = None
+    """A target gives it the last time at which it was current."""
     age_ms: int = 0
     used_mib: int = 0
     problem: str = ""

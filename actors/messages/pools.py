@@ -45,6 +45,8 @@ class OfferSnapshot(Message, frozen=True, kw_only=True, gc=False):
     bases: tuple[SnapshotId, ...]
     used_mib: int
     has_begun: bool = False
+    current_ms: int = 0
+    """The last time at which the live data was found to be that of the snapshot."""
 
 
 class SnapshotChunk(Message, frozen=True, kw_only=True, gc=False):

@@ -437,7 +437,7 @@ KINDS: Mapping[str, Kind] = {
     "pool-full": Kind(
         severity="warning",
         sentence="The pool with the volumes of {stack} cannot grow on {node}.",
-        reason="{reason} A full pool takes no more copies, or on the stack's own host, no more writes.",
+        reason="{reason} Once the pool is full, copies to it fail, and so do the writes of services on that host.",
         command="df -h",
         about="{stack} {node}",
     ),
@@ -787,7 +787,9 @@ KINDS: Mapping[str, Kind] = {
         reason="After a takeover, it may refer to files that the other volumes have lost. Without `standbys`, all data "
         "would return to the same moment.",
     ),
-    "stops-with-host": Kind(severity="notice", sentence="The failure of a single host would {stop} {services}."),
+    "stops-with-host": Kind(
+        severity="notice", sentence="The failure of a single host would {stop} {services}."
+    ),
     "simulated": Kind(
         severity="notice",
         sentence="{services} simulated: nothing really runs{ports}.",

@@ -76,6 +76,10 @@ class RuntimePools(Protocol):
         """Keep the volumes of a snapshot in the same way."""
         ...
 
+    def is_current(self, pool: str, snapshot: str) -> bool:
+        """Check cheaply that the live data is still that of a snapshot. In doubt, it is not."""
+        ...
+
     def take_snapshot(self, pool: str, name: str) -> None:
         """Take a snapshot of the live data."""
         ...

@@ -41,7 +41,28 @@ def test_rounds_add_no_log_entries_and_no_snapshots():
         shop.sim.wait(60)
 
         assert shop.state.applied_index == index
-        assert [len(shop.engine(node).pools.open("shop").snapshots) for node in (shop.source, *shop.targets)] == [2, 2]
+        assert [
+            len(shop.engine(node).pools.open("shop").snapshots) for node in (shop.source, *shop.targets)
+        ] == [2, 2]
+
+
+def test_an_idle_stack_takes_few_snapshots_and_its_takeover_names_the_last_round(monkeypatch):
+    with copied_shop() as shop:
+        first, [second] = shop.source, shop.targets
+        monkeypatch.setattr(
+            shop.engine(first).pools, "is_current", lambda *_: True
+        )  # Simulated replicas always write.
+        list_copies = partial(shop.engine(second).pools.open, "shop")
+        before = list_copies()
+        shop.until(lambda: list_copies() != before, 52)
+        before = list_copies()
+
+        shop.sim.wait(42)
+        assert list_copies() == before
+        shop.sim.lose(first)
+        shop.until(lambda: shop.is_running(second), 30)
+
+        assert 25_000 < shop.pool.takeover.at_ms - shop.pool.takeover.data_ms < 32_000
 
 
 def test_a_source_in_a_minority_kills_its_replicas_before_the_heir_starts():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import mmap
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
@@ -117,6 +118,32 @@ def test_only_changes_are_sent_after_takeovers_in_any_direction(new_host: NewHos
             assert target.pools.open(POOL).snapshots == (name,)
 
 
+def test_a_snapshot_is_current_until_anything_is_written_even_without_a_sync(host: PoolHost) -> None:
+    data, pools = host.become_source(), host.pools
+    shell(data, "touch raw; chattr +C raw; seq 9999 | tee raw file > mapped")
+    overwrite = "dd if=/dev/urandom bs=4096 count=1 conv=notrunc"
+    scripts = [
+        "echo >> file",
+        f"{overwrite} of=raw oflag=direct",
+        "chmod 600 file",
+        "mv file other",
+        "rm other",
+    ]
+    with (data / "mapped").open("r+b") as file, mmap.mmap(file.fileno(), 0) as memory:
+        for number, script in enumerate([*scripts, None, None]):
+            pools.take_snapshot(POOL, str(number))
+            pools.delete_snapshots(POOL, (str(number - 1),))
+            shell(data, "cksum *")
+            assert pools.is_current(POOL, str(number)), script
+            if script:
+                shell(data, script)
+            else:
+                memory[0] = number
+            assert not pools.is_current(POOL, str(number)), script
+    host.write_stream("received", host.read_stream(str(number)))
+    assert not pools.is_current(POOL, "received") and not pools.is_current(POOL, "missing")
+
+
 def test_replaced_data_is_kept_until_it_is_removed(host: PoolHost) -> None:
     file = host.become_source() / "file"
     file.write_text("early")
@@ -187,7 +214,9 @@ def test_replicas_use_a_volume_in_a_pool_like_any_other(host: PoolHost) -> None:
     assert host.inspect() and host.volumes() == ["shop_data.replaced-1"]
 
 
-def test_replicas_do_not_depend_on_the_container_of_pools(host: PoolHost, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_replicas_do_not_depend_on_the_container_of_pools(
+    host: PoolHost, monkeypatch: pytest.MonkeyPatch
+) -> None:
     data = host.become_source()
     mount, replica = data.parents[3], start(host, "sleep 1000")
     with pytest.raises(EngineConflict):

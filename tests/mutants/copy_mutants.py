@@ -57,6 +57,10 @@ COPIES: dict[str, Mutant] = {
         "move_status", "or facts.has_copy(move.target, pool.revision)", "or facts.has_copy(move.target)",
         shop.test_drains_and_moves_lose_nothing_and_leave_nothing,
     ),
+    "skips rounds although data has changed": (
+        "_provide_snapshot", " or not self._pools.is_current(self._stack, str(same[-1]))", "",
+        shop.test_a_stack_survives_its_host_which_returns_as_a_target_with_its_later_writes,
+    ),
     "continues empty after the loss of a pool": (
         "assume_role", "is_source and not order.volumes", "is_source and not own",
         shop.test_a_source_that_has_lost_its_pool_does_not_overwrite_the_copy,

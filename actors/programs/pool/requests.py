@@ -70,6 +70,10 @@ class Request:
     def list_snapshot(self, snapshot: str) -> list[str]:
         return list_names(self._pools.get(self._name).snapshots.find(snapshot) / VOLUMES)
 
+    def is_current(self, snapshot: str) -> bool:
+        pool = self._pools.get(self._name)
+        return pool.snapshots.is_current(pool.trees.live, snapshot)
+
     def take_snapshot(self, snapshot: str) -> None:
         self._pools.get(self._name).take_snapshot(snapshot)
 
@@ -79,7 +83,9 @@ class Request:
             sync_file_system(pool.trees.live.parent)
 
     def send(self, snapshot: str, base: str) -> None:
-        self._pools.get(self._name).snapshots.send(snapshot, base, partial(Frames(self._connection).tell, b"d"))
+        self._pools.get(self._name).snapshots.send(
+            snapshot, base, partial(Frames(self._connection).tell, b"d")
+        )
 
     def receive(self, snapshot: str) -> None:
         self._pools.get(self._name).snapshots.receive(snapshot, self._read_chunks())

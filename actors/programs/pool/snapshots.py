@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from subprocess import DEVNULL, PIPE, Popen
 from threading import Lock
+from typing import NamedTuple
 
 from ..mirror.frames import CHUNK
 from .system import (
@@ -29,10 +30,27 @@ _STREAM_HEAD_SIZE, _COMMAND = 17, struct.Struct("<IHI")
 _END = _COMMAND.pack(0, 21, 0x9DC96C50)
 """The last command of every stream: its length, number and checksum."""
 _GET_INFO, _GET_FLAGS, _SET_FLAGS, _SET_RECEIVED = 0x81F8943C, 0x80089419, 0x4008941A, 0xC0C89425
-_INFO = struct.Struct("=296x16s16x16sQ152x")
-"""Of `struct btrfs_ioctl_get_subvol_info_args`: uuid, received_uuid and ctransid."""
+_INFO = struct.Struct("=280xQ8x16s16s16sQQ144x")
 _RECEIVED = struct.Struct("=16sQ176x")
 _WRITABLE, _READ_ONLY = struct.pack("=Q", 0), struct.pack("=Q", 2)
+
+
+class _Info(NamedTuple):
+    """Of `struct btrfs_ioctl_get_subvol_info_args`, as of the last committed transaction."""
+
+    generation: int
+    """The last transaction that wrote any block of the subvolume's tree."""
+    uuid: bytes
+    parent_uuid: bytes
+    received_uuid: bytes
+    ctransid: int
+    otransid: int
+    """The transaction that created it."""
+
+
+def _read_info(subvolume: Path) -> _Info:
+    with opened(subvolume) as descriptor:
+        return _Info(*_INFO.unpack(read_ioctl(descriptor, _GET_INFO, _INFO.size)))
 
 
 class Snapshots:
@@ -85,7 +103,13 @@ class Snapshots:
 
     def send(self, name: str, base: str, write: Callable[[bytes], None]) -> None:
         with self._lock:
-            words = ["btrfs", "-q", "send", *(("-p", str(self.find(base))) if base else ()), str(self.find(name))]
+            words = [
+                "btrfs",
+                "-q",
+                "send",
+                *(("-p", str(self.find(base))) if base else ()),
+                str(self.find(name)),
+            ]
             sender = Popen(words, stdout=PIPE, stderr=PIPE)
             self._senders[sender] = name, base
         with sender:
@@ -110,8 +134,20 @@ class Snapshots:
                     tree.parent.rename(self._folder / name)
                 sync_file_system(self._folder)
 
+    def is_current(self, live: Path, name: str) -> bool:
+        """Check that nothing has been written to the live data since this snapshot was taken of it."""
+        with self._lock:
+            if name not in self.names():
+                return False
+            snapshot = _read_info(self.find(name))
+        info = _read_info(live)
+        if info.uuid != snapshot.parent_uuid or info.generation > snapshot.otransid:
+            return False
+        sync_file_system(live)
+        return _read_info(live).generation == info.generation
+
     def has_changed(self, live: Path, name: str) -> bool:
-        """Check whether the live data differs from a snapshot. In doubt, it does."""
+        """Compare the live data with any snapshot, which is slower than `is_current`. In doubt, they differ."""
         if name not in self.names():
             return True
         with self.scratch_tree() as tree:
@@ -122,7 +158,10 @@ class Snapshots:
                 commands = sender.stdout.read(CHUNK)[_STREAM_HEAD_SIZE:]
                 sender.kill()
         # The first command only names the two snapshots.
-        return len(commands) < _COMMAND.size or commands[_COMMAND.size + _COMMAND.unpack_from(commands)[0] :] != _END
+        return (
+            len(commands) < _COMMAND.size
+            or commands[_COMMAND.size + _COMMAND.unpack_from(commands)[0] :] != _END
+        )
 
     def _end_senders(self, name: str) -> None:
         for sender, names in self._senders.copy().items():
@@ -135,13 +174,13 @@ class Snapshots:
         shared blocks only by `received_uuid` (https://github.com/kdave/btrfs-progs/issues/606)."""
         with self._lock:
             for name in self.names():
+                info = _read_info(self.find(name))
                 with opened(self.find(name)) as tree:
-                    uuid, received_uuid, transaction = _INFO.unpack(read_ioctl(tree, _GET_INFO, _INFO.size))
                     try:
-                        if not any(received_uuid):
+                        if not any(info.received_uuid):
                             self._end_senders(name)
                             fcntl.ioctl(tree, _SET_FLAGS, _WRITABLE)
-                            fcntl.ioctl(tree, _SET_RECEIVED, _RECEIVED.pack(uuid, transaction))
+                            fcntl.ioctl(tree, _SET_RECEIVED, _RECEIVED.pack(info.uuid, info.ctransid))
                     finally:
                         if read_ioctl(tree, _GET_FLAGS, len(_READ_ONLY)) != _READ_ONLY:
                             fcntl.ioctl(tree, _SET_FLAGS, _READ_ONLY)

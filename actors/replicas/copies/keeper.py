@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ...copies.orders import ROUND_S, PoolOrder, PoolStatus
+from ...copies.orders import ROUND_S, PoolOrder, PoolStatus, SnapshotId
 from ...messages import Message
 from ...messages.pools import OfferSnapshot, SnapshotChunk, SnapshotTaken
 from ...runtimes.interface import EngineConflict, EngineRefused
@@ -57,6 +57,8 @@ class PoolKeeper(Actor):
         self._ordered_ns = 0
         self._status = self._reported = PoolStatus(stack=stack)
         self._contents = PoolContents()
+        self._current_ms: dict[SnapshotId, int] = {}
+        """From the last receiver, because a host that is about to take over has none."""
         self._sender: SnapshotSender | None = None
         self._receiver: SnapshotReceiver | None = None
         self._timers: dict[type, Timer] = {}
@@ -102,7 +104,10 @@ class PoolKeeper(Actor):
         if before is None or order is None or (before.epoch, before.role) != (order.epoch, order.role):
             self._end_transfers()
         if order != before:
-            self._ordered_ns, self._status = self.context.now_ns(), replace(self._status, is_done=False, failure="")
+            self._ordered_ns, self._status = (
+                self.context.now_ns(),
+                replace(self._status, is_done=False, failure=""),
+            )
         self._note = note
         self._schedule(_Round(), 0.0)
 
@@ -185,10 +190,13 @@ class PoolKeeper(Actor):
     def _report_status(self) -> None:
         part = self._receiver or self._sender
         contents = self._contents = self._receiver.contents if self._receiver else self._contents
+        if self._receiver and self._receiver.current_ms:
+            self._current_ms = self._receiver.current_ms
+        newest = max(list_snapshots(contents), default=None)
         status = replace(
             self._status,
             volumes=contents.volumes,
-            newest=max(list_snapshots(contents), default=None),
+            newest=newest and replace(newest, time_ms=self._current_ms.get(newest, newest.time_ms)),
             used_mib=contents.used_mib,
             shortage=contents.shortage,
             problem=self._status.problem or (part.problem if part else ""),

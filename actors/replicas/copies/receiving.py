@@ -26,6 +26,8 @@ class SnapshotReceiver:
         self._context, self._pools, self._stack = context, pools, stack
         self.contents = contents
         self.problem = ""
+        self.current_ms: dict[SnapshotId, int] = {}
+        """When the last snapshot that has arrived was last current."""
         self._offer: OfferSnapshot | None = None
         self._base: SnapshotId | None = None
         self._program: CopyProgram | None = None
@@ -87,6 +89,8 @@ class SnapshotReceiver:
             self.close()
         assert self._offer is not None
         is_complete = str(self._offer.snapshot) in self.contents.snapshots
+        if is_complete and self._offer.current_ms:
+            self.current_ms = {self._offer.snapshot: self._offer.current_ms}
         progress = ChunksTaken(
             session=self._offer.session,
             taken=self._taken,

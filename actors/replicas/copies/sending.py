@@ -16,6 +16,9 @@ from .roles import list_snapshots
 SILENCE_S = 60
 """After this time, either end gives up a transfer."""
 READ_S = 0.05
+REUSE_MS = 45_000
+"""For how long a snapshot is offered again while nothing changes. A target that restarts only knows when its copy was
+taken, and that should not look like a lag."""
 FAILURES = EngineAway, EngineConflict, EngineRefused
 
 
@@ -44,6 +47,8 @@ class SnapshotSender:
         self._used_mib = contents.used_mib
         self._transfers: dict[str, _Transfer] = {}
         self._session = 0
+        self._current_ms: dict[SnapshotId, int] = {}
+        """When the last round began, by its snapshot."""
         self._problems: dict[str, str] = {}
         self.confirmed: dict[str, SnapshotId | None] = {}
         """The newest snapshot that each target is known to have."""
@@ -57,24 +62,34 @@ class SnapshotSender:
         return next(iter(self._problems.values()), "")
 
     def begin_round(self, order: PoolOrder, contents: PoolContents) -> None:
-        """Take a snapshot, and offer it to all targets that are not busy with an earlier one."""
+        """Offer a current snapshot to all targets that are not busy with an earlier one."""
         self._snapshots, self._used_mib = list_snapshots(contents), contents.used_mib
         self._problems = {host: problem for host, problem in self._problems.items() if host in order.targets}
-        for host in [host for host, one in self._transfers.items() if host not in order.targets or not one.program]:
+        for host in [
+            host for host, one in self._transfers.items() if host not in order.targets or not one.program
+        ]:
             self._end_transfer(host)
         if order.is_suspended or not order.volumes:
             return
         self._delete_unneeded(order)
         if order.targets:
-            # Snapshots stay in order if the clock is set back.
-            same = [one.time_ms + 1 for one in self._snapshots if one.revision == order.revision]
-            time_ms = max([self._context.wall_ns() // NS_PER_MS, *same])
-            snapshot = SnapshotId(order.id, order.epoch, order.revision, time_ms)
-            self._pools.take_snapshot(self._stack, str(snapshot))
-            self._snapshots.append(snapshot)
+            self._provide_snapshot(order)
         for host in order.targets:
             if host not in self._transfers:
                 self._offer_newest(host)
+
+    def _provide_snapshot(self, order: PoolOrder) -> None:
+        """Take one, unless the newest is still current. Each revision gets its own, because the leader waits for it."""
+        now_ms = self._context.wall_ns() // NS_PER_MS
+        same = [one for one in self._snapshots if one.revision == order.revision]
+        # Snapshots stay in order if the clock is set back.
+        time_ms = max([now_ms, *[self._current_ms.get(one, one.time_ms) + 1 for one in same]])
+        is_recent = same and 0 <= now_ms - same[-1].time_ms < REUSE_MS
+        if not is_recent or not self._pools.is_current(self._stack, str(same[-1])):
+            snapshot = SnapshotId(order.id, order.epoch, order.revision, time_ms)
+            self._pools.take_snapshot(self._stack, str(snapshot))
+            self._snapshots.append(snapshot)
+        self._current_ms = {self._snapshots[-1]: time_ms}
 
     def _delete_unneeded(self, order: PoolOrder) -> None:
         needed = [self.confirmed.get(host) for host in order.targets]
@@ -89,7 +104,12 @@ class SnapshotSender:
         context, (*bases, newest) = self._context, self._snapshots
         self._session = max(self._session + 1, context.wall_ns())
         offer = OfferSnapshot(
-            reply_to=context.name, session=self._session, snapshot=newest, bases=tuple(bases), used_mib=self._used_mib
+            reply_to=context.name,
+            session=self._session,
+            snapshot=newest,
+            bases=tuple(bases),
+            used_mib=self._used_mib,
+            current_ms=self._current_ms.get(newest, 0),
         )
         transfer = self._transfers[host] = _Transfer(f"{context.name}@{host}", offer, context.now_ns())
         context.send(transfer.to, offer)
@@ -97,7 +117,9 @@ class SnapshotSender:
     def take_answer(self, answer: SnapshotTaken) -> None:
         """Continue a transfer. After a problem, the next round tries again."""
         progress = answer.progress
-        host = next((host for host, one in self._transfers.items() if one.offer.session == progress.session), None)
+        host = next(
+            (host for host, one in self._transfers.items() if one.offer.session == progress.session), None
+        )
         if host is None:
             return
         transfer = self._transfers[host]
@@ -114,7 +136,9 @@ class SnapshotSender:
         elif transfer.program is None:
             self.confirmed[host] = answer.base
             try:
-                transfer.program = self._pools.send(self._stack, str(transfer.offer.snapshot), str(answer.base or ""))
+                transfer.program = self._pools.send(
+                    self._stack, str(transfer.offer.snapshot), str(answer.base or "")
+                )
             except FAILURES as error:
                 self._end_transfer(host, str(error))
 

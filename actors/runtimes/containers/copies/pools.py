@@ -68,6 +68,9 @@ class ContainerPools:
         self._program.ask("keep_snapshot", pool, snapshot, suffix)
         self._pointers.update(pool)
 
+    def is_current(self, pool: str, snapshot: str) -> bool:
+        return bool(self._program.ask("is_current", pool, snapshot))
+
     def take_snapshot(self, pool: str, name: str) -> None:
         self._program.ask("take_snapshot", pool, name)
 
