@@ -21,6 +21,8 @@ _OPTIONS = "noatime,nodiscard,flushoncommit,max_inline=0"
 """Without `flushoncommit`, a snapshot could have a row but not the file that was written before it. That option could
 deadlock with inline extents."""
 _BUSY_S, _IDLE_S, _FAILED_S = 0.05, 0.25, 2.0
+_IDLE_TARGET_S = 1.0
+"""Without live data, space is reserved before it is needed."""
 _MAX_SKIPPED = 8
 """Metadata and the disk change slowly, so they are only looked at after so many checks that found the same data."""
 _log = logging.getLogger("pool")
@@ -107,7 +109,8 @@ class Pool:
         while not self._closed.wait(wait_s):
             try:
                 data_mib = self.space.data_mib()
-                wait_s, skipped = _BUSY_S if data_mib > last_mib + 1 else _IDLE_S, skipped + 1
+                idle_s = _IDLE_S if os.access(self.trees.live, os.F_OK) else _IDLE_TARGET_S
+                wait_s, skipped = _BUSY_S if data_mib > last_mib + 1 else idle_s, skipped + 1
                 if data_mib != last_mib or skipped > _MAX_SKIPPED:
                     last_mib, skipped = data_mib, 0
                     self._make_room()

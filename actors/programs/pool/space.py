@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 import time
+import weakref
 from contextlib import suppress
 from mmap import PAGESIZE, mmap
 from pathlib import Path
@@ -82,6 +83,7 @@ class Space:
             self._counters = (
                 f"/sys/fs/btrfs/{UUID(bytes=read_ioctl(descriptor, _FS_INFO, 1024)[16:32])}/allocation"
             )
+        self._descriptors: dict[str, int] = {}
         self._lock = Lock()
 
     def used_mib(self) -> int:
@@ -124,8 +126,11 @@ class Space:
         return self.data_mib() + self._sum_mib("metadata/total_bytes", "system/total_bytes")
 
     def _sum_mib(self, *counters: str) -> int:
-        total = 0
-        for counter in counters:
-            with open(f"{self._counters}/{counter}", "rb", buffering=0) as file:
-                total += int(file.read(32))
-        return total // MIB
+        return sum(map(self._read_counter, counters)) // MIB
+
+    def _read_counter(self, name: str) -> int:
+        """Counters are read several times a second, so they stay open. That does not keep the pool mounted."""
+        if name not in self._descriptors:
+            descriptor = self._descriptors[name] = os.open(f"{self._counters}/{name}", os.O_RDONLY)
+            weakref.finalize(self, os.close, descriptor)
+        return int(os.pread(self._descriptors[name], 32, 0))
