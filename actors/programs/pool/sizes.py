@@ -30,12 +30,12 @@ class Disk(NamedTuple):
         return max(MIN_POOL_MIB, min(self.total_mib // 16, 1024))
 
 
-def plan_size(size_mib: int, used_mib: int, disk: Disk, assigned_mib: int = 0) -> int:
+def plan_size(size_mib: int, used_mib: int, disk: Disk, assigned_mib: int = 0, empty_metadata_mib: int = 0) -> int:
     """Return the next size of a pool. Snapshots keep what is overwritten, so it aims at twice its data.
 
     btrfs has `assigned_mib` to either data or metadata, and neither can use the gaps of the other."""
     margin_mib = disk.headroom_mib // 2
-    needed_mib = max(used_mib + disk.headroom_mib, assigned_mib + margin_mib)
+    needed_mib = max(used_mib + empty_metadata_mib + disk.headroom_mib, assigned_mib + margin_mib)
     step_mib = min(needed_mib + margin_mib - size_mib, disk.spare_mib) if size_mib < needed_mib else 0
     if size_mib < used_mib * 3 // 2 + disk.headroom_mib:
         step_mib = max(step_mib, min(2 * used_mib + disk.headroom_mib + margin_mib - size_mib, disk.plenty_mib))

@@ -115,7 +115,9 @@ class Space:
             with _ALLOCATING:
                 size_mib, disk = self._file.stat().st_size // MIB, measure_disk(self._file)
                 assigned_mib = self._sum_mib("data/total_bytes", "metadata/total_bytes")
-                planned_mib = plan_size(size_mib, max(data_mib, self._taken_mib()), disk, assigned_mib)
+                empty_mib = self._sum_mib("metadata/total_bytes") - self._sum_mib("metadata/bytes_used")
+                used_mib = max(data_mib, self._taken_mib() - empty_mib)
+                planned_mib = plan_size(size_mib, used_mib, disk, assigned_mib, empty_mib)
                 if planned_mib > size_mib:
                     _allocate(self._file, size_mib, planned_mib)
             if measure_disk(self._mount).total_mib < planned_mib:

@@ -29,6 +29,12 @@ def test_a_pool_grows_as_its_disk_allows(size: int, used: int, assigned: int, fr
     assert plan_size(size, used, Disk(free, 100_000), assigned) == planned
 
 
+def test_empty_space_for_metadata_is_neither_doubled_nor_counted_as_free() -> None:
+    disk = Disk(90_000, 100_000)
+    assert plan_size(3520, 1480, disk, empty_metadata_mib=256) == 3520
+    assert plan_size(1536, 320, disk, empty_metadata_mib=256) == 2112
+
+
 def test_copies_are_refused_with_the_reason(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     runtime = DockerRuntime(f"unix://{tmp_path}/socket", "home", tmp_path)
     monkeypatch.setattr(requirements, "OLDEST_LINUX", "1")
