@@ -42,9 +42,7 @@ class Pair:
         self._source.move_in(POOL, self._volume, may_be_new=True)
         with EngineApi(url).client() as client:
             self._data = Path(client.inspect_volume(self._volume)["Options"]["device"])
-            self._programs = [
-                client.inspect_container(f"raftyard-pools-{home}")["State"]["Pid"] for home in homes
-            ]
+            self._programs = [client.inspect_container(f"raftyard-pools-{home}")["State"]["Pid"] for home in homes]
         with (self._data / "database").open("wb") as database:
             for part in range(mib):
                 database.write(self._random.randbytes(MIB))
@@ -59,9 +57,7 @@ class Pair:
         for _ in range(rounds):
             with (self._data / "database").open("r+b") as database:
                 for _ in range(pages):
-                    os.pwrite(
-                        database.fileno(), b"y" * PAGE, self._random.randrange(self._mib * MIB // PAGE) * PAGE
-                    )
+                    os.pwrite(database.fileno(), b"y" * PAGE, self._random.randrange(self._mib * MIB // PAGE) * PAGE)
             began_s = time.monotonic()
             sent += self._copy()
             durations_s.append(time.monotonic() - began_s)
@@ -73,8 +69,7 @@ class Pair:
             "sent_bytes": sent // rounds,
             "source_used_mib": self._source.open(POOL).used_mib,
             "target_used_mib": self._target.open(POOL).used_mib,
-            "files_mib": sum(file.stat().st_size for file in self._data.parents[6].glob("*/*/pool.img"))
-            // MIB,
+            "files_mib": sum(file.stat().st_size for file in self._data.parents[6].glob("*/*/pool.img")) // MIB,
         }
 
     def measure_rest_cpu_ms(self) -> float:
@@ -128,9 +123,7 @@ def open_pair(name: str, mib: int) -> Iterator[Pair]:
 
 def compare_rounds(pair: Pair, base: Pair) -> dict[str, Any]:
     """Return ratios. The pairs take turns, so that other load on the machine affects both."""
-    turns = [
-        [one.measure_rounds(SHORT_ROUNDS // 10, CHANGED_PAGES) for one in (pair, base)] for _ in range(10)
-    ]
+    turns = [[one.measure_rounds(SHORT_ROUNDS // 10, CHANGED_PAGES) for one in (pair, base)] for _ in range(10)]
     return {key: sample(one[key] / other[key] for one, other in turns) for key in ("cpu_ms", "duration_ms")}
 
 

@@ -787,9 +787,7 @@ KINDS: Mapping[str, Kind] = {
         reason="After a takeover, it may refer to files that the other volumes have lost. Without `standbys`, all data "
         "would return to the same moment.",
     ),
-    "stops-with-host": Kind(
-        severity="notice", sentence="The failure of a single host would {stop} {services}."
-    ),
+    "stops-with-host": Kind(severity="notice", sentence="The failure of a single host would {stop} {services}."),
     "simulated": Kind(
         severity="notice",
         sentence="{services} simulated: nothing really runs{ports}.",

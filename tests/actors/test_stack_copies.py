@@ -49,9 +49,8 @@ def test_rounds_add_no_log_entries_and_no_snapshots():
 def test_an_idle_stack_takes_few_snapshots_and_its_takeover_names_the_last_round(monkeypatch):
     with copied_shop() as shop:
         first, [second] = shop.source, shop.targets
-        monkeypatch.setattr(
-            shop.engine(first).pools, "is_current", lambda *_: True
-        )  # Simulated replicas always write.
+        # Simulated replicas always write.
+        monkeypatch.setattr(shop.engine(first).pools, "is_current", lambda *_: True)
         list_copies = partial(shop.engine(second).pools.open, "shop")
         before = list_copies()
         shop.until(lambda: list_copies() != before, 52)

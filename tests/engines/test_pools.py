@@ -214,9 +214,7 @@ def test_replicas_use_a_volume_in_a_pool_like_any_other(host: PoolHost) -> None:
     assert host.inspect() and host.volumes() == ["shop_data.replaced-1"]
 
 
-def test_replicas_do_not_depend_on_the_container_of_pools(
-    host: PoolHost, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_replicas_do_not_depend_on_the_container_of_pools(host: PoolHost, monkeypatch: pytest.MonkeyPatch) -> None:
     data = host.become_source()
     mount, replica = data.parents[3], start(host, "sleep 1000")
     with pytest.raises(EngineConflict):

@@ -103,13 +103,7 @@ class Snapshots:
 
     def send(self, name: str, base: str, write: Callable[[bytes], None]) -> None:
         with self._lock:
-            words = [
-                "btrfs",
-                "-q",
-                "send",
-                *(("-p", str(self.find(base))) if base else ()),
-                str(self.find(name)),
-            ]
+            words = ["btrfs", "-q", "send", *(("-p", str(self.find(base))) if base else ()), str(self.find(name))]
             sender = Popen(words, stdout=PIPE, stderr=PIPE)
             self._senders[sender] = name, base
         with sender:
@@ -158,10 +152,7 @@ class Snapshots:
                 commands = sender.stdout.read(CHUNK)[_STREAM_HEAD_SIZE:]
                 sender.kill()
         # The first command only names the two snapshots.
-        return (
-            len(commands) < _COMMAND.size
-            or commands[_COMMAND.size + _COMMAND.unpack_from(commands)[0] :] != _END
-        )
+        return len(commands) < _COMMAND.size or commands[_COMMAND.size + _COMMAND.unpack_from(commands)[0] :] != _END
 
     def _end_senders(self, name: str) -> None:
         for sender, names in self._senders.copy().items():

@@ -41,9 +41,7 @@ def create_file(file: Path, data_mib: int) -> None:
     try:
         new.touch(0o600)
         with suppress(Refused, OSError):
-            run(
-                "chattr", "+C", new
-            )  # If the disk has btrfs itself, overwriting would otherwise need new space.
+            run("chattr", "+C", new)  # If the disk has btrfs itself, overwriting would otherwise need new space.
         with _ALLOCATING:
             check_room(file.parent, data_mib + MIN_POOL_MIB)
             _allocate(new, 0, plan_size(0, data_mib, measure_disk(new)))
@@ -92,9 +90,7 @@ class Space:
 
     def data_mib(self) -> int:
         """Return the size of all data. Unlike `statvfs`, this includes what is still in the page cache."""
-        return self._sum_mib(
-            "data/bytes_used", "data/bytes_may_use", "data/bytes_reserved", "data/bytes_pinned"
-        )
+        return self._sum_mib("data/bytes_used", "data/bytes_may_use", "data/bytes_reserved", "data/bytes_pinned")
 
     def free_mib(self) -> int:
         return measure_disk(self._mount).total_mib - self._taken_mib()

@@ -104,10 +104,7 @@ class PoolKeeper(Actor):
         if before is None or order is None or (before.epoch, before.role) != (order.epoch, order.role):
             self._end_transfers()
         if order != before:
-            self._ordered_ns, self._status = (
-                self.context.now_ns(),
-                replace(self._status, is_done=False, failure=""),
-            )
+            self._ordered_ns, self._status = self.context.now_ns(), replace(self._status, is_done=False, failure="")
         self._note = note
         self._schedule(_Round(), 0.0)
 

@@ -65,9 +65,7 @@ class SnapshotSender:
         """Offer a current snapshot to all targets that are not busy with an earlier one."""
         self._snapshots, self._used_mib = list_snapshots(contents), contents.used_mib
         self._problems = {host: problem for host, problem in self._problems.items() if host in order.targets}
-        for host in [
-            host for host, one in self._transfers.items() if host not in order.targets or not one.program
-        ]:
+        for host in [host for host, one in self._transfers.items() if host not in order.targets or not one.program]:
             self._end_transfer(host)
         if order.is_suspended or not order.volumes:
             return
@@ -117,9 +115,7 @@ class SnapshotSender:
     def take_answer(self, answer: SnapshotTaken) -> None:
         """Continue a transfer. After a problem, the next round tries again."""
         progress = answer.progress
-        host = next(
-            (host for host, one in self._transfers.items() if one.offer.session == progress.session), None
-        )
+        host = next((host for host, one in self._transfers.items() if one.offer.session == progress.session), None)
         if host is None:
             return
         transfer = self._transfers[host]
@@ -136,9 +132,7 @@ class SnapshotSender:
         elif transfer.program is None:
             self.confirmed[host] = answer.base
             try:
-                transfer.program = self._pools.send(
-                    self._stack, str(transfer.offer.snapshot), str(answer.base or "")
-                )
+                transfer.program = self._pools.send(self._stack, str(transfer.offer.snapshot), str(answer.base or ""))
             except FAILURES as error:
                 self._end_transfer(host, str(error))
 

@@ -40,9 +40,7 @@ class SimulatedPools:
 
     def list_copies(self, volume: str) -> list[SimulatedVolume]:
         """List what the snapshots contain of a volume."""
-        return [
-            data[volume] for pool in self.all.values() for data in pool.snapshots.values() if volume in data
-        ]
+        return [data[volume] for pool in self.all.values() for data in pool.snapshots.values() if volume in data]
 
     def read_notes(self) -> dict[str, bytes]:
         return dict(self.notes)
@@ -54,9 +52,7 @@ class SimulatedPools:
         self._check_responds()
         own = self.all.get(pool, _Pool())
         own.live = {name: self._volumes.named[name] for name in own.live if name in self._volumes.named}
-        return PoolContents(
-            epoch=own.epoch, volumes=tuple(sorted(own.live)), snapshots=tuple(sorted(own.snapshots))
-        )
+        return PoolContents(epoch=own.epoch, volumes=tuple(sorted(own.live)), snapshots=tuple(sorted(own.snapshots)))
 
     def reserve(self, pool: str, data_mib: int) -> None:
         if self.refusal:
@@ -114,9 +110,7 @@ class SimulatedPools:
         snapshots = self.all[pool].snapshots
         if snapshot not in snapshots or (base and base not in snapshots):
             raise EngineRefused("a snapshot is missing")
-        volumes = {
-            name: (list(one.written_ns.items()), one.database) for name, one in snapshots[snapshot].items()
-        }
+        volumes = {name: (list(one.written_ns.items()), one.database) for name, one in snapshots[snapshot].items()}
         return _Program([(b"d", msgspec.msgpack.encode((base, volumes)))], lambda _: None)
 
     def receive(self, pool: str, snapshot: str) -> _Program:
