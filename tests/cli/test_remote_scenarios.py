@@ -207,8 +207,9 @@ def test_a_run_that_is_stopped_mends_what_it_broke_and_says_so(yard: Yard, tmp_p
     file = tmp_path / "long.scenario.yaml"
     file.write_text(f"{HEAD}  - loss: 10%\n  - drain: node_1\n  - isolate: node_2\n  - wait: 10m\n")
     where = f"http://localhost:{yard.base}/clusters/0"
-    program = [sys.executable, "-c", "from raftyard.cli import main; main()"]
-    command = [*program, "scenario", "run", str(file), "--url", where]
+    # If the tests run under `nohup`, the program would inherit that SIGHUP is ignored.
+    program = "from signal import *; signal(SIGHUP, SIG_DFL); from raftyard.cli import main; main()"
+    command = [sys.executable, "-c", program, "scenario", "run", str(file), "--url", where]
     process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     try:
         until(lambda: cables(yard) == {0, 1} or None)
