@@ -140,3 +140,6 @@ class Rules(IntEnum):
 
     STACKS_HAVE_COPIES = 15
     """The volumes of a stack can be in a pool, which is copied to other hosts (`copies/`)."""
+
+    TIES_ARE_KEPT = 16
+    """Ties to hosts and direct ports are fields of a spec, which later deployments and rollbacks keep."""
