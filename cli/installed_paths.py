@@ -20,6 +20,8 @@ REJECTED = Path("/etc/raftyard/raftyard.env.rejected")
 """Edited settings with which the server did not start."""
 ENVIRONMENT = Path("/run/raftyard.env")
 """The settings in the form that systemd reads, written before each start."""
+ADDRESS = Path("/run/raftyard.address")
+"""Those of these settings that say where the server answers. Everybody may read them."""
 FIRST_START = Path("/etc/raftyard/first-start.env")
 """How the server becomes a host of a cluster. It only exists until it is one."""
 HOME = Path("/var/lib/raftyard")

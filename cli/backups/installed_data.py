@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from raftyard.actors.portable.machine import user_id
 from raftyard.server.settings import Settings, load
 
+from ..client.server_folder import is_server_folder
 from ..installed_paths import DATA, SETTINGS
 
 
@@ -19,13 +20,15 @@ def is_installed_data(folder: Path) -> bool:
 
 
 def settings_for(data: Path | None, *, must_exist: bool = True) -> Settings:
-    """The settings for a command with this --data. If nothing names a directory, and the default one does not exist
-    although it must, the command is about the installed server. Raises SettingError."""
-    own = load()
+    """The settings for a command with this --data. If the data must exist, but no server has its data in this
+    directory, the command is about the installed server, and `.env` belongs to a project. Raises SettingError."""
+    is_named = data is not None or os.environ.get("DATA_DIR") or is_server_folder(Path(), os.environ)
+    if must_exist and not is_named and is_installed_data(DATA):
+        own, data = load(Path(os.devnull)), DATA
+    else:
+        own = load()
     folder = data or own.data_dir
     assert folder is not None, "only --ephemeral gives none"
-    if must_exist and data is None and folder == Settings().data_dir and not folder.exists():
-        folder = DATA if is_installed_data(DATA) else folder
     if own.key_file is None and is_installed_data(folder):
         own = replace(own, key_file=load(SETTINGS, {}).key_file)
     return replace(own, data_dir=folder)

@@ -13,7 +13,7 @@ def connect(url: str | None, cluster: str | None, timeout_s: float = TIMEOUT_S) 
     """The server at `url` or from the environment, with its token. Raises Failed and InvalidRequest."""
     from raftyard.server.tokens import find_token
 
-    from .installed_server import settings_of_installed_server
+    from .installed_server import find_installed_server
     from .server_address import load_for_client
 
     url = url or os.environ.get("RAFTYARD_API")
@@ -21,7 +21,7 @@ def connect(url: str | None, cluster: str | None, timeout_s: float = TIMEOUT_S) 
     unused = ("DEFAULT_HOST", "PORT") if url else ()
     default_url, token = load_for_client(
         environ={name: value for name, value in os.environ.items() if name not in unused},
-        installed=dict if url else settings_of_installed_server,
+        installed=dict if url else find_installed_server,
     )
     url = url or default_url
     client = Client(url, cluster=cluster, token=token, timeout_s=timeout_s)

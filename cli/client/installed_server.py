@@ -1,11 +1,11 @@
-"""How root finds the server that `raftyard install` has installed on this machine."""
+"""How commands find the server that `raftyard install` has installed on this machine."""
 
 from __future__ import annotations
 
 import os
 from typing import TYPE_CHECKING
 
-from ..installed_paths import DATA, SETTINGS
+from ..installed_paths import ADDRESS, DATA, SETTINGS
 
 if TYPE_CHECKING:
     from raftyard.api.client import Client
@@ -19,6 +19,17 @@ def installed_client(timeout_s: float) -> Client:
 
     url, token = load_for_client(SETTINGS.parent, {}, settings_of_installed_server)
     return Client(url, token=token, timeout_s=timeout_s)
+
+
+def find_installed_server() -> dict[str, str]:
+    """Return its settings for root. Other users only learn its address, so that they do not send their requests to an
+    application on the usual port, unless their own server runs there."""
+    if (settings := settings_of_installed_server()) or not os.access(ADDRESS, os.R_OK):
+        return settings
+    from raftyard.server.setting_values import PORT, read_variables
+    from raftyard.server.tokens import find_token
+
+    return {} if find_token(f"http://localhost:{PORT}") else read_variables(ADDRESS)
 
 
 def settings_of_installed_server() -> dict[str, str]:

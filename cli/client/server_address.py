@@ -12,13 +12,13 @@ from raftyard.server.setting_values import (
     ALL_ADDRESSES,
     MAX_PORT,
     PORT,
-    SettingError,
     checked,
     header_text,
     ip_address,
-    read_variables,
     whole_number,
 )
+
+from .server_folder import is_server_folder, read_dotenv
 
 
 def load_for_client(
@@ -29,22 +29,17 @@ def load_for_client(
     """The URL and token with which a client in `folder` finds the server.
 
     They come from the environment. The .env of the folder only counts if Raftyard's data is next to it. Elsewhere, it
-    belongs to another application with its own PORT and TOKEN. If neither says anything, the server is the `installed`
-    one, which has these settings. Raises SettingError.
+    belongs to another application with its own PORT and TOKEN. If neither names an address, the server is the
+    `installed` one, which has these settings. Raises SettingError.
     """
     given = dict(os.environ if environ is None else environ)
     if given.get("RAFTYARD_TOKEN", "").strip():
         given["TOKEN"] = given["RAFTYARD_TOKEN"]  # TOKEN is that of an application.
-    try:
-        from_file = read_variables(folder / ".env")
-    except SettingError:
-        from_file = {}
-    data = given.get("DATA_DIR") or from_file.get("DATA_DIR") or "data"
     is_installed = False
-    if (folder / data / "lock").is_file():
-        given = from_file | given
-    elif not any(given.get(name, "").strip() for name in ("DEFAULT_HOST", "PORT", "TOKEN")):
-        given, is_installed = given | dict(installed()), True
+    if is_server_folder(folder, given):
+        given = read_dotenv(folder) | given
+    elif not any(given.get(name, "").strip() for name in ("DEFAULT_HOST", "PORT")):
+        given, is_installed = dict(installed()) | {name: value for name, value in given.items() if value.strip()}, True
     checks: dict[str, Callable[[str], object]] = {
         "DEFAULT_HOST": ip_address,
         "PORT": whole_number(1, MAX_PORT),

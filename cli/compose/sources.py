@@ -19,7 +19,8 @@ import msgspec
 
 from raftyard.actors.storage.text_files import decoded, read_text
 
-from .dotenv_file import Variable, parse_variables
+from ..client.server_folder import is_server_folder
+from .dotenv_file import parse_variables
 from .file import WrongFile
 from .file_names import NAMES
 
@@ -123,20 +124,13 @@ def _without_settings(file: Path, text: str, sources: Sources) -> str:
     """The text without the variables in CONNECTION, if they are those of the server."""
     variables = parse_variables(text, str(file))
     withheld = withheld_variables(os.environ, sources.url)
-    is_of_server = _is_beside_data(file, variables)
+    is_of_server = file.name == ".env" and is_server_folder(file.parent, os.environ)
     for one in reversed(variables):
         if one.name in CONNECTION and (
             is_of_server or (one.name in withheld and one.literal == os.environ[one.name])
         ):
             text = text[: one.start] + text[one.end :]
     return text
-
-
-def _is_beside_data(file: Path, variables: tuple[Variable, ...]) -> bool:
-    """Whether it is the `.env` of a server, which has its data directory there."""
-    named = next((one.literal for one in reversed(variables) if one.name == "DATA_DIR"), "")
-    data = os.environ.get("DATA_DIR") or named or "data"
-    return file.name == ".env" and (file.parent / data / "lock").is_file()
 
 
 def notes_on_withheld(sources: Sources) -> tuple[str, ...]:

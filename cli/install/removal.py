@@ -14,6 +14,7 @@ from raftyard.server.setting_values import SettingError
 from ..client.installed_server import installed_client
 from ..commands.replicas import end_replicas
 from ..installed_paths import (
+    ADDRESS,
     COMMAND,
     DATA,
     ENVIRONMENT,
@@ -59,7 +60,7 @@ def remove_installation(*, delete_data: bool) -> None:
     had_podman = PODMAN.exists()
     if SUDO_COMMAND.is_symlink() and SUDO_COMMAND.readlink() == COMMAND:
         SUDO_COMMAND.unlink()
-    for file in (UNIT, PODMAN, SETTINGS, REJECTED, ENVIRONMENT, FIRST_START, COMMAND):
+    for file in (UNIT, PODMAN, SETTINGS, REJECTED, ENVIRONMENT, ADDRESS, FIRST_START, COMMAND):
         file.unlink(missing_ok=True)
     for folder in (PODMAN.parent, SETTINGS.parent):
         with suppress(OSError):  # It contains files of the user, such as a KEY_FILE.

@@ -8,23 +8,24 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from raftyard.actors.storage.durable_files import replace_file
+from raftyard.actors.storage.durable_files import PUBLIC, replace_file
 from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Invalid
-from ..installed_paths import ENVIRONMENT, SETTINGS
+from ..installed_paths import ADDRESS, ENVIRONMENT, SETTINGS
 from ..settings_text import line_of, variables_in
 
 
-def write_environment(settings: Path, environment: Path) -> None:
+def write_environment(settings: Path, environment: Path, address: Path) -> None:
     """Raises Invalid, OSError and UnicodeDecodeError."""
-    lines = [line_of(name, value) for name, value in variables_in(read_text(settings)).items()]
-    replace_file(environment, "".join(lines).encode())
+    lines = {name: line_of(name, value) for name, value in variables_in(read_text(settings)).items()}
+    replace_file(environment, "".join(lines.values()).encode())
+    replace_file(address, "".join(lines.get(name, "") for name in ("DEFAULT_HOST", "PORT")).encode(), mode=PUBLIC)
 
 
 if __name__ == "__main__":
     try:
-        write_environment(SETTINGS, ENVIRONMENT)
+        write_environment(SETTINGS, ENVIRONMENT, ADDRESS)
     except Invalid as error:
         sys.exit(f"raftyard: {error}")
     except (OSError, UnicodeDecodeError) as error:

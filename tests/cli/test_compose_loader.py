@@ -503,6 +503,7 @@ def test_the_dotenv_of_the_server_does_not_give_its_settings_away(tmp_path, monk
         monkeypatch.setenv("TOKEN", token)
     (tmp_path / "data").mkdir()
     (tmp_path / "data" / "lock").touch()
+    (tmp_path / "data" / "0@home").touch()
     write(tmp_path, "PORT=8100\nTOKEN='of-the-cluster'\nMODE=fast\n", ".env")
     assert given_to(spec_of(write(tmp_path, OURS))) == ("a:changeme", 3000, "all", "fast")
 

@@ -13,10 +13,14 @@ import click.testing
 import pytest
 
 from raftyard.cli import main
+from raftyard.cli.backups import installed_data
+from raftyard.cli.client import installed_server
 from raftyard.cli.client.server_address import load_for_client
 from raftyard.cli.errors import Failed, Invalid
 from raftyard.cli.install import machine, removal, settings_file
+from raftyard.cli.install.service_environment import write_environment
 from raftyard.cli.install.wheel import pack_wheel
+from raftyard.server.tokens import findable_token
 
 
 def run(*words: str) -> tuple[int, str]:
@@ -92,9 +96,40 @@ def test_root_finds_the_installed_server_unless_it_names_another_one(tmp_path: P
 
     assert load_for_client(tmp_path, {}, installed) == ("http://localhost:9000", "secret")
     assert load_for_client(tmp_path, {"PORT": "8500"}, installed) == ("http://localhost:8500", None)
-    (tmp_path / "data").mkdir()
+    assert load_for_client(tmp_path, {"RAFTYARD_TOKEN": "of-ci"}, installed) == ("http://localhost:9000", "of-ci")
+    (tmp_path / "data/0").mkdir(parents=True)
     (tmp_path / "data/lock").touch()
-    assert load_for_client(tmp_path, {}, installed) == ("http://localhost:8000", None)
+    (tmp_path / ".env").write_text("PORT=3000\n")
+    assert load_for_client(tmp_path, {}, installed) == ("http://localhost:9000", "secret"), "a project's files"
+    (tmp_path / "data/0/home.json").touch()
+    assert load_for_client(tmp_path, {}, installed) == ("http://localhost:3000", None)
+
+
+@pytest.mark.parametrize("dotenv", [b"DATA_DIR=" + b"x" * 5000, b"DATA_DIR=a\0b", b"\xff", b"PORT=http\nLOG_LEVEL=x"])
+def test_no_dotenv_of_a_project_hides_the_installed_server(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, dotenv: bytes
+) -> None:
+    (tmp_path / "data").mkdir()
+    (tmp_path / "settings").touch()
+    (tmp_path / ".env").write_bytes(dotenv)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("DATA_DIR", raising=False)
+    monkeypatch.setattr(installed_data, "SETTINGS", tmp_path / "settings")
+    assert load_for_client(tmp_path, {}, lambda: {"PORT": "9000"})[0] == "http://localhost:9000"
+    assert installed_data.settings_for(None).data_dir == installed_data.DATA
+
+
+def test_other_users_learn_the_port_of_the_installed_server_but_not_its_token(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "settings").write_text("export PORT=8100 # moved\nTOKEN=secret\n")
+    write_environment(tmp_path / "settings", tmp_path / "environment", tmp_path / "address")
+    monkeypatch.setattr(installed_server, "SETTINGS", tmp_path / "unreadable")
+    monkeypatch.setattr(installed_server, "ADDRESS", tmp_path / "address")
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    assert load_for_client(tmp_path, {}, installed_server.find_installed_server) == ("http://localhost:8100", None)
+    with findable_token("of their own server", None, 8000):
+        assert load_for_client(tmp_path, {}, installed_server.find_installed_server)[0] == "http://localhost:8000"
 
 
 @pytest.mark.parametrize(("here", "others"), [([True, False, False], 2), ([False, False], 0), ([True], 0)])

@@ -28,7 +28,7 @@ from raftyard.cli.settings_text import variables_in, with_setting
 )
 def test_systemd_gets_the_settings_in_a_form_with_one_meaning(saved: bytes, for_systemd: str, tmp_path: Path) -> None:
     (tmp_path / "settings").write_bytes(saved)
-    write_environment(tmp_path / "settings", tmp_path / "environment")
+    write_environment(tmp_path / "settings", tmp_path / "environment", tmp_path / "address")
     assert (tmp_path / "environment").read_text() == for_systemd
     assert (tmp_path / "environment").stat().st_mode & 0o777 == 0o600
 

@@ -181,6 +181,7 @@ def test_a_client_beside_the_data_of_the_program_reads_the_same_file(tmp_path: P
     (tmp_path / ".env").write_text("PORT=9000\nTOKEN=ours\nDATA_DIR=kept\n", encoding="utf-8")
     (tmp_path / "kept").mkdir()
     (tmp_path / "kept/lock").touch()
+    (tmp_path / "kept/0@home").touch()
     assert load_for_client(tmp_path, {}) == ("http://localhost:9000", "ours")
 
 
