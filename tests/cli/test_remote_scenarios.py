@@ -258,7 +258,7 @@ def availability(yard: Yard) -> str:
     return str(yard.get("/clusters/0/nodes/node_1").body["availability"])
 
 
-INSIDE = re.compile(r"^chaos:|^  - (crash|restart|pause|resume|wipe|disk|clock|lose):| in: 0", re.M)
+INSIDE = re.compile(r"^chaos:|^cluster: {hosts|^  - (crash|restart|pause|resume|wipe|disk|clock|lose):| in: 0", re.M)
 PLAYABLE = [
     name
     for name, path in stories().items()

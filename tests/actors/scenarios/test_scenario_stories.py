@@ -29,6 +29,7 @@ SEED = int(os.environ.get("RAFTYARD_SEED", "0"))
 CAMPAIGN = 100 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 1
 NAMES = list(stories())
 LONG = ("autoscaling", "chaos", "copy-takes-over", "election", "one-cut-link")
+LONG += tuple(name for name, file in stories().items() if file.parent.name == "hosts")
 
 
 @functools.cache
