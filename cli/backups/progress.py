@@ -14,10 +14,11 @@ from raftyard.api.client import Client
 
 from ..client.connection import TIMEOUT_S
 from ..client.installed_server import installed_client
+from ..client.polling import poll
 from ..errors import Failed, failed_by
 from ..output.health import ask_health, summary
 from ..output.screen import interruptible
-from ..output.volume_backups import EVERY_S, follow_list, follow_restore
+from ..output.volume_backups import follow_list, follow_restore, poll_backups
 from .gaps import start_without_backup
 
 START_S = 600.0
@@ -49,17 +50,18 @@ def follow_recovery(states: Mapping[str, ClusterState], *, is_trial: bool) -> No
 
 def _follow_volume(client: Client, state: ClusterState, volume: str) -> bool:
     """Return whether the volume was restored. One that fails does not stop the others."""
-    path, until_s = f"volumes/{quote(volume, safe='')}", time.monotonic() + START_S
+    path = f"volumes/{quote(volume, safe='')}"
     try:
         follow_list(client, path)
-        while "restored_from" not in (backups := client.ask("GET", f"{path}/backups")):
-            if backups["restore_problem"]:
+        for backups in poll_backups(client, path, START_S):
+            if "restored_from" in backups or backups["restore_problem"]:
                 break
-            if backups["problem"] or time.monotonic() > until_s:
-                raise Failed(f"{volume} is not restored yet: {backups['problem'] or 'no node can do it'}")
+            if backups["problem"]:
+                raise Failed(f"{volume} is not restored yet: {backups['problem']}")
             if not backups["results"]:
                 raise Failed(f"{volume} was never backed up: {start_without_backup(client.cluster, state, volume)}")
-            time.sleep(EVERY_S)
+        else:
+            raise Failed(f"{volume} is not restored yet: no node can do it")
         follow_restore(client, path)
     except Failed as failure:
         failure.show()
@@ -72,16 +74,16 @@ def _follow_volume(client: Client, state: ClusterState, volume: str) -> bool:
 
 def _wait_for_services(client: Client) -> bool:
     """Return whether all services run. A database may do so without its standbys, which need more servers."""
-    began_s = active_s = time.monotonic()
-    while (now_s := time.monotonic()) < min(began_s + START_S, active_s + PROBLEM_S):
-        services = client.all("services")["results"]
+    active_s = time.monotonic()
+    for services, health in poll(lambda: (client.services(), ask_health(client)), START_S, max_pause_s=1.0):
         starting = [service["name"] for service in services if service["running"] < service["placed"]]
         is_waiting = any(service["pending"] and not service["running"] for service in services)
-        errors = [problem for problem in ask_health(client)["problems"] if problem["severity"] == "error"]
+        errors = [problem for problem in health["problems"] if problem["severity"] == "error"]
         failing = [problem.get("service") for problem in errors if "fails_after_s" in problem]
         if not (starting or is_waiting or errors):
             return True
         if not errors or any(name not in failing for name in starting):
-            active_s = now_s
-        time.sleep(2 * EVERY_S)
+            active_s = time.monotonic()
+        elif time.monotonic() >= active_s + PROBLEM_S:
+            break
     return False

@@ -6,22 +6,22 @@ repeated, and nothing is lost or doubled.
 
 from __future__ import annotations
 
-import time
 from base64 import b64decode, b64encode
 from collections.abc import Callable
 from contextlib import suppress
 from threading import Event, Thread
 from typing import Any
 
-from raftyard.actors.errors import RaftyardError, Unavailable
+from raftyard.actors.errors import RaftyardError
 from raftyard.api.calling.http_client import Answer
 from raftyard.api.client import Client
+
+from .polling import poll
 
 WAIT_S = 20.0
 """How long a request waits for output."""
 PATIENCE_S = 30.0
 """How long a server can be unreachable."""
-_AGAIN_S = 0.5
 MOST_SENT = 1 << 19
 """The number of bytes in one request, which the server limits to 1 MiB of JSON."""
 
@@ -84,11 +84,4 @@ class Channel:
 
 def _insist(ask: Callable[[], Answer]) -> Answer:
     """Repeat a request while no server answers, because it may be restarting behind a proxy."""
-    end_s = time.monotonic() + PATIENCE_S
-    while True:
-        try:
-            return ask()
-        except Unavailable:
-            if time.monotonic() >= end_s:
-                raise
-            time.sleep(_AGAIN_S)
+    return next(poll(ask, PATIENCE_S))

@@ -12,10 +12,10 @@ from raftyard.api.calling.http_client import Answer
 from raftyard.api.client import Client
 
 from ..errors import Failed
+from .polling import poll
 from .short_names import find_service, full_service_name
 
 _REPLICA = re.compile(r"(?P<service>.+)\.(?P<slot>[0-9]{1,9})")
-_POLL_S = 0.2
 _PATIENCE_S = 3.0
 """How long a replica may take to start until the reason is printed."""
 
@@ -64,19 +64,17 @@ def _primary(service: str, running: list[Answer]) -> Answer:
 def started_replica(client: Client, service: str, timeout_s: int) -> int:
     """The task of the only replica, once it runs. Raises Failed."""
     begin_s, reported = time.monotonic(), ""
-    while True:
-        shown = client.service(service)
-        for task in client.all(f"services/{service}/tasks")["results"]:
+    for shown, tasks in poll(lambda: (client.service(service), replicas_of(client, [service])["results"]), timeout_s):
+        for task in tasks:
             if task["state"] == task["desired"] == "RUNNING":
                 return int(task["id"])
         reason = _reason(shown)
-        waited_s = time.monotonic() - begin_s
-        if shown["given_up"] or waited_s > timeout_s:
-            raise Failed(f"the replica does not start: {reason or f'it has not started within {timeout_s} s'}")
-        if waited_s > _PATIENCE_S and reason not in ("", reported):
+        if shown["given_up"]:
+            break
+        if time.monotonic() - begin_s > _PATIENCE_S and reason not in ("", reported):
             reported = reason
             click.echo(f"raftyard: waiting: {reason}", err=True)
-        time.sleep(_POLL_S)
+    raise Failed(f"the replica does not start: {reason or f'it has not started within {timeout_s} s'}")
 
 
 def _reason(shown: Answer) -> str:

@@ -17,6 +17,7 @@ from raftyard.actors.storage.text_files import decoded
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, shown_as, with_client
+from ..client.polling import poll
 from ..errors import Failed, Invalid
 from ..output.printing import Answer, Column, Rows, Table
 from ..settings_text import variables_in
@@ -112,15 +113,15 @@ def _read_settings(file: BinaryIO) -> dict[str, str]:
 
 def _wait_for_records(client: Client, name: str) -> None:
     """Raises Failed if the leader cannot write them."""
-    until_s, problem = time.monotonic() + WRITTEN_S, ""
-    while not problem and time.monotonic() < until_s:
-        time.sleep(0.5)
-        with suppress(Unavailable):
-            found = client.ask_server("GET", "dns")
+    time.sleep(0.5)  # At first, the server may still report what it found with the earlier settings.
+    problem = ""
+    with suppress(Unavailable):
+        for found in poll(lambda: client.ask_server("GET", "dns"), WRITTEN_S, max_pause_s=0.5):
             zone: Answer = next((zone for zone in found["zones"] if zone["name"] == name), {})
             records = [record for record in found["results"] if record["zone"] == name]
-            problem = printable(zone.get("problem", ""))
-            if zone.get("is_read") and not problem and all(one["wanted"] == one["addresses"] for one in records):
+            if problem := printable(zone.get("problem", "")):
+                break
+            if zone.get("is_read") and all(one["wanted"] == one["addresses"] for one in records):
                 return
     why = problem or f"this takes more than {WRITTEN_S:g} s"
     raise Failed(f"{name} was added, but its records are not written yet: {why}; see `raftyard dns list`")

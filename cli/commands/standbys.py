@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable
 from datetime import UTC, datetime
 from functools import cache
@@ -13,11 +12,11 @@ from raftyard.actors.errors import Unavailable
 from raftyard.api.client import Client
 
 from ..client.declaring import name_of, with_client
+from ..client.polling import wait_until
 from ..errors import Failed
 from ..output.printing import Answer
 from ..output.rollout import LATE, wait_options
 from ..output.standbys import UPGRADE_PHASES, standbys_of
-from ..stacks.ordering import wait_until
 
 MAX_START_S = 300
 
@@ -115,13 +114,13 @@ def _follow_phases(client: Client, name: str) -> Answer:
             service.update(client.service(name))
         except Unavailable as error:
             show(f"waiting for the cluster: {error}")
-            return False  # The next leader continues the upgrade.
+            raise  # It is asked again, because the next leader continues the upgrade.
         phase = service["upgrade"]["phase"]
         if phase in UPGRADE_PHASES:
             show(UPGRADE_PHASES[phase])
         return phase not in UPGRADE_PHASES
 
-    wait_until(has_ended, math.inf)
+    wait_until(has_ended)
     return service
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-import time
 from pathlib import Path
 from typing import Any
 
@@ -12,13 +11,14 @@ from raftyard.actors.parsing.compose.text import active_services
 from raftyard.api.client import Client
 from raftyard.server.user_engine import user_engine
 
+from ..client.polling import poll
 from ..errors import Invalid
 from .docker_build import build_with_docker, needs_docker_build
 from .docker_compose import find_compose, installation_advice
 from .plain import variables_of
 from .sources import Sources, project_folder, project_name, readable
 
-_REPORTED_S, _ASK_S = 10.0, 0.1
+_REPORTED_S = 10.0
 
 
 def name_images(document: dict[str, Any], stack: str) -> tuple[str, ...]:
@@ -90,16 +90,18 @@ def _environment(sources: Sources) -> dict[str, str]:
 def _runs_containers(client: Client) -> bool:
     """Judged by the first node that responds. A server that has just started is given time to find out its runtimes.
     A token that may only deploy stacks cannot see nodes, and is hardly used with a simulation."""
-    until_s = time.monotonic() + _REPORTED_S
-    while True:
-        try:
-            nodes = [node for node in client.ask("GET", "nodes")["results"] if node["accessible"]]
-        except NotPermitted:
-            return True
-        found = [client.ask("GET", f"nodes/{node['address']}").get("runtimes") for node in nodes[:1]]
-        if any(found) or client.ask("GET", "stats").get("is_simulated", True) or time.monotonic() > until_s:
-            return any("container" in runtimes for runtimes in found if runtimes)
-        time.sleep(_ASK_S)
+    try:
+        for runtimes in poll(lambda: _read_runtimes(client), _REPORTED_S):
+            if runtimes or client.ask("GET", "stats").get("is_simulated", True):
+                break
+    except NotPermitted:
+        return True
+    return "container" in runtimes
+
+
+def _read_runtimes(client: Client) -> list[str]:
+    nodes = [node for node in client.ask("GET", "nodes")["results"] if node["accessible"]]
+    return list(client.ask("GET", f"nodes/{nodes[0]['address']}").get("runtimes") or ()) if nodes else []
 
 
 def _mark_of(image: str) -> int | None:

@@ -17,6 +17,7 @@ from raftyard.actors.runtimes.updated_code import find_replaced_code
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
 
 from ..client.installed_server import installed_client
+from ..client.polling import poll, wait_until
 from ..errors import Failed
 from ..installed_paths import CURRENT, HOME, PODMAN, SETTINGS, UNIT, USER
 from ..system_command import run, succeeds
@@ -28,7 +29,6 @@ START_S = 600.0
 """For a very slow machine. A server that fails is noticed at once."""
 JOINED_S = 120.0
 ANSWER_S = 30.0
-POLL_S = 0.2
 MAX_ERROR_LINES = 12
 _SERVICE = UNIT.name
 _PODMAN = f"""# Written by `raftyard install`: its server may use Podman.
@@ -127,17 +127,22 @@ def restart_service() -> None:
 
 def _wait_for_server(since_s: float) -> None:
     """Raises StartFailed with the error that the server has logged since this time of day."""
-    until, restarts = time.monotonic() + START_S, _read_property("NRestarts")
-    while time.monotonic() < until:
-        with suppress(RaftyardError):
-            installed_client(ANSWER_S).ask("GET", "stats")
+    restarts = _read_property("NRestarts")
+    for is_answering in poll(_is_server_answering, START_S):
+        if is_answering:
             return
         if _read_property("NRestarts") > restarts + 1 or succeeds("systemctl", "is-failed", "--quiet", _SERVICE):
             break
-        time.sleep(POLL_S)
     journal = ("journalctl", f"--since=@{since_s:.6f}", "--output=cat", "--quiet")
     error = last_error_in(run(*journal, "--identifier=raftyard")) or last_error_in(run(*journal, "--unit", _SERVICE))
     raise StartFailed(f"the server does not start: {error}\nMore: journalctl -u raftyard")
+
+
+def _is_server_answering() -> bool:
+    with suppress(RaftyardError):
+        installed_client(ANSWER_S).ask("GET", "stats")
+        return True
+    return False
 
 
 def last_error_in(log: str) -> str:
@@ -152,13 +157,15 @@ def _read_property(name: str) -> int:
 
 def wait_until_joined() -> None:
     """Until this host has a node, for which the others have to reach it. Raises Failed."""
-    until = time.monotonic() + JOINED_S
-    while time.monotonic() < until:
-        with suppress(RaftyardError):
-            hosts = installed_client(ANSWER_S).ask("GET", "hosts")["results"]
-            if any(host["is_here"] and host["nodes"] for host in hosts):
-                return
-        time.sleep(POLL_S)
-    raise Failed(
-        "this host was admitted, but does not hear from the others; open the ports above, and it joins automatically"
-    )
+    if not wait_until(_has_joined, JOINED_S):
+        raise Failed(
+            "this host was admitted, but does not hear from the others; open the ports above, and it joins "
+            "automatically"
+        )
+
+
+def _has_joined() -> bool:
+    with suppress(RaftyardError):
+        hosts = installed_client(ANSWER_S).ask("GET", "hosts")["results"]
+        return any(host["is_here"] and host["nodes"] for host in hosts)
+    return False

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import time
 from contextlib import suppress
 
 from raftyard.actors.errors import RaftyardError
@@ -12,6 +11,7 @@ from raftyard.actors.storage.durable_files import replace_file
 from raftyard.server.setting_values import SettingError
 
 from ..client.installed_server import installed_client
+from ..client.polling import wait_until
 from ..commands.replicas import end_replicas
 from ..installed_paths import (
     ADDRESS,
@@ -74,8 +74,5 @@ def remove_installation(*, delete_data: bool) -> None:
 
 def _delete_user() -> None:
     """Its last processes may need a moment to end."""
-    until = time.monotonic() + END_S
-    while succeeds("id", USER) and not succeeds("userdel", USER):
-        if time.monotonic() > until:
-            run("userdel", USER)  # Says what is wrong.
-        time.sleep(0.2)
+    if not wait_until(lambda: not succeeds("id", USER) or succeeds("userdel", USER), END_S):
+        run("userdel", USER)  # Says what is wrong.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from urllib.parse import urlsplit
@@ -13,6 +12,7 @@ from raftyard.actors.errors import RaftyardError
 from raftyard.api.client import Client
 from raftyard.build import build_version
 
+from ..client.polling import wait_until
 from ..client.server_address import is_here
 from ..errors import Failed
 from ..installed_paths import UNIT
@@ -25,7 +25,6 @@ from .program import prepare_program
 from .remote import install_there, prepare_there
 
 WELL_S = 300.0
-_POLL_S = 0.5
 
 
 def upgrade_hosts(client: Client, user: str | None) -> None:
@@ -131,11 +130,10 @@ def _wait_until_well(client: Client, host: Answer, before: dict[tuple[str, str],
 
 def _until(is_done: Callable[[], bool]) -> bool:
     """Whether it came to that in time. Servers that restart do not answer for a moment."""
-    end_s = time.monotonic() + WELL_S
-    while True:
+
+    def is_confirmed() -> bool:
         with suppress(RaftyardError):
-            if is_done():
-                return True
-        if time.monotonic() > end_s:
-            return False
-        time.sleep(_POLL_S)
+            return is_done()
+        return False
+
+    return wait_until(is_confirmed, WELL_S)

@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import time
+import math
+from collections.abc import Iterator
 
 import click
 
-from raftyard.actors.errors import Unavailable
 from raftyard.actors.problems.words import span
 from raftyard.api.client import Client
 
+from ..client.polling import poll
 from ..errors import Failed
 from .printing import Answer, Rows
 from .screen import interruptible
 from .tables import BACKUPS
-
-EVERY_S = 0.5
 
 
 def backups_shown(shown: Answer) -> list[str | Rows]:
@@ -92,17 +91,18 @@ def follow_list(client: Client, path: str) -> None:
 def _after(client: Client, path: str, kind: str) -> Answer:
     """The backups of a volume, once this is no longer under way. Says what it is waiting for."""
     said = ""
-    while (shown := _shown(client, path))["under_way"] == kind:
+    for shown in poll_backups(client, path):
+        if shown["under_way"] != kind:
+            break
         if _obstacle(shown) not in (said, ""):
             said = _obstacle(shown)
             click.echo(f"{shown['name']}  {said}", err=True)
-        time.sleep(EVERY_S)
     return shown
 
 
 def _shown(client: Client, path: str) -> Answer:
-    while True:
-        try:
-            return client.ask("GET", f"{path}/backups")
-        except Unavailable:
-            time.sleep(EVERY_S)  # During an election there is no response, but the request is in the log.
+    return next(poll_backups(client, path))
+
+
+def poll_backups(client: Client, path: str, timeout_s: float = math.inf) -> Iterator[Answer]:
+    return poll(lambda: client.ask("GET", f"{path}/backups"), timeout_s, max_pause_s=0.5)

@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-import time
-
 import click
 
-from raftyard.actors.errors import Unavailable
 from raftyard.actors.problems.words import mebibytes, some
 from raftyard.api.client import Client
 
+from ..client.polling import poll
 from ..errors import Failed
 from .printing import Answer
 from .rollout import Screen, Standing
 from .screen import interruptible
-
-EVERY_S = 0.3
 
 
 @interruptible("no longer waiting; the move continues")
@@ -23,15 +19,12 @@ def follow_move(client: Client, path: str, begun: Answer, node: str) -> None:
     """Print the progress of a volume with this path, and how the move has ended. Raises Failed if it has failed."""
     screen, name, move = Screen(), begun["name"], begun["move"]
     node = move["node"] if move else node  # Users can also write its address.
+    volumes = poll(lambda: client.ask("GET", path))
     while move is not None:
         if move["state"] == "failed":
             raise Failed(f"{name} was not moved: {move['problem']}")
         screen.show((Standing(service=name, text=progress(move)),))
-        time.sleep(EVERY_S)
-        try:
-            volume = client.ask("GET", path)
-        except Unavailable:
-            continue  # During an election there is no response, but the move is already in the log.
+        volume = next(volumes)
         move = volume["move"]
         if move is None and not any(copy["data"] == "current" and node in copy["nodes"] for copy in volume["copies"]):
             raise Failed(f"the move of {name} to {node} was cancelled")

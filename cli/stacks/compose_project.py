@@ -13,9 +13,10 @@ from raftyard.actors.runtimes.containers.compose_containers import (
     project_filter,
 )
 
+from ..client.polling import wait_until
 from ..errors import Failed
 from .local_engine import LocalEngine
-from .ordering import find_dependents, run_in_order, wait_until
+from .ordering import find_dependents, run_in_order
 
 MAX_HEALTH_WAIT_S = 60.0
 _DEFAULT_GRACE_S = 10

@@ -13,6 +13,7 @@ from raftyard.actors.state.specs.volumes import is_anonymous, slot_with
 from raftyard.api.client import Client
 
 from ..client.declaring import with_client
+from ..client.polling import wait_until
 from ..client.volume_list import list_volumes
 from ..compose.sources import Sources
 from ..errors import Failed
@@ -20,7 +21,6 @@ from ..output.printing import Answer
 from .lifecycle import MAX_OVERTIME_S
 from .local_engine import LocalEngine, find_local_engine
 from .options import with_project
-from .ordering import wait_until
 from .questions import require_consent
 from .removal import leave_placeholders, remove_stack
 from .server_host import ServerHost

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Collection, Iterable, Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 
 MAX_AT_ONCE = 32
-_FIRST_PAUSE_S, _MAX_PAUSE_S = 0.03, 0.25
 
 
 def run_in_order(waits_for: Mapping[str, Collection[str]], act: Callable[[str], None]) -> None:
@@ -41,14 +39,3 @@ def add_dependencies(names: Iterable[str], depends_on: Callable[[str], Iterable[
     for name in needed:
         needed.extend([other for other in dict.fromkeys(depends_on(name)) if other not in needed])
     return needed
-
-
-def wait_until(is_done: Callable[[], bool], timeout_s: float) -> bool:
-    """Poll a condition. Returns False if the time is up."""
-    until_s, pause_s = time.monotonic() + timeout_s, _FIRST_PAUSE_S
-    while not is_done():
-        if time.monotonic() >= until_s:
-            return False
-        time.sleep(pause_s)
-        pause_s = min(pause_s * 1.2, _MAX_PAUSE_S)
-    return True

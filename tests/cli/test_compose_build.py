@@ -3,6 +3,7 @@
 import pytest
 
 from raftyard.actors.errors import NotPermitted
+from raftyard.cli.client import polling
 from raftyard.cli.compose import build as compose_build
 
 
@@ -39,7 +40,7 @@ def test_images_are_built_unless_the_server_turns_out_to_run_no_containers(serve
     builds = []
     monkeypatch.setattr(compose_build, "_build", lambda *arguments: builds.append(arguments[-1]))
     monkeypatch.setattr(compose_build, "_mark_of", lambda image: None)
-    monkeypatch.setattr(compose_build, "_ASK_S", 0)
+    monkeypatch.setattr(polling.time, "sleep", lambda _: None)
 
     compose_build.prepare_images(server, None, {"services": {"web": {"build": "."}}}, "shop", build=True)
 

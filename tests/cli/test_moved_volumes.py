@@ -5,8 +5,8 @@ import pytest
 from answering_server import AnsweringServer
 
 from raftyard.actors import NoLeader
+from raftyard.cli.client import polling
 from raftyard.cli.errors import Failed
-from raftyard.cli.output import volume_moves
 from raftyard.cli.output.volume_moves import described, follow_move
 
 
@@ -29,7 +29,7 @@ def volume(now, *, on="node_2"):
 
 @pytest.fixture(autouse=True)
 def clock(monkeypatch):
-    monkeypatch.setattr(volume_moves.time, "sleep", lambda _: None)
+    monkeypatch.setattr(polling.time, "sleep", lambda _: None)
 
 
 def follow(*answers):
@@ -67,9 +67,9 @@ def test_ctrl_c_only_ends_the_waiting(monkeypatch, capsys):
     def interrupt(_seconds):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(volume_moves.time, "sleep", interrupt)
+    monkeypatch.setattr(polling.time, "sleep", interrupt)
     with pytest.raises(click.exceptions.Exit) as ended:
-        follow()
+        follow(volume(move()))
     assert ended.value.exit_code == 130
     assert "no longer waiting; the move continues" in capsys.readouterr().err
 

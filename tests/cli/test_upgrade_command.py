@@ -70,7 +70,6 @@ def run(monkeypatch: pytest.MonkeyPatch, cluster: Cluster) -> None:
     monkeypatch.setattr(upgrade, "install_there", cluster.install)
     monkeypatch.setattr(upgrade, "prepare_there", cluster.prepare)
     monkeypatch.setattr(upgrade, "WELL_S", 0.0)
-    monkeypatch.setattr(upgrade, "_POLL_S", 0.0)
     upgrade.upgrade_hosts(cluster, "root")  # type: ignore[arg-type]
 
 

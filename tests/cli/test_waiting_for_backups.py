@@ -4,8 +4,8 @@ import pytest
 from answering_server import AnsweringServer
 
 from raftyard.actors import NoLeader
+from raftyard.cli.client import polling
 from raftyard.cli.errors import Failed
-from raftyard.cli.output import volume_backups
 from raftyard.cli.output.printing import Rows
 from raftyard.cli.output.volume_backups import backups_shown, follow_backup, follow_restore
 
@@ -23,7 +23,7 @@ def answering(*answers):
 
 @pytest.fixture(autouse=True)
 def clock(monkeypatch):
-    monkeypatch.setattr(volume_backups.time, "sleep", lambda _: None)
+    monkeypatch.setattr(polling.time, "sleep", lambda _: None)
 
 
 def test_a_backup_ends_with_its_id(capsys):

@@ -18,8 +18,8 @@ from raftyard.actors.system import Promise
 from raftyard.api import Client, create_server
 from raftyard.api.calling import http_client, rollouts
 from raftyard.cli import main
+from raftyard.cli.client import polling
 from raftyard.cli.output import rollout
-from raftyard.cli.stacks import ordering
 from raftyard.server.rest_to_actors import ActorClusters
 
 
@@ -101,7 +101,7 @@ def serve_simulation(sim: Simulation, proxy: VisitedProxy | None = None) -> Iter
         server.start()
         served.url = f"http://localhost:{server.open(0)}"
         patch.setenv("RAFTYARD_API", served.url)
-        for module in (http_client, ordering, rollout, rollouts):
+        for module in (http_client, polling, rollout, rollouts):
             patch.setattr(module, "time", served)
         try:
             yield served

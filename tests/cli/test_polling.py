@@ -1,0 +1,61 @@
+"""Commands wait with a time limit, sit out elections, and give up on a server that stays silent."""
+
+import pytest
+
+from raftyard.actors import NoLeader
+from raftyard.actors.errors import NotFound
+from raftyard.api.calling.http_client import NoServer
+from raftyard.cli.client import polling
+from raftyard.cli.client.polling import MAX_SILENCE_S, poll, wait_until
+
+
+class Clock:
+    now_s = 0.0
+
+    def monotonic(self):
+        return self.now_s
+
+    def sleep(self, for_s):
+        self.now_s += for_s
+        assert self.now_s < 10 * MAX_SILENCE_S, "it never gives up"
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    monkeypatch.setattr(polling, "time", Clock())
+    return polling.time
+
+
+def fail(error):
+    raise error
+
+
+def test_a_condition_is_checked_once_even_without_time(clock):
+    assert wait_until(lambda: True, 0)
+    assert not wait_until(lambda: False, 0)
+    assert clock.now_s == 0
+
+
+def test_waiting_ends_when_the_time_is_up(clock):
+    assert not wait_until(lambda: False, 10)
+    assert 10 <= clock.now_s < 10.3
+
+
+def test_each_answer_renews_the_patience_for_elections(clock):
+    def read():
+        return clock.now_s > 3 * MAX_SILENCE_S if clock.now_s % 100 < 1 else fail(NoLeader("no leader yet"))
+
+    assert wait_until(read)
+
+
+@pytest.mark.parametrize(("timeout_s", "waited_s"), [(float("inf"), MAX_SILENCE_S), (5, 5)])
+def test_a_dead_server_is_reported(clock, timeout_s, waited_s):
+    with pytest.raises(NoServer):
+        next(poll(lambda: fail(NoServer("no server answers")), timeout_s))
+    assert waited_s <= clock.now_s < waited_s + 0.3
+
+
+def test_other_errors_are_not_retried(clock):
+    with pytest.raises(NotFound):
+        wait_until(lambda: fail(NotFound("no such volume")))
+    assert clock.now_s == 0
