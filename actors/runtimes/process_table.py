@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import signal
 from collections.abc import Collection, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import msgspec
@@ -55,19 +55,30 @@ class ProcessId(msgspec.Struct, frozen=True):
             return False
 
     def send(self, number: int) -> None:
-        """Send a signal to exactly this process, or to none."""
-        try:
-            if not self.started or not hasattr(os, "pidfd_open"):
-                os.kill(self.pid, number)
+        """Send a signal to exactly this process, or to none. Only a descriptor of the process rules out that its ID
+        is reused between the check and the signal."""
+        with suppress(ProcessLookupError), _open_process(self.pid) as descriptor:
+            if self.started and not self.is_alive():
                 return
-            descriptor = os.pidfd_open(self.pid)
-            try:
-                if self.is_alive():
-                    signal.pidfd_send_signal(descriptor, number)
-            finally:
-                os.close(descriptor)
-        except ProcessLookupError:
-            pass
+            if descriptor is None:
+                os.kill(self.pid, number)
+            else:
+                signal.pidfd_send_signal(descriptor, number)
+
+
+@contextmanager
+def _open_process(pid: int) -> Iterator[int | None]:
+    """Provide a descriptor of a process. None if Python was built without them, as conda-forge's is, if the kernel is
+    older than 5.3, or if a sandbox forbids them."""
+    descriptor = None
+    if hasattr(os, "pidfd_open") and hasattr(signal, "pidfd_send_signal"):
+        with suppress(OSError):
+            descriptor = os.pidfd_open(pid)
+    try:
+        yield descriptor
+    finally:
+        if descriptor is not None:
+            os.close(descriptor)
 
 
 class GroupUsage(msgspec.Struct, frozen=True):

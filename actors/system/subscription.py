@@ -26,6 +26,7 @@ class Subscription(Generic[_Event]):
         self._callback, self._unsubscribe = callback, unsubscribe
         self._name = getattr(callback, "__qualname__", type(callback).__name__)
         self._dropped = self._failures = 0
+        self._has_actor_stopped = False
         self._outbox: Outbox[_Event] = Outbox(f"subscriber {self._name}", self._call, has_thread=has_thread)
 
     def put(self, event: _Event) -> None:
@@ -43,12 +44,15 @@ class Subscription(Generic[_Event]):
         self._outbox.close(timeout_s)
 
     def _call(self, event: _Event) -> None:
+        if self._has_actor_stopped:
+            return  # Somebody else is closing the subscription, and waits for these events.
         try:
             self._callback(event)
         except Exception as error:
             receiver = getattr(self._callback, "__self__", None)
             self._failures += 1
             if isinstance(error, pykka.ActorDeadError) and isinstance(receiver, pykka.ActorRef):
+                self._has_actor_stopped = True
                 _logger.warning("subscription ended, its actor has stopped actor=%s", receiver)
                 self._unsubscribe()
             elif self._failures < 10 or _is_power_of_ten(self._failures):

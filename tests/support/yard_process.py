@@ -11,7 +11,6 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.error
 import urllib.request
@@ -20,7 +19,6 @@ from pathlib import Path
 from threading import Thread
 from typing import Any, TypeVar
 
-from raftyard.actors.portable.files import lock_file
 from raftyard.actors.portable.sockets import allow_quick_restart
 
 ROOT = Path(__file__).parents[2]
@@ -150,20 +148,21 @@ def free_base() -> int:
     raise AssertionError(f"no free ports from {first} to {first + 2000}")
 
 
-OURS: dict[int, Any] = {}
-"""The ports that this process holds, by the open files that say so."""
+OURS: dict[int, socket.socket] = {}
+"""The ports that this process holds. Each is claimed by the UDP port of the same number, which Raftyard does not use.
+Unlike a lock file, that works between users, and leaves nothing behind."""
 
 
 def is_ours(base: int) -> bool:
     """Whether this process holds it, now if not before."""
     if base not in OURS:
-        file = open(Path(tempfile.gettempdir()) / f"raftyard-tests-{base}.lock", "a")  # noqa: SIM115 - open until the end
+        claim = socket.socket(type=socket.SOCK_DGRAM)
         try:
-            lock_file(file.fileno())
+            claim.bind(("127.0.0.1", base))
         except OSError:
-            file.close()
+            claim.close()
             return False
-        OURS[base] = file
+        OURS[base] = claim
     return True
 
 

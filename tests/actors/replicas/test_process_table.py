@@ -13,7 +13,16 @@ BOOT = Path("/proc/sys/kernel/random/boot_id")
 
 
 @pytest.mark.skipif(not BOOT.exists(), reason="needs /proc")
-def test_a_signal_never_reaches_another_process_with_the_same_id() -> None:
+def forbidden(pid: int) -> int:
+    raise PermissionError
+
+
+@pytest.mark.parametrize("pidfd_open", ["usual", "missing", "forbidden"])
+def test_a_signal_never_reaches_another_process_with_the_same_id(monkeypatch, pidfd_open) -> None:
+    if pidfd_open == "missing":
+        monkeypatch.delattr("os.pidfd_open", raising=False)
+    if pidfd_open == "forbidden":
+        monkeypatch.setattr("os.pidfd_open", forbidden, raising=False)
     with subprocess.Popen(["sleep", "1000"]) as other:
         record = f"{other.pid}\n{Path(f'/proc/{other.pid}/stat').read_text()}{BOOT.read_text()}"
         found = ProcessId.read(record)

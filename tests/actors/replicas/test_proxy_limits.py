@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import select
 import socket
 from collections.abc import Iterator
 
@@ -29,6 +30,14 @@ class Yard:
     def turn_until_a_client_is_served(self) -> None:
         while not self.port.replicas.sessions():
             self.loop.turn()
+
+
+def assert_forwarded(yard: Yard, asking: socket.socket) -> None:
+    asking.sendall(b"hello")
+    with yard.replica.accept() as accepted:
+        while not select.select([accepted], [], [], 0)[0]:
+            yard.loop.turn()
+        assert accepted.recv(100) == b"hello"
 
 
 @pytest.fixture
@@ -89,9 +98,9 @@ def test_an_error_of_the_proxy_costs_one_connection(yard: Yard, capsys: pytest.C
     theirs.sendall(b"x")
     yard.loop.turn()
     assert "a bug" in capsys.readouterr().err
-    asking = client(yard.number)
-    yard.turn_until_a_client_is_served()
-    assert asking
+    with client(yard.number) as asking:
+        yard.turn_until_a_client_is_served()
+        assert_forwarded(yard, asking)
 
 
 def test_a_client_whose_replica_ended_before_it_accepted_goes_to_the_successor(yard: Yard) -> None:
@@ -106,4 +115,4 @@ def test_a_client_whose_replica_ended_before_it_accepted_goes_to_the_successor(y
         yard.port.serve([(yard.replica.backend.host, yard.replica.backend.port, False)])
         yard.loop.turn()
         assert yard.port.replicas.sessions()
-        assert asking
+        assert_forwarded(yard, asking)

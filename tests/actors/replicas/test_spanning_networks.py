@@ -16,7 +16,7 @@ import pytest
 from test_request_body import wanted
 from yard_process import until
 
-from raftyard.actors.programs.connector import dns, names as connector_names
+from raftyard.actors.programs.connector import names as connector_names
 from raftyard.actors.programs.connector.dns import DnsServer, answer_locally, forward
 from raftyard.actors.programs.connector.names import Names, engine_resolvers
 from raftyard.actors.programs.connector.replicas import Service, with_rank
@@ -511,12 +511,11 @@ def test_a_known_name_has_no_address_of_another_kind() -> None:
 
 
 def test_names_are_also_found_over_tcp(monkeypatch: pytest.MonkeyPatch) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    monkeypatch.setattr(dns, "DNS_PORT", port)
+    listener = socket.create_server(("127.0.0.1", 0))
+    port = listener.getsockname()[1]
+    monkeypatch.setattr(socket, "create_server", lambda address: listener)
     names, question = names_with([replica(n0=("127.0.0.1", "web"))], THERE), query("db")
     Thread(target=DnsServer(names, Resolvers((), bool)).serve_tcp, daemon=True).start()
-    until(lambda: socket.socket().connect_ex(("127.0.0.1", port)) == 0)
     with socket.create_connection(("127.0.0.1", port)) as client, client.makefile("rb") as stream:
         client.sendall(struct.pack(">H", len(question)) + question)
         assert stream.read()[2:] == response(question, "10.64.5.0")
@@ -526,7 +525,10 @@ def test_a_request_waits_for_the_successor_of_the_only_replica(monkeypatch: pyte
     names, found = names_with(HERE, THERE), list[str]()
     names_with(HERE, [], names)
     asking = Thread(target=lambda: found.extend(ask("10.64.3.0", "db", names=names)))
+    monkeypatch.setattr(connector_names, "_NEW_S", 60.0)
+    monkeypatch.setattr(connector_names, "_REPLACED_S", 60.0)
     asking.start()
+    until(lambda: names._changed._waiters)
     names_with(HERE, [replica(n0=("10.64.7.0", "db"))], names)
     asking.join()
     assert found == ["10.64.7.0"]

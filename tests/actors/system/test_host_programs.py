@@ -79,6 +79,16 @@ def test_a_stopped_pykka_actor_is_unsubscribed(system: System, caplog: pytest.Lo
     assert caplog.text.count("its actor has stopped") == 1
 
 
+def test_a_stopped_pykka_actor_is_reported_once_while_its_subscription_closes(caplog: pytest.LogCaptureFixture) -> None:
+    inbox = Inbox.start(SimpleQueue())
+    inbox.stop()
+    closing = subscription.Subscription(inbox.tell, lambda: None, has_thread=True)
+    for event in range(3):
+        closing.put(event)
+    closing.close(60)
+    assert caplog.text.count("its actor has stopped") == 1
+
+
 def test_a_blocked_subscriber_loses_only_its_own_oldest_events(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(subscription, "MAX_WAITING", 3)
     is_blocked, may_continue, seen = threading.Event(), threading.Event(), []

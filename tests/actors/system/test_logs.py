@@ -1,8 +1,10 @@
 """What the log says of dropped messages, and of actors that end with their system."""
 
 import logging
+import threading
 
 import pytest
+from yard_process import until
 
 from raftyard.actors.system import Actor, Live, Restart, Virtual
 
@@ -40,9 +42,18 @@ def test_dropped_messages_are_logged_at_once_and_then_at_intervals(caplog: pytes
 def test_an_actor_that_crashes_while_the_system_closes_is_not_reported_as_given_up(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
+    class FailsLate(Actor):
+        def on_receive(self, message: object) -> None:
+            began.set()
+            until(lambda: self.context.system._is_closed)
+            raise ValueError(message)
+
+    began = threading.Event()
     with Live() as system:
-        system.spawn(Fails, "late")
+        system.spawn(FailsLate, "late", restart=Restart(limit=0))
         system.send("late", "at the end")
+        began.wait()
+    assert "ValueError: at the end" in caplog.text
     assert "given up" not in caplog.text
 
 
