@@ -54,7 +54,11 @@ def _advise(access: VolumeBackup, problem: str) -> str:
         return "connect to this server with `ssh -A`, or put a key for the backup account into ~/.ssh"
     if "wrong password" in problem or access.env or access.to.startswith(("/", "sftp:")):
         return "nothing was changed"
-    return "if the storage needs credentials, set variables such as AWS_ACCESS_KEY_ID; sudo only keeps them with -E"
+    # sudo-rs ignores -E.
+    return (
+        "if the storage needs credentials, export them, and name them to sudo, as in: "
+        "sudo --preserve-env=AWS_ACCESS_KEY_ID,AWS_SECRET_ACCESS_KEY raftyard …"
+    )
 
 
 def _select_backup(backups: list[Stored], id: str | None) -> Stored:

@@ -21,6 +21,7 @@ from .scripts import APT_WAIT_S, script_path
 
 SEARCHED = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"
 """Where a service finds programs. The PATH of whoever installs it does not count."""
+SNAP_COMMAND = Path("/snap/bin/docker")
 Consent = Literal["yes", "ask", "no"]
 """Whether missing programs are installed."""
 _VERSION = re.compile(r"(?<!\d)\d+\.\d+(\.\d+)?")
@@ -90,7 +91,7 @@ def provide_dependencies(settings: Settings, consent: Consent) -> bool:
 
 
 def look_for_dependencies(settings: Settings) -> list[Found]:
-    """Those that a server with these settings can use."""
+    """Those that a server with these settings can use. Raises Failed if its engine cannot work."""
     if settings.runtime and "container" not in settings.runtime:
         return [_look_for(one) for one in FOR_ALL]
     has_module = Path("/sys/module/wireguard").exists() or succeeds(_path("modinfo") or "modinfo", "wireguard")
@@ -144,9 +145,24 @@ def _select_offered(packages: list[str]) -> list[str]:
 
 
 def _engine() -> Found:
+    if _is_docker_a_snap():
+        raise Failed(
+            "Docker is installed as a snap, which cannot run Raftyard's helper containers or use files outside of home "
+            "directories.\nRemoving the snap deletes its volumes, so back them up first. Then replace it, and run this "
+            "command again:\n  sudo snap remove docker && sudo apt install docker.io"
+        )
     if has_docker():
-        return Found(DOCKER, _look_for(DOCKER).version or "")  # Its snap has no dockerd among the commands.
+        return Found(DOCKER, _look_for(DOCKER).version or "")
     return _look_for(PODMAN) if has_podman() else Found(ENGINE, None)
+
+
+def _is_docker_a_snap() -> bool:
+    """Ask the engine where its data is. If it does not answer, look at what is installed."""
+    try:
+        folder = run("docker", "info", "--format={{.DockerRootDir}}", env={"PATH": SEARCHED}, timeout=_ANSWER_S).strip()
+    except Failed:
+        folder = ""
+    return folder.startswith("/var/snap/") if folder else SNAP_COMMAND.exists() and _path("dockerd") is None
 
 
 def _look_for(dependency: Dependency) -> Found:
@@ -179,7 +195,8 @@ def install_packages(packages: Sequence[str]) -> None:
     click.echo(f"installing {', '.join(packages)}")
     try:
         if apt := _path("apt-get"):
-            environment = os.environ | {"DEBIAN_FRONTEND": "noninteractive", "PATH": SEARCHED}
+            # Ubuntu's needrestart would restart services, including Docker.
+            environment = dict(os.environ, DEBIAN_FRONTEND="noninteractive", NEEDRESTART_SUSPEND="1", PATH=SEARCHED)
             run("/bin/sh", script_path("apt_update.sh"), str(APT_WAIT_S), env=environment)
             options = ("--yes", "--no-remove", "-o", f"DPkg::Lock::Timeout={APT_WAIT_S}")
             # Docker needs the packages that it recommends, whereas wireguard-tools may recommend a whole kernel.

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Literal, NamedTuple
 
 from raftyard.actors.programs.connector.wireguard import VXLAN_PORT
@@ -15,7 +17,9 @@ from ..system_command import run, succeeds
 from .dependencies import SEARCHED
 from .first_start import accepts_hosts
 
-Firewall = Literal["ufw", "firewalld"]
+Firewall = Literal["ufw", "firewalld", "iptables"]
+_SAVED_RULES = "/etc/iptables/rules.v4"
+_REFUSES_THE_REST = re.compile(r'-P INPUT DROP|-A INPUT (-m comment --comment ("[^"]*"|[\w-]+) )?-j (DROP|REJECT)\b')
 
 
 class Opening(NamedTuple):
@@ -32,10 +36,13 @@ def active_firewall() -> Firewall | None:
     environment = os.environ | {"LC_ALL": "C", "LANGUAGE": "C", "PATH": SEARCHED}
     if succeeds("firewall-cmd", "--state", env=environment):
         return "firewalld"
-    try:
-        return "ufw" if "Status: active" in run("ufw", "status", env=environment) else None
-    except Failed:
-        return None
+    with suppress(Failed):
+        if "Status: active" in run("ufw", "status", env=environment):
+            return "ufw"
+    with suppress(Failed):  # Oracle Cloud's images have such rules.
+        if any(map(_REFUSES_THE_REST.match, run("iptables", "-w", "-S", "INPUT", env=environment).splitlines())):
+            return "iptables"
+    return None
 
 
 def ports_to_open(settings: Settings, firewall: Firewall | None) -> Iterator[str]:
@@ -49,11 +56,15 @@ def ports_to_open(settings: Settings, firewall: Firewall | None) -> Iterator[str
             yield f"  {' and '.join(map(str.upper, one.protocols))} {', '.join(map(str, one.ports))}: {one.purpose}"
         return
     yield f"{firewall} is active; open these ports, if you have not already:"
+    list_commands = {"ufw": _ufw, "firewalld": _firewalld, "iptables": _iptables}[firewall]
     for one in openings:
         yield f"  # {one.purpose}"
-        yield from (f"  sudo {command}" for command in (_ufw if firewall == "ufw" else _firewalld)(one))
+        yield from (f"  sudo {command}" for command in list_commands(one))
     if firewall == "firewalld":
         yield "  sudo firewall-cmd --reload"
+    if firewall == "iptables":  # `netfilter-persistent save` would also save Docker's rules.
+        yield f"  # To keep them after a reboot, add each rule, from -I on, before COMMIT of *filter in {_SAVED_RULES}."
+        yield "  # Also open these ports in any firewall in front of this machine."
 
 
 def _openings(settings: Settings) -> Iterator[Opening]:
@@ -85,3 +96,9 @@ def _firewalld(opening: Opening) -> Iterator[str]:
         for port in opening.ports
     ]
     yield f"firewall-cmd --permanent {' '.join(options)}"
+
+
+def _iptables(opening: Opening) -> Iterator[str]:
+    source, ports = "-s HOST " if opening.is_private else "", ",".join(map(str, opening.ports))
+    for protocol in opening.protocols:
+        yield f"iptables -I INPUT {source}-p {protocol} -m multiport --dports {ports} -j ACCEPT"

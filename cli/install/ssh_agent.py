@@ -21,7 +21,7 @@ def agent_variable(environment: Mapping[str, str], parent: int, processes: Path 
         while parent > 1:
             folder = processes / str(parent)
             name, _, fields = (folder / "stat").read_text(errors="replace").partition("(")[2].rpartition(")")
-            if name == "sudo" and (socket := _agent_in((folder / "environ").read_bytes())):
+            if name in ("sudo", "sudo-rs") and (socket := _agent_in((folder / "environ").read_bytes())):
                 found = os.stat(socket)
                 is_callers = stat.S_ISSOCK(found.st_mode) and found.st_uid == int(environment["SUDO_UID"])
                 return {VARIABLE: socket} if is_callers else {}

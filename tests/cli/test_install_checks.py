@@ -106,6 +106,32 @@ def test_a_taken_port_and_a_foreign_address_are_refused_in_advance(monkeypatch: 
             listening.check_listening(Settings(**{name: "198.51.100.7"}))
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("docker", ["echo /var/snap/docker/common/var-lib-docker", "exit 1"], ids=["runs", "stopped"])
+def test_the_snap_of_docker_is_refused(programs: Path, monkeypatch: pytest.MonkeyPatch, docker: str) -> None:
+    script(programs / "docker", docker)
+    if docker == "exit 1":
+        monkeypatch.setattr(dependencies, "SNAP_COMMAND", programs / "docker")
+    with pytest.raises(Failed, match=r"(?s)deletes its volumes.*apt install docker\.io"):
+        dependencies.provide_dependencies(Settings(), "yes")
+    assert dependencies.look_for_dependencies(PROCESSES)
+
+
+@pytest.mark.slow
+def test_a_snap_that_is_left_beside_another_docker_is_ignored(programs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    script(programs / "docker", "echo /var/lib/docker")
+    script(programs / "dockerd", "echo Docker version 28.2.2")
+    monkeypatch.setattr(dependencies, "SNAP_COMMAND", programs / "docker")
+    assert dependencies.look_for_dependencies(Settings())[0].version == "28.2.2"
+
+
+@pytest.mark.slow
+def test_apt_restarts_no_services(programs: Path) -> None:
+    script(programs / "apt-get", f'echo "$NEEDRESTART_SUSPEND" >{programs}/suspended')
+    dependencies.install_packages(["restic"])
+    assert (programs / "suspended").read_text() == "1\n"
+
+
 def test_only_an_active_firewall_counts(programs: Path) -> None:
     script(programs / "firewall-cmd", "exit 252")
     script(programs / "ufw", "echo Status: inactive")
@@ -114,6 +140,23 @@ def test_only_an_active_firewall_counts(programs: Path) -> None:
     assert firewall.active_firewall() == "ufw"
     script(programs / "firewall-cmd", "echo running")
     assert firewall.active_firewall() == "firewalld"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("rules", "found"),
+    [
+        ("-P INPUT ACCEPT\n-A INPUT -j REJECT --reject-with icmp-host-prohibited", "iptables"),
+        ("-P INPUT DROP\n-A INPUT -i lo -j ACCEPT", "iptables"),
+        ('-P INPUT ACCEPT\n-A INPUT -m comment --comment "all the rest" -j DROP', "iptables"),
+        ("-P INPUT ACCEPT\n-A INPUT -s 192.0.2.1/32 -j DROP\n-A INPUT -j DROP_LISTED", None),
+    ],
+    ids=["oracle", "policy", "comment", "single addresses"],
+)
+def test_plain_rules_count_if_they_refuse_everything_else(programs: Path, rules: str, found: str | None) -> None:
+    script(programs / "ufw", "echo Status: inactive")
+    script(programs / "iptables", f"echo '{rules}'")
+    assert firewall.active_firewall() == found
 
 
 def test_the_ports_follow_the_settings() -> None:
@@ -130,6 +173,10 @@ def test_the_ports_follow_the_settings() -> None:
     lines = list(firewall.ports_to_open(host, "firewalld"))
     assert "  sudo firewall-cmd --permanent --add-port=80/tcp --add-port=443/tcp" in lines
     assert lines[-1] == "  sudo firewall-cmd --reload"
+    lines = list(firewall.ports_to_open(host, "iptables"))
+    assert "  sudo iptables -I INPUT -p tcp -m multiport --dports 80,443 -j ACCEPT" in lines
+    assert "  sudo iptables -I INPUT -s HOST -p udp -m multiport --dports 4789 -j ACCEPT" in lines
+    assert "/etc/iptables/rules.v4" in lines[-2]
     assert "  TCP and UDP 8998, 8999: other hosts" in firewall.ports_to_open(host, None)
 
 

@@ -59,7 +59,7 @@ replace_data() {
     if [ -e "$path" ] && from=$new$(cat "$path") && [ -e "$from" ]; then
         move_entries "$from" "$DATA"
         rm -rf "$from"/.raftyard-*
-        chown --reference "$from" "$DATA"
+        chown --reference="$from" "$DATA"
         remove_acls "$DATA"
         cp -a --attributes-only "$from/." "$DATA"
     fi
