@@ -143,7 +143,7 @@ def test_run_says_how_to_use_a_service_whose_profile_is_off(client: Client) -> N
 NAMELESS = "services: {web: {image: nginx}}\n"
 
 
-@pytest.mark.skipif(reference_loader() is None, reason="needs Docker Compose")
+@pytest.mark.compose
 @pytest.mark.parametrize(
     ("files", "here", "sources"),
     [

@@ -60,7 +60,7 @@ def test_every_relative_link_leads_somewhere() -> None:
 
 
 def test_the_readme_s_test_command_is_the_one_that_ci_runs() -> None:
-    command = re.search(r'^test_command="(.*)"$', (ROOT / ".ci/run").read_text(), re.MULTILINE)
+    command = re.search(r'^test_command="(.*)"$', (ROOT / ".ci/stages").read_text(), re.MULTILINE)
     assert command
     for page in ("CONTRIBUTING.md", "README.md"):
         assert command[1] in (ROOT / page).read_text()

@@ -45,7 +45,7 @@ def test_run_py_names_the_python_that_it_needs(monkeypatch: pytest.MonkeyPatch) 
 
 def test_the_readme_contains_the_two_commands_and_run_py_suggests_the_first() -> None:
     commands = [block.strip() for block in blocks(README, "")]
-    test_command = re.search(r'^test_command="(.*)"$', (ROOT / ".ci/run").read_text(), re.MULTILINE)
+    test_command = re.search(r'^test_command="(.*)"$', (ROOT / ".ci/stages").read_text(), re.MULTILINE)
     assert test_command
     assert {RUN, test_command[1]} <= set(commands)
     assert RUN in (ROOT / "run.py").read_text()

@@ -148,7 +148,7 @@ def _downloads(folder: Path) -> Path:
     entry = 'dpkg-deb --field $f; echo "Filename: ./$f\nSize: $(stat -c %s $f)\nSHA256: $(sha256sum <$f | cut -c-64)\n"'
     subprocess.run(["sh", "-ec", f"for f in *.deb; do {entry}; done >Packages"], cwd=folder / "packages", check=True)
     (folder / "wheels").mkdir()
-    pack_requirements("raftyard", ("compose", "hosts", "notify"), folder / "wheels")
+    pack_requirements("raftyard", ("hosts", "notify"), folder / "wheels")
     pack_wheel(folder / "wheels")
     return folder
 

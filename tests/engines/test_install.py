@@ -63,7 +63,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
             shutil.copytree(ROOT / folder, clone / folder)
         for file in ("LICENSE", "README.md", "pyproject.toml", "setup.cfg"):
             shutil.copy(ROOT / file, clone)
-        pack_requirements("raftyard", ("compose", "hosts", "notify"), machine.files / "srv")
+        pack_requirements("raftyard", ("hosts", "notify"), machine.files / "srv")
         pack(distribution("setuptools"), machine.files / "srv")
         machine.start()
         machine.shell("rm -rf /usr/local/bin/docker /var/lib/docker && systemctl enable --now docker")

@@ -25,7 +25,7 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
     skip_without_name_servers()
     with fresh_machine(tmp_path_factory.mktemp("server")) as machine:
         shutil.copytree(WHEELS, machine.files / "srv")
-        pack_requirements("raftyard", ("compose", "hosts", "notify"), machine.files / "srv")
+        pack_requirements("raftyard", ("hosts", "notify"), machine.files / "srv")
         wheel = pack_wheel(machine.files / "srv").name
         machine.start()
         machine.path("/etc/pip.conf").write_text("[global]\nno-index = true\nno-compile = true\nfind-links = /srv\n")
