@@ -29,6 +29,7 @@ Every message says what happened, to what, and what to do.
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterable
 
 __all__ = [
     "Conflict",
@@ -177,6 +178,13 @@ class RolloutStuck(RolloutFailed, TimedOut):
 def command_line(*words: str, cluster: str = "0") -> str:
     """The `command` of an error: `raftyard` with these arguments, for this cluster."""
     return shlex.join(("raftyard", *words, *(() if cluster == "0" else ("--cluster", cluster))))
+
+
+def nearest_word(word: str, known: Iterable[str], min_similarity: float = 0.6) -> str:
+    """Find the known word that the user probably meant, for a hint. Empty if none is similar."""
+    from difflib import get_close_matches  # Commands start faster without it.
+
+    return next(iter(get_close_matches(word[:200], tuple(known), n=1, cutoff=min_similarity)), "")
 
 
 _KINDS: dict[str, type[RaftyardError]] = {

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
-from ..errors import InvalidRequest
+from ..errors import InvalidRequest, nearest_word
 
 
 class InvalidCall(InvalidRequest):
-    """An invalid body. `path` is the position of the error (`$.container.replicas`), and `hint` says what to do."""
+    """An invalid body. `path` is the position of the error (`$.container.replicas`), and `hint` says what to do.
+    `key` is the unknown key at the end of that path, if that is the error."""
 
-    def __init__(self, path: str, message: str, hint: str) -> None:
+    def __init__(self, path: str, message: str, hint: str, *, key: str | None = None) -> None:
         super().__init__(message, path=path, hint=hint)
-        self.message = message
+        self.message, self.key = message, key
 
 
 @contextmanager
@@ -23,7 +23,7 @@ def within(place: str) -> Iterator[None]:
     try:
         yield
     except InvalidCall as error:
-        raise InvalidCall(place + error.path.removeprefix("$"), error.message, error.hint) from None
+        raise InvalidCall(place + error.path.removeprefix("$"), error.message, error.hint, key=error.key) from None
 
 
 def unknown(
@@ -32,11 +32,11 @@ def unknown(
     """A `kind` of word (field, key, setting) that is not known there. `also`: known too, but not worth listing."""
     name, words = str(word)[:100], tuple(known)
     where = "" if path == "$" else " here"
-    hint = did_you_mean(name, (*words, *also), f"the {kind}s{where} are {', '.join(words)}")
-    return InvalidCall(f"{path}.{name}", f"unknown {kind} {name}", hint)
+    hint = did_you_mean(name, (*words, *also), f"the {kind}s{where} are {', '.join(words)}" if words else "omit it")
+    return InvalidCall(f"{path}.{name}", f"unknown {kind} {name}", hint, key=name)
 
 
 def did_you_mean(word: object, known: Iterable[str], otherwise: str, *, prefix: str = "") -> str:
     """A hint with the known word that is most similar, or another hint if none is similar."""
-    near = difflib.get_close_matches(str(word)[:100], tuple(known), n=1)
-    return f"did you mean {prefix}{near[0]}?" if near else otherwise
+    near = nearest_word(str(word), known)
+    return f"did you mean {prefix}{near}?" if near else otherwise

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterator, Mapping
 from functools import cache
 from itertools import chain
@@ -10,6 +9,7 @@ from typing import Any, cast, get_args, get_origin
 
 import msgspec
 
+from ..errors import nearest_word
 from ..state.specs import constraints
 from ..state.specs.domains import with_ports
 from ..state.specs.placeholders import of_service
@@ -274,7 +274,7 @@ def _meant(name: str) -> str:
     for known, others in _OTHER_WORDS.items():
         if plain == known or plain in others:
             return known
-    return next(iter(difflib.get_close_matches(plain[:100], _OTHER_WORDS, n=1, cutoff=0.9)), "")
+    return nearest_word(plain, _OTHER_WORDS, 0.9)
 
 
 def resource_faults(name: str, path: str) -> Iterator[InvalidCall]:

@@ -1,44 +1,117 @@
-"""Converts a JSON body to a struct. Errors contain the exact position of the wrong value, and describe valid ones."""
+"""Converts a body to a struct, and translates the errors of msgspec for REST, Compose files and scenarios.
+
+Errors contain the exact position of the wrong value, and describe valid ones.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Literal, TypeVar, get_args, get_origin
 
 import msgspec
 
 from .errors import InvalidCall, did_you_mean, unknown
 
+JSON_WORDS: Mapping[Any, str] = {
+    str: "a text",
+    int: "a whole number",
+    bool: "true or false",
+    float: "a number",
+    list: "a list",
+    dict: "an object",
+    type(None): "null",
+}
+_TYPES = {"str": str, "int": int, "bool": bool, "float": float, "array": list, "object": dict, "null": type(None)}
+"""By their names in the errors of msgspec."""
 _SOME_KEY = "[...]"
 _STEP = re.compile(r"\.([^.\[]+)|\[(\d+)\]|(\[\.\.\.\])", re.ASCII)
 
-_WRONG_WORD = re.compile(r"Invalid enum value '(.*)'")
-_UNKNOWN = re.compile(r"unknown field `(.*)`")
-_MISSING = re.compile(r"missing required field `(.*)`")
+_PLACE = re.compile(r"(key` in `)?(\$[^`]*)`")
+_UNKNOWN = re.compile(r"Object contains unknown field `(.*)`", re.DOTALL)
+_MISSING = re.compile(r"Object missing required field `(.*)`")
+_WRONG_WORD = re.compile(r"Invalid enum value (.*)")
+_WRONG_TYPE = re.compile(r"Expected `([\w |]+)`, got `(\w+)`")
+_BOUND = re.compile(r"Expected `(\w+)`(?: of length)? ([<>])= (\S+)")
+_PATTERN = re.compile(r"Expected `str` matching regex (.*)")
 
 Struct = TypeVar("Struct", bound=msgspec.Struct)
 
 
-def converted(body: object, kind: type[Struct], example: str, also: Iterable[str] = ()) -> Struct:
+def converted(body: object, kind: type[Struct], example: str = "", also: Iterable[str] = ()) -> Struct:
     """The struct for a decoded JSON body. Raises InvalidCall. also: fields at other places, for suggestions."""
+    advice = f"send for example {example}" if example else ""
     if not isinstance(body, Mapping):
-        raise InvalidCall("$", "expected an object", f"send for example {example}")
+        raise InvalidCall("$", "expected an object", advice)
     try:
         return msgspec.convert(dict(body), kind)
     except msgspec.ValidationError as error:
-        message, _, path = str(error).partition(" - at `")
-    path = path.removesuffix("`") or "$"
+        text, path, is_key = _split_error(error)
+        message = describe_error(error)
     wanted, path = type_at(kind, path), exact_path(kind, body, path)
-    stranger, wrong, missing = _UNKNOWN.search(message), _WRONG_WORD.search(message), _MISSING.search(message)
-    if stranger is not None:
-        raise unknown("field", stranger[1], next(structs(wanted), kind).__struct_fields__, path, also)
-    hint = what_is_right(wanted) or f"send for example {example}"
-    if missing is not None:
-        hint = f'add "{missing[1]}"; {what_is_right(type_at(wanted, f"$.{missing[1]}"))}'
-    if wrong is not None:
-        hint = did_you_mean(wrong[1], [word for word in get_args(wanted) if isinstance(word, str)], hint)
-    raise InvalidCall(path, message, hint)
+    if is_key:
+        raise InvalidCall(path, f"a key is invalid: {message}", what_is_right(str))
+    if field := _UNKNOWN.fullmatch(text):
+        raise unknown("field", field[1], next(structs(wanted), kind).__struct_encode_fields__, path, also)
+    raise InvalidCall(path, message, _advise(text, wanted) or advice)
+
+
+def describe_error(error: msgspec.ValidationError, words: Mapping[Any, str] = JSON_WORDS, got: str = "") -> str:
+    """Say what is wrong with a value, in these `words` for types. `got` shows the value instead of its type."""
+    text, _, _ = _split_error(error)
+    if found := _WRONG_TYPE.fullmatch(text):
+        *names, actual = [words.get(_TYPES.get(name), name) for name in (*found[1].split(" | "), found[2])]
+        return f"expected {either([name for name in names if name != words[type(None)]] or names)}, got {got or actual}"
+    if found := _BOUND.fullmatch(text):
+        noun = {"str": "text", "array": "list", "object": "object"}.get(found[1], "number")
+        too_much, too_little, verb = ("large", "small", "be") if noun == "number" else ("long", "short", "have")
+        return f"the {noun} is too {too_much if found[2] == '<' else too_little}; it must {verb} {_name_limit(found)}"
+    if found := _WRONG_WORD.fullmatch(text):
+        return f"unknown value {found[1][:100]}"
+    if found := _MISSING.fullmatch(text):
+        return f'the field "{found[1]}" is missing'
+    if found := _PATTERN.fullmatch(text):
+        return f"the text does not match {found[1]}"
+    return text[:1].lower() + text[1:]
+
+
+def _advise(text: str, wanted: Any) -> str:
+    """Say what to write instead, for this message of msgspec about a value of this type."""
+    if found := _BOUND.fullmatch(text):
+        return f"use {_name_limit(found)}"
+    if found := _WRONG_WORD.fullmatch(text):
+        return did_you_mean(found[1].strip("'"), _list_choices(wanted), what_is_right(wanted))
+    if found := _MISSING.fullmatch(text):
+        return "; ".join(filter(None, (f'add "{found[1]}"', what_is_right(_field(wanted, found[1])))))
+    if found := _WRONG_TYPE.fullmatch(text):
+        return what_is_right(wanted) or what_is_right(_TYPES.get(found[1].partition(" | ")[0]))
+    return "" if _PATTERN.fullmatch(text) else what_is_right(wanted)
+
+
+def _split_error(error: msgspec.ValidationError) -> tuple[str, str, bool]:
+    """Return the message, its path, and whether it is about a key there. The message can quote any text of a user."""
+    text, _, rest = str(error).rpartition(" - at `")
+    place = _PLACE.fullmatch(rest)
+    return (text, place[2], bool(place[1])) if place else (str(error), "$", False)
+
+
+def _name_limit(bound: re.Match[str]) -> str:
+    limit = bound[3].removesuffix(".0")
+    unit = {"str": " character", "array": " item", "object": " item"}.get(bound[1], "")
+    return f"{'at most' if bound[2] == '<' else 'at least'} {limit}{unit}{'s' if unit and limit != '1' else ''}"
+
+
+def _list_choices(wanted: Any) -> Iterator[str]:
+    for argument in get_args(wanted):
+        yield from [argument] if isinstance(argument, str) else _list_choices(argument)
+
+
+def either(words: Sequence[str]) -> str:
+    """`a, b or c`"""
+    if any(", " in word for word in words):
+        return ", or ".join(words)
+    return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} or {words[-1]}"
 
 
 def exact_path(root: Any, body: Any, path: str) -> str:
@@ -47,13 +120,14 @@ def exact_path(root: Any, body: Any, path: str) -> str:
     if not found:
         return path
     values, wanted = body, type_at(root, above + _SOME_KEY)
-    for field, index, _ in _STEP.findall(above):
-        values = values[int(index)] if index else values[field]
-    for key, value in values.items():
-        try:
-            msgspec.convert(value, wanted)
-        except msgspec.ValidationError:
-            return f"{above}.{str(key)[:100]}{below}"
+    with suppress(LookupError, TypeError, AttributeError):  # The name of an unknown field can look like a path.
+        for field, index, _ in _STEP.findall(above):
+            values = values[int(index)] if index else values[field]
+        for key, value in values.items():
+            try:
+                msgspec.convert(value, wanted)
+            except msgspec.ValidationError:
+                return f"{above}.{str(key)[:100]}{below}"
     return path
 
 
@@ -68,22 +142,24 @@ def type_at(root: Any, path: str) -> Any:
 def what_is_right(wanted: Any) -> str:
     """What to write for a value of this type. Empty if this would not help."""
     if isinstance(wanted, msgspec.StructMeta):
-        return f"write an object; its fields are {', '.join(wanted.__struct_fields__)}"
+        return f"write an object; its fields are {', '.join(wanted.__struct_encode_fields__)}"
     if get_origin(wanted) is dict:
         return f'write an object, for example {{"name": {_example(get_args(wanted)[1])}}}'
-    if get_origin(wanted) is tuple:
+    if get_origin(wanted) in (tuple, list):
         return f"write a list, for example [{_example(get_args(wanted)[0])}]"
     if get_origin(wanted) is Literal:
         return f"use {', '.join(word for word in get_args(wanted) if word)}"
     simple = {
         int: "write a whole number, for example 3",
         str: "write it in double quotes",
+        float: "write a number, for example 0.5",
         bool: "use true or false",
+        bytes: "write it in Base64",
+        list: "write a list",
+        dict: "write an object",
     }
     if wanted in simple:
         return simple[wanted]
-    if wanted is float:
-        return "write a number, for example 0.5"
     return next((told for told in map(what_is_right, get_args(wanted)) if told), "")
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterable
 
+from ..errors import nearest_word
 from ..parsing.yaml_document import InvalidYaml, Mistake as Mistake
 
 
@@ -15,5 +15,5 @@ class WrongScenario(InvalidYaml):
 def nearest(word: str, known: Iterable[str]) -> str:
     """`; did you mean "heal"?`, or the valid words if none is similar."""
     words = list(known)
-    near = difflib.get_close_matches(word, words, n=1, cutoff=0.6)
-    return f"; did you mean {near[0]!r}?" if near else f"; known are {', '.join(words)}"
+    near = nearest_word(word, words)
+    return f"; did you mean {near!r}?" if near else f"; known are {', '.join(words)}"

@@ -18,6 +18,7 @@ from ..parsing.compose.document import read_stack
 from ..parsing.errors import InvalidCall
 from ..parsing.nodes import check_words
 from ..parsing.specs import check_types, merge, read_spec
+from ..parsing.wrong_types import describe_error, either
 from ..parsing.yaml_document import Document, InvalidYaml, Mistake, Path
 from ..state.specs.service import ServiceSpec
 from ..storage.text_files import read_text
@@ -48,7 +49,7 @@ from .format import (
 )
 from .projects import LoadedProject, load_project
 from .quantities import ns_of
-from .wording import choice_of, either, in_words, plainly, shown, words_for
+from .wording import YAML_WORDS, choice_of, shown, words_for
 
 SECTIONS = ("scenario", "version", "about", "seed", "clock", "cluster", "always", "steps", "chaos")
 VERSION = 1
@@ -508,7 +509,7 @@ class _Reader:
         try:
             return msgspec.convert(value, kind)
         except msgspec.ValidationError as error:
-            self._wrong(path, plainly(error, value))
+            self._wrong(path, describe_error(error, YAML_WORDS, shown(value)))
             return _WRONG
 
     def _annotated(self, value: Any, kind: Any, path: Path) -> Any:
@@ -534,7 +535,8 @@ class _Reader:
             converted = msgspec.convert(value, kind)
         except msgspec.ValidationError as error:
             expects = extra.get("expects")
-            self._wrong(path, plainly(error, value) if expects is None else f"expected {expects}, got {shown(value)}")
+            got = shown(value)
+            self._wrong(path, f"expected {expects}, got {got}" if expects else describe_error(error, YAML_WORDS, got))
             return _WRONG
         match extra.get("is"):
             case "target":
@@ -597,8 +599,7 @@ class _Reader:
 
     def _invalid(self, error: InvalidCall, path: Path) -> None:
         inner = [int(part) if part.isdigit() else part for part in re.findall(r"[\w-]+", error.path)]
-        is_key = error.message.startswith(("unknown field", "unknown key"))
-        self._wrong((*path, *inner), f"{in_words(error.message)}; {error.hint}", key=is_key)
+        self._wrong((*path, *inner), f"{error.message}; {error.hint}", key=error.key is not None)
 
     def _deployment(self, value: Any, path: Path) -> None:
         if "path" in value:
@@ -621,7 +622,7 @@ class _Reader:
             loaded = self._projects[path] = load_project(project, FilePath(self.document.file).parent)
             self._note_stack(loaded.document)
         except InvalidCall as error:
-            self._wrong((*path, "path"), f"{error.path}: {in_words(error.message)}; {error.hint}")
+            self._wrong((*path, "path"), f"{error.path}: {error.message}; {error.hint}")
         except InvalidRequest as error:
             self._wrong((*path, "path"), f"{error}; {error.hint}" if error.hint else str(error))
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Sequence
 from types import UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 import msgspec
+
+from ..parsing.wrong_types import JSON_WORDS, either
+
+YAML_WORDS = {**JSON_WORDS, dict: "a mapping", type(None): "nothing"}
 
 
 def choice_of(value: Any, kinds: tuple[Any, ...]) -> Any:
@@ -79,47 +81,4 @@ def words_for(kind: Any) -> str:
         return f"a mapping with {', '.join(field.encode_name for field in msgspec.structs.fields(origin))}"
     if origin is list:
         return "a list of lists" if get_origin(inner[0]) is list else "a list"
-    return _WORDS.get(origin, "something else")
-
-
-_WORDS: dict[Any, str] = {
-    str: "a text",
-    int: "a whole number",
-    bool: "true or false",
-    float: "a number",
-    list: "a list",
-    dict: "a mapping",
-    type(None): "nothing",
-}
-_IN_ERRORS = {
-    "str": str,
-    "int": int,
-    "bool": bool,
-    "float": float,
-    "array": list,
-    "object": dict,
-    "null": type(None),
-}
-
-
-def either(words: Sequence[str]) -> str:
-    """`a, b or c`"""
-    if any(", " in word for word in words):
-        return ", or ".join(words)
-    return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} or {words[-1]}"
-
-
-def plainly(error: msgspec.ValidationError, value: Any) -> str:
-    """The error of msgspec with these descriptions."""
-    text = str(error).partition(" - at `")[0]
-    return re.sub(r", got .*", "", in_words(text), flags=re.DOTALL) + f", got {shown(value)}"
-
-
-def in_words(text: str) -> str:
-    """Replace the names of types in a message: `str | null` is a text."""
-    return re.sub(r"`([a-z]+(?: \| [a-z]+)*)`", _in_words, text).replace("Expected", "expected")
-
-
-def _in_words(found: re.Match[str]) -> str:
-    names = [name for name in found[1].split(" | ") if name != "null" or found[1] == "null"]
-    return either([_WORDS[_IN_ERRORS[name]] if name in _IN_ERRORS else name for name in names])
+    return YAML_WORDS.get(origin, "something else")

@@ -5,8 +5,9 @@ Times are in milliseconds since 1970 in UTC.
 
 from __future__ import annotations
 
-import difflib
 from datetime import UTC, datetime, timedelta, tzinfo
+
+from ..errors import nearest_word
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -52,6 +53,6 @@ def _zone(name: str) -> tzinfo:
             f"time zone {name}: this machine has no time zone data",
             "install it (`pip install tzdata`) wherever a node runs, or use UTC",
         )
-    near = difflib.get_close_matches(name, sorted(known), n=1)
-    hint = f"did you mean {near[0]}?" if near else "use a name such as Europe/Berlin, or UTC"
+    near = nearest_word(name, sorted(known))
+    hint = f"did you mean {near}?" if near else "use a name such as Europe/Berlin, or UTC"
     raise UnknownZone(f"there is no time zone {name!r}", hint)

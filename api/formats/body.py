@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import json
-import re
-from collections.abc import Callable, Iterator
-from typing import Any, Generic, TypeVar, get_args
+from collections.abc import Callable
+from typing import Any, Generic, TypeVar
 
 import msgspec
 from falcon import Request
 
 from raftyard.actors import requests as m
 from raftyard.actors.errors import command_line
+from raftyard.actors.parsing.errors import InvalidCall
+from raftyard.actors.parsing.wrong_types import converted
 from raftyard.actors.responses import (
     ComposeFile,
     Connections,
@@ -28,7 +29,6 @@ from ..errors import FieldError, Invalid, Malformed, TooLarge, UnsupportedMedia
 from ..schemas import ClockOrder, NewCluster, NewNode, NewPeer, RemoveNode
 from .addresses import canonical_address
 from .links import DURATIONS, LinkFaults, faults
-from .suggestions import did_you_mean
 
 T = TypeVar("T")
 S = TypeVar("S", bound=msgspec.Struct)
@@ -38,17 +38,6 @@ LONGEST_KEY = 100
 JSON_HINT = "send JSON, with the header Content-Type: application/json"
 YAML = "application/yaml"
 YAML_HINT = "send the text of a Compose file"
-BOUND = re.compile(r"Expected `(\w+)`( of length)? (<=|>=) (\S+)")
-EXPECTED = re.compile(r"Expected `([\w |]+)`, got `(\w+)`")
-KINDS = {
-    "str": "a text",
-    "int": "a whole number",
-    "float": "a number",
-    "bool": "true or false",
-    "array": "a list",
-    "object": "an object",
-    "null": "null",
-}
 PATTERNS = {
     "id": ("invalid ID", "use 1 to 63 letters, digits, - . and _, starting with a letter or digit"),
     "host": ("not a host name or IPv4 address", "use for example localhost, or omit it"),
@@ -58,7 +47,6 @@ PATTERNS = {
     },
 }
 """Patterns by field, and the description of a valid value."""
-UNKNOWN_FIELD = re.compile(r"unknown field `(.*)`")
 # Beyond 2**53, floats cannot represent every integer.
 MAX_EXACT_FLOAT = 2.0**53
 MAX_INT = 2**63 - 1
@@ -205,64 +193,21 @@ def _kind(value: Any) -> str:
 def _struct_of(type: type[S]) -> Callable[[dict[str, Any]], S]:
     def check(value: dict[str, Any]) -> S:
         try:
-            return msgspec.convert(value, type)
-        except msgspec.ValidationError as error:
-            message, _, path = str(error).partition(" - at `")
-            raise _explained(message, path.removesuffix("`") or "$", type) from None
+            return converted(value, type)
+        except InvalidCall as error:
+            raise _explained(error) from None
 
     return check
 
 
-def _explained(message: str, path: str, type: Any) -> Invalid:
-    unknown = UNKNOWN_FIELD.search(message)
-    if unknown is None:
-        problem, field = invalid(path, *_in_words(message, path)), path.rpartition(".")[2]
-        if field in DURATIONS:
-            problem.command = command_line("link", "update", "NODE", "NODE", f"--{field}", "20ms")
-        return problem
-    name = unknown[1][:LONGEST_KEY]
-    structs = tuple(_structs(type))
-    fields = (
-        field
-        for struct in (structs[:1] if path == "$" else structs[1:])
-        for field in struct.__struct_fields__
-    )
-    return invalid(at_key(path, name), f"unknown field {name}", did_you_mean(name, fields))
-
-
-def _in_words(message: str, path: str) -> tuple[str, str]:
-    """Rephrase errors of msgspec that are written for programmers."""
-    field = path.rpartition(".")[2]
-    if field in PATTERNS and message.startswith("Expected `str"):
-        return PATTERNS[field]
-    bound = BOUND.fullmatch(message)
-    if bound is not None:
-        kind, length, sign, limit = bound.groups()
-        is_most = sign == "<="
-        what = {"str": "text", "array": "list", "object": "object"}.get(kind, "number")
-        if what == "number":
-            wrong = "large" if is_most else "small"
-        else:
-            wrong = "long" if is_most else "short"
-        unit = " characters" if kind == "str" and length else ""
-        right = f"{limit.removesuffix('.0')}{unit} {'at most' if is_most else 'at least'}"
-        return f"the {what} is too {wrong}; it must be {right}", f"send {right}"
-    expected = EXPECTED.fullmatch(message)
-    if expected is not None:
-        right = " or ".join(KINDS.get(kind, kind) for kind in expected[1].split(" | "))
-        return f"expected {right}, got {KINDS.get(expected[2], expected[2])}", f"send {right}"
-    return message, "add it" if message.startswith("Object missing required field") else ""
-
-
-def _structs(type: Any) -> Iterator[Any]:
-    """The Struct types that `type` refers to, starting with the outermost."""
-    if isinstance(type, msgspec.StructMeta):
-        yield type
-        for field in msgspec.structs.fields(type):  # type: ignore[arg-type]
-            yield from _structs(field.type)
-    else:
-        for argument in get_args(type):
-            yield from _structs(argument)
+def _explained(error: InvalidCall) -> Invalid:
+    if error.key is not None:
+        return invalid(at_key(error.path.removesuffix(f".{error.key}"), error.key), error.message, error.hint)
+    field = error.path.rpartition(".")[2]
+    problem = invalid(error.path, *PATTERNS.get(field, (error.message, error.hint)))
+    if field in DURATIONS:
+        problem.command = command_line("link", "update", "NODE", "NODE", f"--{field}", "20ms")
+    return problem
 
 
 def check_is_local(node: NewNode | NewPeer, path: str = "$") -> None:

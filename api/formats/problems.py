@@ -11,8 +11,9 @@ import falcon
 import msgspec
 from falcon import Request, Response
 
+from raftyard.actors.errors import nearest_word
+
 from ..errors import NotAllowed, NotFound, Problem
-from .suggestions import nearest
 
 CONTENT_TYPE = "application/problem+json"
 
@@ -112,7 +113,7 @@ def _on_method(req: Request, resp: Response, error: falcon.HTTPError, _params: d
 
 def _unknown_path(path: str, templates: tuple[str, ...]) -> NotFound:
     parts = path.split("/")
-    near = nearest(path, dict.fromkeys(_filled(template.split("/"), parts) for template in templates))
+    near = nearest_word(path, dict.fromkeys(_filled(template.split("/"), parts) for template in templates))
     hint = f"did you mean {near}?" if near else f"known paths: {', '.join(templates)}"
     return NotFound(f"no route {path}", hint, code="unknown-path")
 

@@ -9,13 +9,13 @@ from typing import Any, NamedTuple
 
 from falcon import Request
 
+from raftyard.actors.parsing.errors import did_you_mean
 from raftyard.actors.requests import DescribeHistory, DescribeLogs
 from raftyard.actors.units import NS_PER_MS, NS_PER_S, duration_ns
 
 from ..errors import Malformed
 from ..interface import Page
 from ..schemas import DURATION
-from .suggestions import did_you_mean
 
 LOG = r"^([0-9]{0,18})\.\.([0-9]{0,18})\Z"
 WHOLE = re.compile(r"\d{1,18}", re.ASCII)
@@ -63,7 +63,7 @@ def check_names(req: Request, known: Collection[str]) -> None:
     for name in req.params:
         if name not in known:
             raise Malformed(
-                f"unknown query parameter {name}", did_you_mean(name, known), code="unknown-parameter"
+                f"unknown query parameter {name}", _suggest(name, known), code="unknown-parameter"
             )
 
 
@@ -183,7 +183,7 @@ def _kinds(req: Request, known: Collection[str]) -> frozenset[str] | None:
         raise Malformed("kinds is empty", "omit it for all kinds, or use for example kinds=link-cut")
     for kind in sorted(kinds):
         if kind not in known:
-            raise Malformed(f"unknown kind of event {kind}", did_you_mean(kind, known))
+            raise Malformed(f"unknown kind of event {kind}", _suggest(kind, known))
     return kinds
 
 
@@ -300,3 +300,7 @@ def _since_ns(text: str, now_ns: int) -> int:
         hint = "for example since=10m, or since=2027-01-31T12:00:00Z"
         raise Malformed(f"since={text} is neither a duration nor a time", hint) from None
     return max(0, round((time if time.tzinfo else time.replace(tzinfo=UTC)).timestamp() * 1e9))
+
+
+def _suggest(word: str, known: Collection[str]) -> str:
+    return did_you_mean(word, known, f"known: {', '.join(known) or 'none'}")

@@ -8,7 +8,6 @@ The table `_SETTINGS` contains each name with its field and its validation. `.en
 defaults.
 """
 
-import difflib
 import ipaddress
 import os
 import re
@@ -18,6 +17,8 @@ from pathlib import Path
 from typing import Literal
 
 import msgspec
+
+from raftyard.actors.errors import nearest_word
 
 from .setting_values import (
     ALL_ADDRESSES,
@@ -325,13 +326,9 @@ def _check_node_ports(settings: Settings) -> None:
 def _misspelt(from_file: Mapping[str, str], env_file: Path) -> tuple[str, ...]:
     """A warning for each name that is similar to a setting. Others are ignored, because .env may also serve other
     programs."""
-    nearest = {
-        name: difflib.get_close_matches(name.upper(), _SETTINGS, n=1, cutoff=0.75)
-        for name in from_file
-        if name not in _SETTINGS
-    }
+    nearest = {name: nearest_word(name.upper(), _SETTINGS, 0.75) for name in from_file if name not in _SETTINGS}
     return tuple(
-        f"{env_file}: {name} is not a setting and is ignored; did you mean {near[0]}?"
+        f"{env_file}: {name} is not a setting and is ignored; did you mean {near}?"
         for name, near in nearest.items()
         if near
     )

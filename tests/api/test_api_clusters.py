@@ -118,13 +118,13 @@ def test_an_unknown_cluster_is_not_found_on_every_path(ask):
     ("body", "path", "said"),
     [
         ({}, "$", "nodes"),
-        ({"nodes": 0}, "$.nodes", "1 at least"),
-        ({"nodes": -1}, "$.nodes", "1 at least"),
+        ({"nodes": 0}, "$.nodes", "at least 1"),
+        ({"nodes": -1}, "$.nodes", "at least 1"),
         ({"nodes": True}, "$.nodes", "got true or false"),
         ({"nodes": "3"}, "$.nodes", "got a text"),
         ({"nodes": []}, "$.nodes", "1"),
         ({"nodes": [{"port": 99999}]}, "$.nodes[0].port", "65535"),
-        ({"nodes": 2, "capacity": -5}, "$.capacity", "1 at least"),
+        ({"nodes": 2, "capacity": -5}, "$.capacity", "at least 1"),
         ({"nodes": 2, "id": "../etc"}, "$.id", "invalid ID"),
     ],
 )
@@ -142,7 +142,7 @@ def test_a_wrong_body_says_where_it_is_wrong(ask, body, path, said):
     [
         ({"nodes": 3, "capcity": 5}, "$.capcity", "did you mean capacity?"),
         ({"nodes": [{"prot": 8101}]}, "$.nodes[0].prot", "did you mean port?"),
-        ({"nodes": 3, "zzz": 5}, "$.zzz", "known: nodes, id, capacity"),
+        ({"nodes": 3, "zzz": 5}, "$.zzz", "the fields are nodes, id, capacity"),
     ],
 )
 def test_an_unknown_field_is_named_with_the_nearest_right_one(ask, body, path, hint):

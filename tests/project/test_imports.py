@@ -32,6 +32,7 @@ LAYERS = """
 HEIGHTS = {name: -line for line, names in enumerate(LAYERS.splitlines()) for name in names.split()}
 # What api/ may use of actors/: the requests that it sends, and what it is answered.
 INTERFACE = ("errors", "messages", "portable", "requests", "responses", "rollouts", "units")
+INTERFACE += ("parsing.errors", "parsing.wrong_types")  # It words invalid bodies as the actors do.
 CHANCE = tuple("time datetime random numpy.random secrets uuid threading asyncio multiprocessing".split())
 WORLD = (*CHANCE, *"os sys io socket concurrent subprocess signal pathlib shutil sqlite3 logging".split())
 HANDED = ("orchestrator", "cluster", "node", "link", "leader", "frontdoor", "member", "host", "replicated")

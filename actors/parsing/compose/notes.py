@@ -97,7 +97,7 @@ class Draft:
         try:
             return read_spec(self.fields, name=self.name)
         except InvalidCall as error:
-            raise InvalidCall(self._place(error.path), error.message, error.hint) from None
+            raise InvalidCall(self._place(error.path), error.message, error.hint, key=error.key) from None
 
     def _place(self, found: str) -> str:
         """The key of the document from which a field of the spec came, as specific as possible."""

@@ -72,7 +72,7 @@ def test_the_example_of_the_design_is_read():
         ("- disk: {full: true}", "5:9: disk faults need `cluster: {disks: {}}`"),
         ("- clock: {of: leader}", "5:10: this has no effect; add leap or rate"),
         ("- clock: {leap: 5}", "5:17: 5 is not a time with its unit"),
-        ("- clock: {rate: 0}", "5:17: expected a number >= 0.1, got 0"),
+        ("- clock: {rate: 0}", "5:17: the number is too small; it must be at least 0.1"),
         ("- scale: {web: lots}", "5:16: expected a whole number, got 'lots'"),
         ("- update: {web: {imge: x}}", "5:18: unknown field imge; did you mean image?"),
         ("- update: {web: 3}", "5:17: expected an object; send what is to change"),
@@ -170,7 +170,7 @@ def test_a_node_that_is_added_is_known_from_there_on():
         ),
         (
             "scenario: t\nversion: 1\ncluster: {nodes: 0}\nsteps: []",
-            "f.yaml:3:18: expected a whole number >= 1, got 0",
+            "f.yaml:3:18: the number is too small; it must be at least 1",
         ),
         (
             "scenario: t\nversion: 1\nchaos: {for: 5s, faults: {cutt: 1}}",
@@ -227,7 +227,7 @@ def test_every_mistake_of_a_file_is_found_at_once_in_its_order():
                 "the time between faults is 0",
                 "expected a whole number, got 'x'",
                 "no random fault 'cutt'",
-                "expected a number >= 0.0, got -1",
+                "the number is too small; it must be at least 0",
                 "disk faults need",
             ],
         ),

@@ -224,7 +224,7 @@ def test_a_wrong_value_is_taken_or_refused_with_its_place_and_never_an_exception
             "steps:\n  - add: leader",
             "4:10: 'leader' is not a name for a node; use letters, digits, _ and ., and no word such as leader or all",
         ),
-        ("cluster: {capacity: 0}\nsteps: [{wait: 1s}]", "3:21: expected a whole number >= 1, got 0"),
+        ("cluster: {capacity: 0}\nsteps: [{wait: 1s}]", "3:21: the number is too small; it must be at least 1"),
         ("steps:\n  - cut: {a: b}", "4:10: expected links, such as a-b, a->b, a node or all, or a list of them"),
         ("steps:\n  - expect: 5", "4:13: expected a condition, got 5"),
         ("steps:\n  - settings: {}", "4:15: this has no effect; add preemption"),

@@ -228,7 +228,7 @@ def test_a_run_and_what_is_decided_are_in_the_snapshot():
         ({"mode": "global-job", "overlap": "allow"}, "$.overlap", "global-job"),
         ({"time_zone": "Europe/Berlin"}, "$.time_zone", "has no schedule"),
         (CRON | {"window_s": 0}, "$.window_s", "0 is too small"),
-        (CRON | {"overlap": "allowed"}, "$.overlap", "Invalid enum value"),
+        (CRON | {"overlap": "allowed"}, "$.overlap", "unknown value"),
         (CRON | {"shedule": "x"}, "$.shedule", "unknown field shedule"),
         (CRON | {"autoscale": {"max": 3, "target": 1, "metric": "a"}}, "$.autoscale", "cron"),
     ],

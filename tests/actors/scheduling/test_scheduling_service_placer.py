@@ -125,7 +125,7 @@ def test_a_resource_that_some_nodes_do_not_declare_limits_placement_but_is_not_s
 
 def test_a_profile_that_there_is_not_is_named():
     loop = ControlLoop(nodes=1)
-    with pytest.raises(Exception, match="Invalid enum value 'binpak'"):
+    with pytest.raises(Exception, match="unknown value 'binpak'"):
         loop.put(placement={"profile": "binpak"})
 
 
