@@ -625,8 +625,8 @@ class Danger(TypedDict):
 
     kind: str
     """`service-removed`, `data-left`, `starts-empty`, `other-data`, `backups-removed`, `copies-removed`,
-    `replicas-stop`, `domain-removed` or `guard-removed`. `more` counts those after the first 100. New versions can add
-    kinds."""
+    `replicas-stop`, `domain-removed`, `guard-removed`, `tie-removed` or `direct-ports-removed`. `more` counts those
+    after the first 100. New versions can add kinds."""
     service: str
     sentence: str
 

@@ -36,6 +36,7 @@ from .replicas.channels import Channels
 from .replicas.details import ReplicaDetails
 from .services.calls import ServiceCalls
 from .services.deployment_notes import DeploymentNotes
+from .services.kept_settings import KeptSettings
 from .services.past_usage import PastUsage
 from .services.plan_previews import PlanPreviews
 from .services.rebalancing import Rebalancing
@@ -63,7 +64,7 @@ class Parts:
         offer, parent, is_first = settings.offer, home.spec.parent, home.spec.cluster == "0"
         engines = tuple([engine_actor(kind) for kind in offer.kinds])
         replicas = ReplicaDetails(shared, engines, offer.cluster)
-        notes, domains = DeploymentNotes(shared, offer), Domains(shared, offer)
+        notes, domains, kept = DeploymentNotes(shared, offer), Domains(shared, offer), KeptSettings(shared)
         storage = StorageFailures(shared)
         without_nodes = HostsWithoutNodes(shared)
         dns = Dns(shared, settings.open_dns if is_first else None)
@@ -79,13 +80,13 @@ class Parts:
         self.all: list[Part] = [
             *(replicas, health, metrics, removal_checks, others, self.nodes),
             ServiceCalls(shared, salt),
-            Services(shared, replicas, notes, domains),
+            Services(shared, replicas, notes, domains, kept),
             Rollouts(shared, replicas, health, domains),
             WaitingServices(shared),
             PastUsage(shared, home),
-            Stacks(shared, others, notes),
+            Stacks(shared, others, notes, kept),
             MountChecks(shared, offer),
-            PlanPreviews(shared, others, notes),
+            PlanPreviews(shared, others, notes, kept),
             Rebalancing(shared),
             Standbys(shared),
             Channels(shared, replicas, offer.cluster),

@@ -11,6 +11,7 @@ import msgspec
 
 from ..errors import nearest_word
 from ..state.specs import constraints
+from ..state.specs.direct_ports import has_direct_ports, with_host_ports
 from ..state.specs.domains import with_ports
 from ..state.specs.placeholders import of_service
 from ..state.specs.redaction import spec_view
@@ -20,9 +21,11 @@ from ..state.specs.service import (
     Reservations,
     RestartPolicy,
     ServiceSpec,
+    on_nodes,
     one_a_node,
     tidied,
 )
+from ..state.specs.ties import TIE_LABEL, tie_of
 from ..state.tables.gpus import WHOLE
 from .autoscale import autoscale_faults, load_faults
 from .backups import backup_faults
@@ -50,6 +53,8 @@ def read_spec(body: object, *, name: str = "") -> ServiceSpec:
     assert isinstance(body, Mapping)
     if name and name in spec.depends_on:
         raise InvalidCall(f"$.depends_on.{name}", f"{name} would wait for itself", "name another service")
+    if spec.direct_ports and not any(port_faults(spec)):
+        spec = with_host_ports(spec)
     fault = next(chain(_faults(spec, body), _affinity_faults(spec.placement, name)), None)
     if fault is not None:
         raise fault
@@ -96,7 +101,21 @@ def merge(spec: ServiceSpec, patch: object) -> dict[str, Any]:
     merged = _merged(body, patch, ServiceSpec, "$")
     assert isinstance(merged, dict)
     SizeLimit("the spec").add(merged, "$")
-    return merged
+    return merged | _removed_settings(spec, patch, merged)
+
+
+def _removed_settings(spec: ServiceSpec, patch: Mapping[str, Any], merged: Mapping[str, Any]) -> dict[str, Any]:
+    """Spell out that a patch ends a tie or direct ports, because a spec that omits them would keep them."""
+    removed: dict[str, Any] = {}
+    parts = (patch.get("placement"), "tied_to"), (patch.get("labels"), TIE_LABEL)
+    is_untied = any(isinstance(part, Mapping) and part.get(key, "") is None for part, key in parts)
+    if is_untied and tie_of(spec) and isinstance(placement := merged.get("placement", {}), dict):
+        removed["placement"] = {"tied_to": []} | placement
+    if has_direct_ports(spec) and patch.get("direct_ports", True) in (None, False):
+        removed["direct_ports"] = False
+        if "ports" not in patch:
+            removed["ports"] = [port | {"mode": "ingress"} for port in merged.get("ports", ())]
+    return removed
 
 
 def _merged(value: Any, patch: Any, wanted: Any, path: str) -> Any:
@@ -225,11 +244,22 @@ def _rule_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
             constraints.read(rule)
         except ValueError as error:
             yield InvalidCall(f"$.placement.constraints[{i}]", str(error), constraints.HINT)
+    if place.tied_to and not _are_node_names(place.tied_to):
+        hint = 'list the nodes of one host, for example ["node_0"], or send [] to end the tie'
+        yield InvalidCall("$.placement.tied_to", "these are not names of nodes", hint)
     for i, attribute in enumerate(place.preferences):
         fault = constraints.fault_of_attribute(attribute)
         if fault:
             hint = "name what to spread over, for example node.labels.zone"
             yield InvalidCall(f"$.placement.preferences[{i}]", fault, hint)
+
+
+def _are_node_names(names: tuple[str, ...]) -> bool:
+    """Check that a constraint can list them."""
+    try:
+        return constraints.read(on_nodes(names)).values == tuple([name.casefold() for name in names])
+    except ValueError:
+        return False
 
 
 def _affinity_faults(place: Placement, name: str) -> Iterator[InvalidCall]:

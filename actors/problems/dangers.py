@@ -6,11 +6,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
 from ..responses import Danger
-from ..scheduling.preview.plan_requests import StackPlanRequest
+from ..scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
 from ..state.machine import ClusterState
+from ..state.rules import Rules
 from ..state.specs.containers import Mount
+from ..state.specs.direct_ports import has_direct_ports, is_proxied
 from ..state.specs.domains import find_route, wildcard_of
+from ..state.specs.kept_settings import keep_settings
 from ..state.specs.service import Domain, ServiceSpec, is_temporary
+from ..state.specs.ties import tie_of
 from ..state.specs.volumes import (
     anonymous,
     is_on_one_engine,
@@ -47,6 +51,28 @@ def list_dangers(state: ClusterState, deployment: StackPlanRequest) -> list[Dang
     return listed
 
 
+def list_service_dangers(state: ClusterState, change: ServicePlanRequest) -> list[Danger]:
+    """List the settings that a single service would not keep."""
+    record = state.service(change.name)
+    effects = () if record is None else _compare_kept_settings(state, record, change.spec, change.keeps_replicas)
+    return [Danger(kind=kind, service=change.name, sentence=sentence) for kind, sentence in effects]
+
+
+def _compare_kept_settings(
+    state: ClusterState, service: ServiceRecord, spec: ServiceSpec, keeps_replicas: bool
+) -> Iterator[Effect]:
+    name, before = service.name, service.spec
+    if state.rules >= Rules.TIES_ARE_KEPT:
+        spec = keep_settings(spec, before, keeps_replicas=keeps_replicas)
+    old, new = tie_of(before), tie_of(spec)
+    if old and set(old).isdisjoint(new):
+        where = f"it moves to {some(new, 'node')}" if new else "it can move to another host"
+        lost = "without the files and permissions that it has there"
+        yield "tie-removed", f"{name} is no longer tied to {some(old, 'node')}: {where}, {lost}."
+    if has_direct_ports(before) and not has_direct_ports(spec) and any(map(is_proxied, spec.ports)):
+        yield "direct-ports-removed", f"The ports of {name} become load balanced, which hides its clients' addresses."
+
+
 class _Comparison:
     """The stack after the deployment, indexed by what its current services have."""
 
@@ -54,6 +80,7 @@ class _Comparison:
         self._state, self._stack = state, deployment.name
         self._specs = {name: before[name].spec for name in deployment.keeps if name in before}
         self._specs |= deployment.services
+        self._uncounted = frozenset(deployment.keeps_replicas)
         self._new_by_image = {_repository(spec): name for name, spec in deployment.services if name not in before}
         self._mounted = {name_of(mount, self._stack) for spec in self._specs.values() for mount in spec.volumes}
         self._backed_up = {backup.volume for spec in self._specs.values() for backup in spec.backups}
@@ -78,6 +105,8 @@ class _Comparison:
             yield from self._compare_anonymous_volumes(service, successor, mounts)
         if successor == service.name:
             yield from self._compare_copies(service)
+            spec = self._specs[successor]
+            yield from _compare_kept_settings(self._state, service, spec, successor in self._uncounted)
         for route in service.spec.domains:
             yield from self._compare_route(route, service, self._specs[successor].domains if successor else ())
 

@@ -170,10 +170,11 @@ def _set_start_time(service: Document, spec: ServiceSpec, known_s: float | None)
 
 
 def _set_hosts(service: Document, spec: ServiceSpec, solver: ConstraintSolver) -> None:
-    """Replace the constraints by one that names the simulated nodes."""
-    if spec.placement.constraints:
-        constraint = write_constraint(solver.select_hosts(spec.placement.constraints))
+    """Replace the constraints and the tie by one constraint that names the simulated nodes."""
+    if rules := spec.placement.all_constraints:
+        constraint = write_constraint(solver.select_hosts(rules))
         service[OURS]["placement"] = service[OURS].get("placement", {}) | {"constraints": [constraint]}
+        service[OURS]["placement"].pop("tied_to", None)
 
 
 def _drop_devices(service: Document, spec: ServiceSpec) -> None:

@@ -142,4 +142,5 @@ class Rules(IntEnum):
     """The volumes of a stack can be in a pool, which is copied to other hosts (`copies/`)."""
 
     TIES_ARE_KEPT = 16
-    """Ties to hosts and direct ports are fields of a spec, which later deployments and rollbacks keep."""
+    """Ties to hosts and direct ports are fields of a spec, which later deployments and rollbacks keep
+    (`specs/kept_settings.py`)."""

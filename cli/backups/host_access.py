@@ -13,12 +13,13 @@ from raftyard.actors.runtimes.permissions import Permission, Policy
 from raftyard.actors.state import ClusterState
 from raftyard.actors.state.specs import constraints
 from raftyard.actors.state.specs.directories import contains
+from raftyard.actors.state.specs.service import on_nodes
+from raftyard.actors.state.specs.ties import tie_of, with_tie
 from raftyard.actors.state.tables import exit_history
 from raftyard.actors.state.tables.services import Service
 from raftyard.actors.state.values.task_states import TaskState
 from raftyard.server.settings import load
 
-from ..compose.path_decisions import TIED_TO
 from ..stacks.needs import Need, find_needs
 from ..stacks.server_host import ServerHost
 
@@ -26,13 +27,14 @@ _IDENTITIES = ("node.name", "node.id", "node.hostname", "node.ip")
 
 
 def tie_to_new_host(state: ClusterState) -> None:
-    """Let constraints that select particular machines select the remaining nodes instead."""
-    names = ",".join([node.name for node in state.nodes()])
+    """Let ties, and constraints that select particular machines, select the remaining nodes instead."""
+    names = tuple([node.name for node in state.nodes()])
     for service in state.service_table():
         spec = service.spec
-        rules = [f"node.name in ({names})" if _selects_machine(rule) else rule for rule in spec.placement.constraints]
-        labels = {name: names if name == TIED_TO else value for name, value in spec.labels.items()}
-        service.spec = replace(spec, labels=labels, placement=replace(spec.placement, constraints=tuple(rules)))
+        if tie_of(spec):
+            spec = with_tie(spec, names, as_label=spec.placement.tied_to is None)
+        rules = [on_nodes(names) if _selects_machine(rule) else rule for rule in spec.placement.constraints]
+        service.spec = replace(spec, placement=replace(spec.placement, constraints=tuple(rules)))
 
 
 def _selects_machine(rule: str) -> bool:

@@ -16,16 +16,19 @@ import click
 import msgspec
 
 from raftyard.actors.runtimes.shell_scripts import read_script
+from raftyard.actors.state.specs.kept_settings import keep_settings
+from raftyard.actors.state.specs.service import ServiceSpec
+from raftyard.actors.state.specs.ties import tie_of
 from raftyard.api.client import Client
 
-from ..compose.path_decisions import TIED_TO, importer_of
+from ..compose.path_decisions import importer_of
+from ..compose.relative_paths import deployed_services
 from ..errors import Failed
 from .replica_names import started_replica
 from .tar_streams import exit_code_of, sending_archive
 
 if TYPE_CHECKING:
     from raftyard.actors.state.specs.containers import Mount
-    from raftyard.actors.state.specs.service import ServiceSpec
 
 IMAGE = "busybox:1"
 _START_S = 300
@@ -40,7 +43,9 @@ def import_directories(
     # Imported here, because other commands for stacks need neither the parser nor NumPy.
     from raftyard.actors.parsing.compose.document import read_stack
 
-    specs = [spec for _, spec in read_stack(stack, document).services]
+    services = deployed_services(client, stack).values()
+    deployed = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in services}
+    specs = [keep_settings(spec, deployed.get(name)) for name, spec in read_stack(stack, document).services]
     for volume, directory in directories.items():
         if any(spec.is_global and volume in _mounts(spec, stack) for spec in specs):
             raise Failed(f"{directory} cannot be imported, because a global service has different data on each node")
@@ -136,7 +141,7 @@ def _importer_spec(
     for _ in specs:
         users = [spec for spec in specs if not spec.is_global and together.keys() & _mounts(spec, stack).keys()]
         together |= {name: mount for spec in users for name, mount in _mounts(spec, stack).items()}
-    if any(TIED_TO in spec.labels for spec in users):
+    if any(map(tie_of, users)):
         # It lacks the stack's permissions, and the constraint selects the host of these directories anyway.
         existing = {name for name in existing if not name.startswith("/")}
     others = [
@@ -155,5 +160,5 @@ def _importer_spec(
         "network_mode": "none",
         "stop_signal": "SIGKILL",
         "volumes": [{"source": volume, "target": "/import"}, *msgspec.to_builtins(others)],
-        "placement": {"constraints": [*dict.fromkeys(one for spec in users for one in spec.placement.constraints)]},
+        "placement": {"constraints": [*dict.fromkeys(one for spec in users for one in spec.placement.all_constraints)]},
     }

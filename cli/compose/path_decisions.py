@@ -11,11 +11,11 @@ from hashlib import sha256
 from pathlib import Path, PurePosixPath
 from typing import Any, Literal, NamedTuple
 
+from raftyard.actors.state.specs.ties import TIE_LABEL
+
 from .binds import Bind
 from .local_content import LocalContent, local_content
 
-TIED_TO = "raftyard.tied-to"
-"""The label of a service that uses the files or permissions of a host, with the names of that host's nodes."""
 MAX_SMALL_FILE_BYTES = 32_000
 """On the server, read-only files up to this size are sent, so that they do not tie their services to it."""
 _FILE_NAME = re.compile(
@@ -53,7 +53,9 @@ def importer_of(volume: str) -> str:
 
 def tied_nodes(service: Mapping[str, Any]) -> list[str]:
     """Return the nodes to which a deployed service is tied, if any."""
-    return [*filter(None, service["spec"].get("labels", {}).get(TIED_TO, "").split(","))]
+    spec = service["spec"]
+    labelled = spec.get("labels", {}).get(TIE_LABEL, "").split(",")
+    return [*filter(None, spec.get("placement", {}).get("tied_to") or labelled)]
 
 
 class RelativePath(NamedTuple):

@@ -27,6 +27,7 @@ def _lines(spec: Answer) -> Iterator[tuple[str, list[str]]]:
     yield "networks", [", ".join(spec["networks"])] if spec.get("networks") else []
     yield "depends on", [f"{name} ({state})" for name, state in (spec.get("depends_on") or {}).items()]
     yield "constraints", list(place.get("constraints") or ())
+    yield "tied to", [", ".join(place["tied_to"])] if place.get("tied_to") else []
     yield "reserves", _amounts(spec.get("reservations"), {"slots": 1, "gpu_milli": 1000})
     yield "limits", _amounts(spec.get("limits"), {})
     yield "labels", _pairs(spec.get("labels"))

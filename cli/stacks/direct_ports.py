@@ -1,46 +1,41 @@
 """Lets a stack's own proxy or mail server see its clients' addresses, by having the engine publish its ports.
 
-`up` decides this when it creates a service. A label records the decision, so that later deployments keep it, also
-with `stack deploy` or after another host has joined.
+`up` decides this when it creates a service. The server keeps the decision in later deployments.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Any
 
-from raftyard.actors.errors import NotFound, NotPermitted
+from raftyard.actors.errors import NotPermitted
 from raftyard.actors.problems.loopback import is_loopback
 from raftyard.actors.problems.visitors import checks_client_addresses
+from raftyard.actors.state.specs.direct_ports import needs_load_balancing
 from raftyard.api.client import Client
 
-LABEL = "direct-ports"
-_BALANCED = ("autoscale", "domains", "mode", "ports", "replicas", "rollback", "standbys", "update")
-"""Fields of `x-raftyard` that may need the proxy for published ports."""
+from ..compose.relative_paths import deployed_services
+from .host_access import read_specs
+from .host_ties import add_fields
+
 Service = dict[str, Any]
 """As `docker compose config` prints it."""
 
 
-def publish_directly(client: Client, stack: str, document: Mapping[str, Any], *, is_up: bool) -> list[str]:
-    """Set `mode: host` on the ports of proxies and mail servers in the document. Returns notes for the user."""
+def publish_directly(client: Client, stack: str, document: dict[str, Any]) -> list[str]:
+    """Set `direct_ports` for the new proxies and mail servers in the document. Returns notes for the user."""
     services = {name: service for name, service in document["services"].items() if _open_ports(service)}
-    if not services:
-        return []
-    deployed = _deployed_specs(client, stack)
-    has_traefik = any("traefik" in _image_name(service) for service in services.values())
+    deployed = deployed_services(client, stack) if services else {}
+    specs = read_specs(stack, document) if services.keys() - deployed.keys() else {}
     direct, proxied = [], []
     for name, service in services.items():
-        spec = deployed.get(f"{stack}_{name}")
-        is_possible = _can_bind_ports(service, spec or {}, has_traefik=has_traefik)
-        if spec is not None:
-            if is_possible and LABEL in spec.get("labels", {}):
-                direct.append(name)
-        elif is_up and not checks_client_addresses(_names_of(name, service), _port_numbers(service)):
+        if name in deployed or name not in specs or specs[name].direct_ports is not None:
+            continue
+        if not checks_client_addresses(_names_of(name, service), _port_numbers(service)):
             proxied.append(name)
-        elif is_up and is_possible and _has_single_host(client):
+        elif not needs_load_balancing(specs[name], specs[name].replicas) and _has_single_host(client):
+            add_fields(service, {"direct_ports": True})
             direct.append(name)
-    for name in direct:
-        _bind_ports(services[name])
     return list(_describe_ports(direct, proxied))
 
 
@@ -84,37 +79,6 @@ def _image_name(service: Service) -> str:
 def _names_of(name: str, service: Service) -> list[str]:
     mounts = [mount for key in ("volumes", "configs") if isinstance(service.get(key), list) for mount in service[key]]
     return [name, _image_name(service), *[str(mount.get("target")) for mount in mounts if isinstance(mount, dict)]]
-
-
-def _can_bind_ports(service: Service, spec: Mapping[str, Any], *, has_traefik: bool) -> bool:
-    """Check that only one replica runs at any time, and that no domain routes to its ports."""
-    deploy, ours, labels = (service.get(key) or {} for key in ("deploy", "x-raftyard", "labels"))
-    if not all(isinstance(part, dict) for part in (deploy, ours, labels)) or service.get("network_mode"):
-        return False
-    update, rollback, own_labels = (deploy.get(key) or {} for key in ("update_config", "rollback_config", "labels"))
-    if not all(isinstance(part, dict) for part in (update, rollback, own_labels)):
-        return False
-    return (
-        deploy.get("replicas", service.get("scale", spec.get("replicas", 1))) in (0, 1)
-        and deploy.get("mode", "replicated") == "replicated"
-        and "start-first" not in (update.get("order"), rollback.get("order"))
-        and not any(ours.get(field) for field in _BALANCED)
-        and (has_traefik or not any(str(label).startswith("traefik.") for label in (*labels, *own_labels)))
-    )
-
-
-def _bind_ports(service: Service) -> None:
-    for port in _open_ports(service):
-        port["mode"] = "host"
-    deploy = service.get("deploy") or {}
-    service["deploy"] = deploy | {"labels": (deploy.get("labels") or {}) | {LABEL: "true"}}
-
-
-def _deployed_specs(client: Client, stack: str) -> dict[str, Any]:
-    try:
-        return {service["name"]: service["spec"] for service in client.ask("GET", f"stacks/{stack}")["services"]}
-    except (NotFound, NotPermitted):
-        return {}
 
 
 def _has_single_host(client: Client) -> bool:

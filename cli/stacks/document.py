@@ -16,6 +16,7 @@ from ..compose.sources import Sources
 from ..errors import Invalid
 from .direct_ports import publish_directly
 from .host_access import AccessOptions, prepare_access
+from .older_servers import adapt_to_server
 from .server_port import free_server_port
 from .service_choice import ALL_SERVICES, ServiceChoice, load_chosen
 from .unset_variables import check_unset_variables
@@ -44,6 +45,7 @@ def compose_document(
     check_unset_variables(client, sources, name, loaded, choice)
     prepare_images(client, sources, loaded.document, name, build=build)
     free_server_port(client, loaded.document, access)
-    for note in publish_directly(client, name, loaded.document, is_up=access.is_up):
+    for note in publish_directly(client, name, loaded.document) if access.is_up else ():
         access.tell(f"{sources.label}: {note}")
+    adapt_to_server(client, name, loaded.document)
     return loaded.document, imports

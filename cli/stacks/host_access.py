@@ -73,15 +73,11 @@ def prepare_access(
         raise Invalid(f"{sources.label}: {error}") from None
     if replaced.note:
         options.tell(f"{sources.label}: {replaced.note}")
-    ties = {name: nodes for name, service in deployed.items() if (nodes := tied_nodes(service))}
-    if is_on_server or ties:
-        specs = read_specs(stack, document)
-        ties = {name: ties[name] for name in _services_with_needs(ServerHost(), stack, specs) if name in ties}
-        if is_on_server:
-            ties = {name: nodes for name, nodes in ties.items() if name in elsewhere}
-            ties |= _settle_on_host(host, stack, specs, loaded.relative, paths, options)
+    if is_on_server:
+        ties = _settle_on_host(host, stack, read_specs(stack, document), loaded.relative, paths, options)
         for name, nodes in ties.items():
-            tie_service(document["services"][name], nodes)
+            if nodes or (name in deployed and tied_nodes(deployed[name])):
+                tie_service(document["services"][name], nodes)
     return replaced.imports
 
 
@@ -107,12 +103,6 @@ def read_specs(stack: str, document: dict[str, Any]) -> dict[str, ServiceSpec]:
         return {}
 
 
-def _services_with_needs(host: ServerHost, stack: str, specs: Mapping[str, ServiceSpec]) -> list[str]:
-    from .needs import find_needs
-
-    return [name for need in find_needs(host, stack, specs, {}) for name in need.services]
-
-
 def _settle_on_host(
     host: ServerHost,
     stack: str,
@@ -121,7 +111,8 @@ def _settle_on_host(
     paths: PathOptions,
     options: AccessOptions,
 ) -> dict[str, list[str]]:
-    """Grant what the stack needs on this machine, and return the nodes of the services that have to stay here."""
+    """Grant what the stack needs on this machine, and return the nodes of the services that have to stay here. Those
+    that need permissions, but choose their nodes with constraints, get none."""
     from .needs import echo_needs, find_needs, is_in_project, missing_needs
 
     specs = {
@@ -144,7 +135,9 @@ def _settle_on_host(
             else "are tied to this host, because they use"
         )
         click.echo(f"raftyard: {', '.join(tied)} {text} the host's files or permissions", err=True)
-    return {name: [*host.nodes] for name in tied}
+    placements = {name: specs[name].placement for need in needs for name in need.services}
+    untied = [name for name, placement in placements.items() if placement.constraints and placement.tied_to is None]
+    return {name: [] for name in untied} | {name: [*host.nodes] for name in tied}
 
 
 def find_tied_services(specs: Mapping[str, ServiceSpec], needs: list[Need], relative: Mapping[str, str]) -> list[str]:
@@ -156,7 +149,7 @@ def find_tied_services(specs: Mapping[str, ServiceSpec], needs: list[Need], rela
 def _must_stay(spec: ServiceSpec, relative: Mapping[str, str], *, needs_permission: bool) -> bool:
     """Check whether a service needs a tie. Writable directories that the settings allow keep their replicas anyway, and
     can move. Where the user has chosen the nodes, absolute paths mean theirs."""
-    if spec.is_global or spec.standbys:
+    if spec.is_global or spec.standbys or spec.placement.tied_to is not None:
         return False
     mounts = [mount for mount in spec.volumes if mount.source in relative and not mount.anywhere]
     if needs_permission:

@@ -1,4 +1,4 @@
-"""Keeps services on the host whose files or permissions they use, with a constraint that later deployments repeat."""
+"""Ties services to the host whose files or permissions they use. The server keeps ties in later deployments."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 from raftyard.api.client import Client
 
-from ..compose.path_decisions import TIED_TO, tied_nodes
+from ..compose.path_decisions import tied_nodes
 from .server_host import ServerHost
 
 
@@ -39,11 +39,20 @@ def spans_hosts(service: Any) -> bool:
 
 
 def tie_service(service: dict[str, Any], nodes: Sequence[str]) -> None:
-    """Restrict a valid service of a Compose document to these nodes. YAML's anchors may share its parts with others."""
-    deploy, names = service.get("deploy") or {}, ",".join(nodes)
-    labels, placement = deploy.get("labels") or {}, deploy.get("placement") or {}
-    constraints = [*(placement.get("constraints") or ()), f"node.name in ({names})"]
-    service["deploy"] = deploy | {
-        "labels": labels | {TIED_TO: names} if isinstance(labels, dict) else [*labels, f"{TIED_TO}={names}"],
-        "placement": placement | {"constraints": [*dict.fromkeys(constraints)]},
-    }
+    """Tie a valid service of a Compose document to these nodes, or end its tie if there are none."""
+    add_fields(service, {}, tied_to=[*nodes])
+
+
+def constrain_service(service: dict[str, Any], nodes: Sequence[str]) -> None:
+    """Restrict a valid service of a Compose document to these nodes, for this deployment only."""
+    ours, theirs = ((service.get(key) or {}).get("placement") or {} for key in ("x-raftyard", "deploy"))
+    constraints = ours.get("constraints", theirs.get("constraints")) or ()
+    add_fields(service, {}, constraints=[*constraints, f"node.name in ({','.join(nodes)})"])
+
+
+def add_fields(service: dict[str, Any], fields: Mapping[str, Any], **placement: Any) -> None:
+    """Set fields of the spec and of its placement below `x-raftyard`. A key `deploy` would change the default restart
+    policy. YAML's anchors may share the parts of a service with others, so these are copied."""
+    ours = service["x-raftyard"] = {**(service.get("x-raftyard") or {}), **fields}
+    if placement:
+        ours["placement"] = (ours.get("placement") or {}) | placement

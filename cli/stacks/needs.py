@@ -16,10 +16,10 @@ from raftyard.actors.runtimes.containers.access_policy import (
     explain_new_link,
     is_mount_allowed,
 )
-from raftyard.actors.runtimes.containers.privileges import privileges_of
 from raftyard.actors.runtimes.permissions import Permission
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.specs.directories import is_data
+from raftyard.actors.state.specs.privileges import privileges_of
 from raftyard.actors.state.specs.service import ServiceSpec, wanted_runtime
 
 from ..errors import Failed

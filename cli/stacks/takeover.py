@@ -28,7 +28,7 @@ from ..output.health import described
 from ..output.printing import Answer
 from ..stop_signals import signals_raise
 from .compose_project import ComposeProject
-from .host_ties import tie_service
+from .host_ties import constrain_service
 from .local_engine import LocalEngine
 from .questions import require_consent
 from .removal import list_stack_containers, remove_stack
@@ -66,7 +66,7 @@ class Takeover:
         document = deepcopy(self._document)
         names = {container.service for container in self.containers if container.anonymous_volumes}
         for name in () if self._engine.host.is_alone else names:
-            tie_service(document["services"][name], self._engine.host.nodes)
+            constrain_service(document["services"][name], self._engine.host.nodes)
         return document
 
     def prepare(self, plan: Answer, *, is_agreed: bool) -> None:

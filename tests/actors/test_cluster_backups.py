@@ -103,11 +103,12 @@ def test_backups_follow_their_schedule_and_the_status_says_when_there_are_none()
 
 def test_services_wait_for_their_data_and_start_in_order_on_a_new_machine(tmp_path: Path) -> None:
     placement = {"placement": {"constraints": ["node.labels.disk==ssd", "node.name in (node_1, lost)"]}}
+    tie = {"placement": {"tied_to": ["node_1"]}}
     services = {
         "db": {"image": "postgres", "volumes": ["data:/data"], "deploy": placement},
         "web": {"image": "web", "depends_on": ["db"], "cap_add": ["SYS_ADMIN"]},
         "unused": {"image": "web", "privileged": True, "deploy": {"replicas": 0}},
-        "files": {"image": "files", "volumes": ["uploads:/uploads", "/srv/conf:/conf:ro"]},
+        "files": {"image": "files", "volumes": ["uploads:/uploads", "/srv/conf:/conf:ro"], "x-raftyard": tie},
     }
     with Protected() as old:
         old.ask(r.UpdateNodeRequest(node="node_1", body={"labels": {"disk": "ssd"}}))

@@ -5,6 +5,7 @@ import pytest
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.problems.deployments import notes_on
+from raftyard.actors.state.specs.kept_settings import keep_settings
 from raftyard.cli.stacks.direct_ports import publish_directly
 
 
@@ -22,8 +23,9 @@ class Server:
         """Return the mode of the port, and how many messages mention the address."""
         port = {"mode": "ingress", "published": str(number), "target": number, "host_ip": host_ip}
         document = {"services": {"front": {"image": "app", "ports": [port]} | (keys or {})}}
-        notes = publish_directly(self, "shop", document, is_up=is_up)
-        self.services = read_stack("shop", document).services
+        notes, before = publish_directly(self, "shop", document) if is_up else [], dict(self.services)
+        specs = read_stack("shop", document).services
+        self.services = [(name, keep_settings(spec, before.get(name))) for name, spec in specs]
         notes += [note["sentence"] for note in notes_on(self.services, ("container",), "0.0.0.0", ())]
         return self.services[0][1].ports[0].mode, sum("client's address" in note for note in notes)
 
@@ -59,7 +61,8 @@ def test_with_several_hosts_a_new_port_answers_on_all_of_them():
 @pytest.mark.parametrize(("is_up", "mode"), [(True, "host"), (False, "ingress")])
 def test_later_deployments_keep_the_mode_of_the_first(is_up, mode):
     server = Server()
-    assert server.deploy(is_up=is_up) == server.deploy(is_up=not is_up) == (mode, 1)
+    assert server.deploy(is_up=is_up) == (mode, 1)
+    assert server.deploy(is_up=not is_up)[0] == mode
     server.hosts = ["a", "b"]
-    assert server.deploy() == (mode, 1)
+    assert server.deploy()[0] == mode
     assert server.deploy(keys={"deploy": {"replicas": 2}}) == ("ingress", 1)

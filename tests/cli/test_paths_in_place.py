@@ -21,7 +21,7 @@ from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.api import Client, create_server
 from raftyard.cli import main
 from raftyard.cli.compose import loader
-from raftyard.cli.stacks import deployment, server_port
+from raftyard.cli.stacks import deployment, older_servers, server_port
 from raftyard.cli.stacks.host_ties import services_elsewhere
 from raftyard.cli.stacks.server_host import ServerHost
 from raftyard.server.rest_to_actors import ActorClusters
@@ -29,7 +29,7 @@ from raftyard.server.rest_to_actors import ActorClusters
 pytestmark = pytest.mark.slow
 
 UP = "up --no-wait"
-TIE = {"constraints": ["node.name in (node_0)"]}
+TIE = {"tied_to": ["node_0"]}
 
 
 class Project:
@@ -98,6 +98,44 @@ def test_the_directories_of_the_project_need_no_question_and_tie_their_services(
     assert project.spec("db")["placement"] == TIE
     assert project.spec("web")["configs"] == [{"target": "/n", "content": "a", "mode": 0o644}]
     assert "placement" not in project.spec("web")
+
+
+def test_a_tie_does_not_make_a_script_restart(project: Project) -> None:
+    project.write(script={"volumes": ["./data:/data"], "restart": None})
+    project.run(UP)
+    assert (project.spec("script")["placement"], project.spec("script")["restart"]["condition"]) == (TIE, "none")
+
+
+def test_a_file_can_end_a_tie_with_its_own_choice_of_nodes(project: Project) -> None:
+    agent, app = {"cap_add": ["SYS_ADMIN"]}, {"volumes": ["./data:/data"]}
+    project.write(agent=agent, app=app)
+    project.run(f"{UP} --yes")
+    constrained, untied = {"placement": {"constraints": ["node.labels.a != b"]}}, {"placement": {"tied_to": []}}
+    project.write(agent=agent | {"deploy": constrained}, app=app | {"x-raftyard": untied})
+
+    assert re.findall(r"(\w+) is no longer tied to node_0", project.run(UP).stderr) == ["shop_agent", "shop_app"]
+    assert project.spec("agent")["placement"] == constrained["placement"] and "placement" not in project.spec("app")
+    assert "tied" not in project.run(UP).stderr
+
+
+def test_an_older_server_is_sent_labels_with_every_deployment(project: Project, monkeypatch) -> None:
+    sent = []
+    put_stack = deployment._put_stack
+    monkeypatch.setattr(deployment, "_put_stack", lambda *given: sent.append(given[2]) or put_stack(*given))
+    monkeypatch.setattr(older_servers, "_is_older", lambda client: True)
+    project.write(nginx={"volumes": ["./data:/data"], "ports": [{"mode": "ingress", "published": "81", "target": 80}]})
+
+    project.run(UP)
+    project.is_on_server = False
+    project.run("stack deploy shop")
+
+    first, second = (document["services"]["nginx"]["x-raftyard"] for document in sent)
+    assert first == second
+    assert first == {
+        "labels": {"raftyard.tied-to": "node_0", "direct-ports": "true"},
+        "placement": {"constraints": ["node.name in (node_0)"]},
+        "ports": [{"published": 81, "target": 80, "mode": "host"}],
+    }
 
 
 def test_everything_else_is_listed_once_and_only_granted_with_consent(project: Project, tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple, TypeVar, overload
 
-from ...errors import Conflict, RaftyardError
+from ...errors import Conflict, NoLeader, RaftyardError
 from ...leader.answers.kinds import TypedQuestion
 from ...messages import DescribeState, Message, NodeAnswer, node_actor
 from ...system import Promise, Timer
@@ -15,6 +15,7 @@ from .door import FrontDoor
 GATHER_S = 0.3
 ANSWER_S = 3.0
 """How long to look for a leader that can answer."""
+ASK_AGAIN_S = 0.05
 
 T = TypeVar("T")
 Answers = dict[str, NodeAnswer]
@@ -87,6 +88,22 @@ class Questions:
             return DescribeState(ref=ref, reply_to=me, question=question.message)
 
         return self.ask_leader_with(message, within_s).then(named)
+
+    def ask_any_leader(self, question: TypedQuestion[Any], patience_s: float) -> Promise:
+        """Like `ask_leader`, but if there is none, wait so long for an election."""
+        promise, until_s = self._door.context.promise(), self._door.context.now() + patience_s
+
+        def ask() -> None:
+            self.ask_leader(question).on_settled(answered)
+
+        def answered(answer: Promise) -> None:
+            if isinstance(answer.error, NoLeader) and self._door.context.now() < until_s:
+                self.later(ASK_AGAIN_S, ask)
+            else:
+                promise.follow(answer)
+
+        ask()
+        return promise
 
     def ask_leader_with(self, message: Callable[[int, str], Message], within_s: float) -> Promise:
         """Send `message(ref, leader)` to the leader, and promise its answer. NoLeader if there is none in time."""

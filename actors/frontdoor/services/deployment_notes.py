@@ -6,13 +6,14 @@ from collections.abc import Sequence
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from ...problems.deployments import notes_on
 from ...problems.kinds import in_cluster
 from ...problems.single_hosts import single_host_note
 from ...replicas.desired_replicas import RuntimeOffer
 from ...replicas.engine_messages import CheckAccess, engine_actor
-from ...state.specs.service import ServiceSpec, runtime_of, wanted_runtime
+from ...state.specs.service import HostPort, ServiceSpec, runtime_of, wanted_runtime
 from ...system import Promise
 from ..base.part import Part, PartContext, kept
 
@@ -29,7 +30,7 @@ class DeploymentNotes(Part):
 
     def add_to(self, shown: dict[str, Any], services: Sequence[tuple[str, ServiceSpec]]) -> Promise:
         """The answer to the deployment of these services, with `notes` if there are any."""
-        offer = self._offer
+        offer, services = self._offer, _with_stored_ports(services, shown.get("services", [shown]))
 
         def checked(refusals: tuple[tuple[str, str], ...]) -> dict[str, Any]:
             domains_at = offer.domains_at, offer.https_port
@@ -72,3 +73,14 @@ class DeploymentNotes(Part):
 
         asked = self._questions.ask_actors({engine: engine}, message, CHECK_S)
         return asked.then(lambda answers: answers[engine].value if answers else ())
+
+
+def _with_stored_ports(
+    services: Sequence[tuple[str, ServiceSpec]], views: Sequence[dict[str, Any]]
+) -> list[tuple[str, ServiceSpec]]:
+    """A service may have kept direct ports that the request does not mention."""
+    ports = {view["name"]: view["spec"]["ports"] for view in views if "ports" in view["spec"]}
+    return [
+        (name, replace(spec, ports=msgspec.convert(ports[name], tuple[HostPort, ...])) if name in ports else spec)
+        for name, spec in services
+    ]

@@ -25,9 +25,10 @@ from ...system import Promise
 from ..access.other_clusters import OtherClusters
 from ..base.addresses import resolve
 from ..base.deployers import check_specs
-from ..base.part import Part, PartContext, handles, kept
+from ..base.part import Part, PartContext, handles
 from ..base.refusals import HOW_TO_PERMIT, refusal
 from .deployment_notes import DeploymentNotes
+from .kept_settings import KeptSettings
 from .stacks import warnings
 
 PLAN_S = 20.0
@@ -37,9 +38,11 @@ PLAN_S = 20.0
 class PlanPreviews(Part):
     """The plans of one cluster, for clients."""
 
-    def __init__(self, shared: PartContext, others: OtherClusters, notes: DeploymentNotes) -> None:
+    def __init__(
+        self, shared: PartContext, others: OtherClusters, notes: DeploymentNotes, settings: KeptSettings
+    ) -> None:
         super().__init__(shared)
-        self._others, self._notes = others, notes
+        self._others, self._notes, self._settings = others, notes, settings
 
     @handles(DescribePlan)
     def describe(self, request: DescribePlan) -> Promise:
@@ -92,20 +95,19 @@ class PlanPreviews(Part):
                 shown["warnings"] = warnings(plan_request.ignored)
             return shown
 
+        def ask(request: PlanRequest) -> Promise:
+            return self._questions.ask_leader(PLAN(of=request), within_s=PLAN_S).then(planned)
+
         if isinstance(plan_request, StackPlanRequest):
             check_cluster_has_copies(self._door.id, plan_request.services)
-        asked = self._questions.ask_leader(PLAN(of=plan_request), within_s=PLAN_S).then(planned)
+        if not isinstance(plan_request, StackPlanRequest | ServicePlanRequest):
+            return ask(plan_request)
+        asked = self._settings.adapt_to_rules(plan_request).then(ask)
         return asked.then(lambda plan: self._add_notes(plan, plan_request))
 
-    def _add_notes(self, plan: dict[str, Any], plan_request: PlanRequest) -> Promise:
-        if isinstance(plan_request, StackPlanRequest):
-            return self._notes.add_to_plan(plan, plan_request.name, plan_request.services)
-        if not isinstance(plan_request, ServicePlanRequest):
-            return kept(plan)
-        services = [(plan_request.name, plan_request.spec)]
-        known = self._questions.ask_leader(SERVICE(plan_request.name))
-        stack = known.then(lambda shown: shown.get("stack", "") if shown else "")
-        return stack.then(lambda name: self._notes.add_to_plan(plan, name, services))
+    def _add_notes(self, plan: dict[str, Any], plan_request: StackPlanRequest | ServicePlanRequest) -> Promise:
+        predicted = self._settings.predict_specs(plan_request)
+        return predicted.then(lambda specs: self._notes.add_to_plan(plan, specs.stack, specs.services))
 
     def _check_possible(self, value: dict[str, Any], path: str) -> None:
         """Raise what the change itself would be answered."""

@@ -40,6 +40,7 @@ from ..base.refusals import check_not_nested, conflict, unknown_service
 from ..domains.domains import Domains
 from ..replicas.details import ReplicaDetails
 from .deployment_notes import DeploymentNotes
+from .kept_settings import KeptSettings
 
 Answer = dict[str, Any]
 LONGEST_SOURCE = 180
@@ -51,9 +52,16 @@ TRIES = 8
 class Services(Part):
     """The services and nodes of one cluster, for clients that read or change single ones."""
 
-    def __init__(self, shared: PartContext, replicas: ReplicaDetails, notes: DeploymentNotes, domains: Domains) -> None:
+    def __init__(
+        self,
+        shared: PartContext,
+        replicas: ReplicaDetails,
+        notes: DeploymentNotes,
+        domains: Domains,
+        settings: KeptSettings,
+    ) -> None:
         super().__init__(shared)
-        self._replicas, self._notes, self._domains = replicas, notes, domains
+        self._replicas, self._notes, self._domains, self._settings = replicas, notes, domains, settings
 
     # -- reading
 
@@ -94,8 +102,11 @@ class Services(Part):
             looks_up=self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP),
             pulls=request.pull,
         )
-        changed = self._steer(command, request.by)
+        changed = self._put(command, request.by)
         return changed.then(lambda shown: self._noted(shown | {"is_new": shown["version"] == 1}))
+
+    def _put(self, command: commands.PutService, by: Author) -> Promise:
+        return self._settings.adapt_to_rules(command).then(lambda adapted: self._steer(adapted, by))
 
     def _noted(self, shown: Answer) -> Promise:
         return self._notes.add_to(shown, ((shown["name"], msgspec.convert(shown["spec"], ServiceSpec)),))
@@ -112,7 +123,7 @@ class Services(Part):
 
         known = self._known(request.service)
         looks_up = self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP)
-        known.then(lambda shown: self._steer(_patched(shown, request, looks_up), request.by)).on_settled(written)
+        known.then(lambda shown: self._put(_patched(shown, request, looks_up), request.by)).on_settled(written)
         return promise
 
     @handles(RunService)

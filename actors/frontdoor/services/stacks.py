@@ -7,7 +7,6 @@ from typing import Any
 
 import msgspec
 
-from ...errors import NoLeader
 from ...leader import check_schedules
 from ...leader.answers.stacks import DANGERS, STACK, STACK_DOCUMENT, STACK_ROLLBACK, STACKS
 from ...messages import Author
@@ -32,10 +31,10 @@ from ..access.other_clusters import OtherClusters
 from ..base.part import Part, PartContext, handles, kept
 from ..base.refusals import refusal, unknown_stack
 from .deployment_notes import DeploymentNotes
+from .kept_settings import KeptSettings
 
 ELECTION_S = 1.5
 """If no leader can list the dangers of a deployment by then, it continues without the list."""
-ASK_AGAIN_S = 0.05
 
 
 def warnings(ignored: Iterable[tuple[str, str]]) -> list[dict[str, str]]:
@@ -46,9 +45,11 @@ def warnings(ignored: Iterable[tuple[str, str]]) -> list[dict[str, str]]:
 class Stacks(Part):
     """The stacks of one cluster, for clients."""
 
-    def __init__(self, shared: PartContext, others: OtherClusters, notes: DeploymentNotes) -> None:
+    def __init__(
+        self, shared: PartContext, others: OtherClusters, notes: DeploymentNotes, settings: KeptSettings
+    ) -> None:
         super().__init__(shared)
-        self._others, self._notes = others, notes
+        self._others, self._notes, self._settings = others, notes, settings
 
     @handles(DescribeStacks)
     def list(self, question: DescribeStacks) -> Promise:
@@ -95,7 +96,8 @@ class Stacks(Part):
             variables={name: value for name, value in shown.items() if name in text},
         )
         checked = self._others.check(request.stack, read.services, request.by)
-        changed = checked.then(lambda _: self._deploy(command, request.by))
+        adapted = checked.then(lambda _: self._settings.adapt_to_rules(command))
+        changed = adapted.then(lambda command: self._deploy(command, request.by))
         return changed.then(
             lambda shown: self._notes.add_to(shown | {"warnings": warnings(read.ignored)}, read.services)
         )
@@ -129,22 +131,18 @@ class Stacks(Part):
     def _deploy(self, command: commands.PutStack, by: Author) -> Promise:
         """Ask the leader what the command destroys, and send it. The answer is the stack, with these `dangers`."""
         self._sender.check_host(command)
-        question = DANGERS(of=StackPlanRequest(name=command.name, services=command.services, keeps=command.keeps))
-        listed, until_s = self._door.context.promise(), self._door.context.now() + ELECTION_S
-
-        def ask() -> None:
-            self._questions.ask_leader(question).on_settled(answered)
+        deployment = StackPlanRequest(
+            name=command.name, services=command.services, keeps=command.keeps, keeps_replicas=command.keeps_replicas
+        )
+        listed = self._door.context.promise()
 
         def answered(answer: Promise) -> None:
-            if isinstance(answer.error, NoLeader) and self._door.context.now() < until_s:
-                self._questions.later(ASK_AGAIN_S, ask)
-            else:
-                listed.keep({"dangers": answer.value} if answer.error is None and answer.value else {})
+            listed.keep({"dangers": answer.value} if answer.error is None and answer.value else {})
 
         def send(dangers: dict[str, Any]) -> Promise:
             return self._sender.change(command, by, about=STACK(command.name)).then(lambda stack: stack | dangers)
 
-        ask()
+        self._questions.ask_any_leader(DANGERS(of=deployment), ELECTION_S).on_settled(answered)
         return listed.then(send)
 
     def _kept(self, stack: str, body: object, read: StackSpec, variables: Mapping[str, str]) -> str:

@@ -13,10 +13,15 @@ from typing import TYPE_CHECKING, Protocol
 import msgspec
 
 from ...messages import DescribeState, Message, NodeAnswer, PlanRebalance
-from ...problems.dangers import list_dangers
+from ...problems.dangers import list_dangers, list_service_dangers
 from ...scheduling.placement.measured_usage import Measured
 from ...scheduling.preview.local_images import LocalImages
-from ...scheduling.preview.plan_requests import LossPlanRequest, StackPlanRequest, SurvivalPlanRequest
+from ...scheduling.preview.plan_requests import (
+    LossPlanRequest,
+    ServicePlanRequest,
+    StackPlanRequest,
+    SurvivalPlanRequest,
+)
 from ...state.forks import fork_slices
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
@@ -130,13 +135,16 @@ class Previews:
             return survival_view(survival, leader.address_of) | {"voters": self._count_voters(1)}
         known = copy.stack(plan_request.name) if isinstance(plan_request, StackPlanRequest) else None
         dangers = list_dangers(copy, plan_request) if isinstance(plan_request, StackPlanRequest) else []
+        if isinstance(plan_request, ServicePlanRequest):
+            dangers = list_service_dangers(copy, plan_request)
         planned = yield from plan_slices(copy, plan_request, term, now_ms, measured, heirs)
         if isinstance(plan_request, LossPlanRequest):
             planned = images.correct_plan(planned, plan_request.nodes)
         value = plan_view(plan_with_standbys(planned, plan_request, databases), leader.address_of)
         if isinstance(plan_request, StackPlanRequest) and planned.refusal is None:
             value["version"] = 0 if known is None else known.version
-            value |= {"dangers": dangers} if dangers else {}
+        if dangers and planned.refusal is None:
+            value["dangers"] = dangers
         if isinstance(plan_request, LossPlanRequest) and planned.refusal is None:
             voters = leader.raft.membership.names.voters
             value["voters"] = self._count_voters(sum(voter in plan_request.nodes for voter in voters))

@@ -15,10 +15,10 @@ import msgspec
 from ...errors import command_line
 from ...problems.allowing import Allowance, advice
 from ...state.specs.containers import TIME, Mount
+from ...state.specs.privileges import privileges_of
 from ...state.specs.service import ServiceSpec
 from ..interface import EngineRefused
 from ..permissions import Permission, Policy as Policy
-from .privileges import privileges_of
 
 MOST_NAMED = 8
 """The number of paths in a sentence. The setting contains all of them."""

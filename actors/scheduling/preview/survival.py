@@ -183,6 +183,7 @@ class _Proof:
             preferences=place.preferences,
             max_replicas_per_node=place.max_replicas_per_node,
             platforms=place.platforms,
+            tied_to=place.tied_to,
         )
         if needs != Needs(needs.slots, needs.more) or place != known or record.spec.is_job:
             return None

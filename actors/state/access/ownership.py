@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..rules import Rules
+from ..services.kept_settings import complete_stack
 from ..tables.volume_places import anonymous_places
 from ..values import commands as c
 from ..values.records import Refused
@@ -26,6 +27,7 @@ def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ..
         case c.PutStack(name=name) | c.RemoveStack(name=name) | c.RollBackStack(name=name) if name not in stacks:
             raise _refused(f"stack {name}")
         case c.PutStack(name=name):
+            command = complete_stack(tables, command)
             if judges_changes:
                 services = tables.services.of_stack(name)
                 kept = {service.name: service.spec for service in services if service.name in command.keeps}

@@ -10,6 +10,7 @@ from ..access import older_ownership, owners
 from ..domains.kept_guards import keep_guards_since, update_removed_guards
 from ..domains.publishing import check_ports
 from ..rules import Rules
+from ..specs.kept_settings import keep_in_rollback
 from ..specs.redaction import (
     exposed_credential,
     unknown_credential,
@@ -27,6 +28,7 @@ from ..values.records import Outcome, Refused
 from . import image_lookups, nested, removals, stay_simulated as simulation, updates
 from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
 from .dependencies import find_circle, in_words
+from .kept_settings import complete_spec
 from .standby_checks import check_standbys
 from .stopping import start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
@@ -38,7 +40,8 @@ update does this in any case."""
 
 def put_service(tables: ClusterTables, change: Change, command: c.PutService) -> Outcome:
     """Create a service, or replace its spec."""
-    named = {command.name: command.spec}
+    spec = complete_spec(tables, command.name, command.spec, keeps_replicas=command.keeps_replicas)
+    command, named = msgspec.structs.replace(command, spec=spec), {command.name: spec}
     check_spec(tables, command)
     check_circles(tables, named)
     check_ports(tables, named)
@@ -180,6 +183,8 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
         if keeps_count:
             spec = with_count_of(spec, service)
         spec = with_copies_of(spec, service)
+        if tables.rules >= Rules.TIES_ARE_KEPT:
+            spec = keep_in_rollback(spec, service.spec)
         check_ports(tables, {command.name: spec})
         check_standbys(tables, service.stack, {command.name: spec})
         is_same = is_same_template(service.spec, spec) and not _had_other_image(service, command.to_version)

@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from ..access.ownership import check_owner
 from ..domains.kept_guards import keep_stack_guards
+from ..rules import Rules
+from ..specs.kept_settings import request_rollback
 from ..specs.service import ServiceSpec, is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.services import Service, version_of_stack, with_count_of
@@ -17,6 +19,7 @@ from ..values.records import Outcome, Refused
 from ..values.removals import KEPT_DAYS, Definition, RemovedService
 from . import commands as service_commands
 from .image_lookups import replace_image
+from .kept_settings import complete_spec
 from .removals import keep_deployment
 from .stacks import put_stack
 from .volume_sharing import volumes_taken_over, withdraw_volumes
@@ -40,6 +43,7 @@ def preview_rollback(tables: ClusterTables, stack: str) -> RollbackPreview:
     def would_change(service: Service, image: str) -> bool:
         spec = specs[service.name]
         spec = spec if service.name in previous.rescaled else with_count_of(spec, service)
+        spec = complete_spec(tables, service.name, spec, keeps_replicas=False)
         return spec != service.spec or image not in ("", dict(service.images).get(service.next_template))
 
     staying = [definition for definition in previous.services if definition.name in current]
@@ -61,7 +65,10 @@ def _deployment_to_restore(tables: ClusterTables, stack: str, version: int | Non
         why = f"stack {stack} has no previous deployment, or its removed services are older than {KEPT_DAYS} days"
         raise Refused("invalid", f"{why}; deploy the file that you want instead")
     specs = {definition.name: definition.spec for definition in previous.services}
-    guarded = keep_stack_guards(specs, {service.name: service.spec for service in services})
+    current = {service.name: service.spec for service in services}
+    guarded = keep_stack_guards(specs, current)
+    if tables.rules >= Rules.TIES_ARE_KEPT:
+        guarded |= {name: request_rollback(spec, current[name]) for name, spec in guarded.items() if name in current}
     return c.PutStack(
         name=stack,
         services=tuple(guarded.items()),

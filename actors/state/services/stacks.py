@@ -17,12 +17,13 @@ from ..values.records import Outcome, Refused
 from ..values.removals import PreviousDeployment
 from . import commands as service_commands, removals
 from .copy_checks import check_copied_once
+from .kept_settings import complete_stack
 from .standby_checks import check_standbys
 
 
 def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Outcome:
     """Create or update the services of a stack, and remove those that are omitted."""
-    before = tables.services.of_stack(command.name)
+    before, command = tables.services.of_stack(command.name), complete_stack(tables, command)
     _check(tables, before, command)
     previous, version_before = removals.capture_deployment(tables, command.name, change.index), version_of_stack(before)
     owners.record(tables, command.name, [spec for _, spec in command.services])

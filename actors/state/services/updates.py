@@ -13,6 +13,7 @@ import msgspec
 
 from ..domains.kept_guards import spec_before_release
 from ..rules import Rules
+from ..specs.kept_settings import keep_in_rollback
 from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
 from ..tables.services import Service, UpdateStatus, with_count_of
 from ..tables.tasks import Tasks
@@ -127,7 +128,9 @@ def roll_back(
     assert previous is not None, "there is nothing to roll back to"
     if change.rules >= Rules.ROLLBACKS_KEEP_GUARDS:
         guarded = spec_before_release(service)
-        # Replicas that publish a port which is now behind a guard cannot stay.
+        if change.rules >= Rules.TIES_ARE_KEPT:
+            guarded = keep_in_rollback(guarded, service.spec)
+        # Replicas that publish a port which is now behind a guard, or direct, cannot stay.
         previous = previous[0] if is_same_template(guarded, previous[1]) else service.template, guarded
     spec = with_count_of(previous[1], service) if keeps_count else previous[1]
     is_renewed = previous[0] != service.template and is_same_template(previous[1], service.spec)

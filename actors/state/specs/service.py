@@ -9,7 +9,7 @@ it, it is also listed in `TEMPLATE`.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from operator import attrgetter
 from typing import Annotated, Any, Literal
 
@@ -156,6 +156,19 @@ class Placement(_Spec, frozen=True, kw_only=True):
     profile: Profile = ""
     affinities: tuple[Affinity, ...] = ()
     """Nodes with the highest sum of weights come first, before preferences and the profile are considered."""
+    tied_to: tuple[str, ...] | None = None
+    """The nodes of the host whose files or permissions the service uses. A request without it keeps the present tie,
+    and an empty list ends it (`ties.py`)."""
+
+    @property
+    def all_constraints(self) -> tuple[str, ...]:
+        """The constraints, and one for the tie."""
+        return (*self.constraints, on_nodes(self.tied_to)) if self.tied_to else self.constraints
+
+
+def on_nodes(nodes: Iterable[str]) -> str:
+    """Write the constraint that selects these nodes."""
+    return f"node.name in ({','.join(nodes)})"
 
 
 class RestartPolicy(_Spec, frozen=True, kw_only=True):
@@ -359,6 +372,9 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     service."""
     copies: Annotated[int, between(1, 3)] = 1
     """How many hosts have the data of its named volumes. A stack's volumes are copied together (`actors/copies`)."""
+    direct_ports: bool | None = None
+    """Whether its public ports get `mode: host`, to keep the addresses of clients. A request without it keeps the
+    present choice (`direct_ports.py`)."""
 
     @property
     def is_cron(self) -> bool:
@@ -423,6 +439,7 @@ NEWER_IN_SPECS = {
     "EngineOptions.endpoint_mode": 9,
     "ServiceSpec.standbys": 10,
     "ServiceSpec.copies": 15,
+    **dict.fromkeys(("Placement.tied_to", "ServiceSpec.direct_ports"), 16),
 }
 """The `commands.RULES` that newer parts of a spec need. A spec with one of them waits until all hosts know it."""
 

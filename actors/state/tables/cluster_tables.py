@@ -287,7 +287,7 @@ class ClusterTables:
             return 0, 0
         nodes, spec = self.nodes, service.spec
         names_models = bool(service.spec.reservations.gpu_models)
-        has_rules = bool(spec.placement.constraints or spec.placement.platforms)
+        has_rules = bool(spec.placement.constraints or spec.placement.tied_to or spec.placement.platforms)
         is_bound = names_models or has_rules or nodes.minds_runtime(spec)
         if not spec.is_global and not nodes.has_draining and not is_bound:
             return service.replicas, 0

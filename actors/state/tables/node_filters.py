@@ -132,7 +132,7 @@ def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) ->
     if needs.gpus:
         yield from _gpu_filters(room, needs)
     if not nodes.meeting(placement).all():
-        for rule in placement.constraints:
+        for rule in placement.all_constraints:
             yield f"{CONSTRAINT} {rule[:80]} not met", nodes.meeting(Placement(constraints=(rule,)))
     yield "different platform", nodes.on_platform(placement)
     for name in ports:
@@ -170,7 +170,7 @@ def _gpu_detail(room: Room, needs: Needs, number: int, kind: str) -> str:
 
 
 def _broken(nodes: NodeTable, placement: Placement, number: int) -> Iterator[str]:
-    for rule in placement.constraints:
+    for rule in placement.all_constraints:
         parsed = constraints.parse(rule)
         codes, values = nodes.attribute(parsed.attribute)
         value = values[int(codes[number])]

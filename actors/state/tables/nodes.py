@@ -444,7 +444,7 @@ class NodeTable:
     def meeting(self, placement: Placement) -> Mask:
         """bool[nodes]: whether a node satisfies all constraints."""
         fits = np.ones(len(self.records), dtype=bool)
-        for rule in placement.constraints:
+        for rule in placement.all_constraints:
             parsed = constraints.parse(rule)
             fits &= self.having(parsed.attribute, parsed.is_met)
         return fits

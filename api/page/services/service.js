@@ -100,6 +100,7 @@ function facts(found, isSimulated) {
     ['variables', Object.entries(spec.env ?? {}).map(([name, value]) => `${name}=${value}`).join('\n')],
     ['volumes', (spec.volumes ?? []).map(({source, target, type}) => `${source || type || 'volume'} → ${target}`).join('\n')],
     ['needs', Object.keys(spec.depends_on ?? {}).join(', ')], ['constraints', (spec.placement?.constraints ?? []).join('\n')],
+    ['tied to', (spec.placement?.tied_to ?? []).join(', ')],
     ['limits', [cpu && `${cores(cpu)} CPU`, memory && bytes(memory)].filter(Boolean).join(', ')],
     ['cluster', found.cluster && h('a', {href: `#${found.cluster.id}`}, `Open cluster ${found.cluster.id}`)],
     ['next run', found.cron?.next_run && new Date(found.cron.next_run).toLocaleString()],

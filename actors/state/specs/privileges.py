@@ -1,12 +1,15 @@
-"""Finds the settings in a spec that give a container control over its machine."""
+"""Finds the settings in a spec that give a container control over its machine.
+
+They also decide whether a service keeps its tie (`ties.py`), so another one needs new rules (`state/rules.py`).
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from hashlib import sha256
 
-from ...state.specs.containers import Mount, security_option
-from ...state.specs.service import ServiceSpec
+from .containers import Mount, security_option
+from .service import ServiceSpec
 
 POWERFUL = frozenset({"ALL", "BPF", "DAC_READ_SEARCH", "SYS_ADMIN", "SYS_MODULE", "SYS_PTRACE", "SYS_RAWIO"})
 """Capabilities with which a process can escape from its container."""

@@ -1,0 +1,64 @@
+"""Keeps ties and direct ports while the cluster's rules are too old to do so, and predicts them for plans."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from ...leader.answers.services import SERVICE
+from ...leader.answers.stacks import STACK
+from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
+from ...state.rules import Rules
+from ...state.specs.kept_settings import in_older_notation, keep_settings
+from ...state.specs.service import ServiceSpec
+from ...state.values.commands import PutService, PutStack
+from ...system import Promise
+from ..base.command_sender import CHANGE_S
+from ..base.part import Part, kept
+
+OfService = PutService | ServicePlanRequest
+OfStack = PutStack | StackPlanRequest
+
+
+class PredictedSpecs(NamedTuple):
+    """The services of a change by name, with the settings that they keep, and their stack, if they have one."""
+
+    stack: str
+    services: list[tuple[str, ServiceSpec]]
+
+
+class KeptSettings(Part):
+    """From `Rules.TIES_ARE_KEPT` on, the state keeps these settings itself (`state/services/kept_settings.py`)."""
+
+    def adapt_to_rules(self, change: OfService | OfStack) -> Promise:
+        """Promise the change itself or, under older rules, one that spells out what its services keep."""
+        view = self._door.view
+        rules = self._directory.hosts.hosts.rules if view is None else view.rules
+        if not rules or rules >= Rules.TIES_ARE_KEPT or self._sender.has_rules(Rules.TIES_ARE_KEPT):
+            return kept(change)
+
+        def spell_out(predicted: PredictedSpecs) -> OfService | OfStack:
+            older = tuple([(name, in_older_notation(spec)) for name, spec in predicted.services])
+            return replace(change, services=older) if isinstance(change, OfStack) else replace(change, spec=older[0][1])
+
+        return self.predict_specs(change, patience_s=CHANGE_S).then(spell_out)
+
+    def predict_specs(self, change: OfService | OfStack, *, patience_s: float = 0.0) -> Promise:
+        """Promise the PredictedSpecs of a change."""
+        question = STACK(change.name) if isinstance(change, OfStack) else SERVICE(change.name)
+        return self._questions.ask_any_leader(question, patience_s).then(lambda shown: _predict(change, shown or {}))
+
+
+def _predict(change: OfService | OfStack, shown: dict[str, Any]) -> PredictedSpecs:
+    if not isinstance(change, OfStack):
+        before = msgspec.convert(shown["spec"], ServiceSpec) if shown else None
+        spec = keep_settings(change.spec, before, keeps_replicas=change.keeps_replicas)
+        return PredictedSpecs(shown.get("stack", ""), [(change.name, spec)])
+    deployed = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in shown.get("services", ())}
+    services = [
+        (name, keep_settings(spec, deployed.get(name), keeps_replicas=name in change.keeps_replicas))
+        for name, spec in change.services
+    ]
+    return PredictedSpecs(change.name, services)

@@ -1,0 +1,44 @@
+"""The settings that a service keeps although its new spec omits them: its tie to a host, and its direct ports.
+
+These functions decide what log entries mean, so a change needs new rules (`state/rules.py`).
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from .direct_ports import has_direct_ports, keep_direct_ports, with_direct_ports_as_label, with_host_ports
+from .service import ServiceSpec, is_same_template, tidied
+from .ties import keep_tie, tie_of, with_tie, with_tie_as_label
+
+
+def keep_settings(spec: ServiceSpec, before: ServiceSpec | None, *, keeps_replicas: bool = False) -> ServiceSpec:
+    """Return the spec that is stored in place of `before`. With `keeps_replicas`, its number of replicas is ignored."""
+    replicas = before.replicas if keeps_replicas and before is not None else spec.replicas
+    kept = keep_direct_ports(keep_tie(spec, before), before, replicas)
+    return spec if kept is spec else tidied(kept)
+
+
+def keep_in_rollback(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:
+    """Return the spec that is stored when a service returns to an earlier one."""
+    return keep_settings(request_rollback(restored, current), current, keeps_replicas=True)
+
+
+def request_rollback(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:
+    """Turn an earlier spec into a request for `keep_settings`. With the same directories, the service stays on the host
+    that has their newest data. Direct ports end if there is nothing else to undo."""
+    if tie_of(current) not in ((), tie_of(restored)) and _directories(restored) == _directories(current):
+        restored = with_tie(restored, (), as_label=False)
+    undoes_direct_ports = has_direct_ports(current) and not is_same_template(restored, current)
+    if undoes_direct_ports and is_same_template(with_host_ports(restored), current):
+        return replace(restored, direct_ports=False)
+    return restored
+
+
+def in_older_notation(spec: ServiceSpec) -> ServiceSpec:
+    """Write these settings as labels and a constraint, for hosts that do not know their fields."""
+    return tidied(with_direct_ports_as_label(with_tie_as_label(spec)))
+
+
+def _directories(spec: ServiceSpec) -> set[str]:
+    return {mount.source for mount in spec.volumes if mount.type == "bind"}
