@@ -126,7 +126,8 @@ class Node(Member):
 
     def on_became_leader(self, term: int) -> None:
         """Claim leadership at the front door, and start the control loop."""
-        self.context.log.info("became leader term=%d node=%s cluster=%s", term, self.node, self.cluster)
+        facts = term, self.node, self.cluster
+        self.context.log.info("became leader term=%d node=%s cluster=%s", *facts, extra={"leads_cluster": self.cluster})
         self.context.emit("leader-elected", cluster=self.cluster, node=self.node, term=term)
         self._tell_reliably(LeaderClaim(node=self.node, term=term))
         self._events.reported_index = self._looked_index = 0

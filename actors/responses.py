@@ -253,6 +253,10 @@ class ProblemView(TypedDict):
     """Marks an outage. clients: ports or domains are not served. service: another service has no working replica."""
     about: NotRequired[str]
     """What distinguishes it from other problems of its kind, such as the name of a certificate."""
+    is_full: NotRequired[bool]
+    """For `disk-failing`: whether the disk is full."""
+    addresses: NotRequired[dict[str, list[str]]]
+    """For `answers-here` and `answers-others`: where each service answers, as seen from the server."""
 
 
 class ServiceSummary(TypedDict):
@@ -425,6 +429,8 @@ class ServiceDetail(ServiceSummary):
     history: list[PastTask]
     earlier: list[EarlierSpec]
     waiting: NotRequired[Waiting]
+    next_attempt_s: NotRequired[float]
+    """The time until a replica is restarted, or its image is pulled again."""
     placement: NotRequired[PlacementView]
     depends_on_unmet: NotRequired[list[str]]
     usage: NotRequired[dict[str, MetricUsage]]

@@ -12,26 +12,14 @@ from typing import Any
 import click
 
 from raftyard.actors import errors
+from raftyard.actors.causes.older_texts import hint_for_command_line
 from raftyard.actors.portable.terminals import print_in_utf_8
 from raftyard.api.calling.http_client import NoServer, Rejected
 from raftyard.server.errors import CannotStart, KeyUnusable
 
 from .installed_paths import SETTINGS, UNIT
 
-_CLUSTER = r"(?:…|/clusters/[^/\s]+)"
 _REQUEST = re.compile(r"\b(?:GET|PUT|POST|PATCH|DELETE) (?:\{.{0,200}\} to )?[/…][^\s;,]*")
-_OLDER_HINTS = {
-    rf"GET {_CLUSTER}/(?:connections|links)\b": "`raftyard link list`",
-    rf"GET {_CLUSTER}/(host|node|service|stack|task)s\b": r"`raftyard \1 list`",
-    rf"GET {_CLUSTER}/stats\b": "`raftyard status`",
-    r"GET /clusters\b(?!/)": "`raftyard cluster list`",
-    r"send the whole spec of a new one as spec": "to preview a new service, describe it with --spec FILE",
-    r"PUT /clusters/ID replaces it": "remove it first with `raftyard cluster remove`",
-    r"send as to_version .* the spec itself": "choose one of its versions with --to-version, or set the spec itself",
-    r'PATCH {"replicas": …} to /clusters/([^/\s]+)/services/(\S+)': r"`raftyard service scale --cluster \1 \2=N`",
-    r'add a unit: {"(\w+)": "(\w+)"}': r"add a unit: --\1 \2",
-}
-"""What hints mean on the command line if the server is too old to send a `command`. Do not add to these."""
 _USE_SUDO = "to use the server on this machine, run this command with sudo"
 _REFUSED, _WRONG, _UNREACHABLE, _NOT_FOUND, _LATE = 1, 2, 3, 4, 5
 
@@ -93,10 +81,7 @@ def _hint(error: errors.RaftyardError) -> str:
     if error.command:
         hint, count = _REQUEST.subn(lambda _: f"`{error.command}`", error.hint, count=1)
         return hint if count else f"try `{error.command}`"
-    hint = error.hint
-    for request, command in _OLDER_HINTS.items():
-        hint = re.sub(request, command, hint)
-    return hint
+    return hint_for_command_line(error.hint)
 
 
 def _exit_code(error: errors.RaftyardError) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..causes.stored import split_advice
 from ..messages.conditions import HOST_CONDITIONS, HostPart, ProbeResult
 from ..system import Context
 
@@ -17,7 +18,7 @@ class FaultReporter:
     def report(self, reason: str) -> None:
         """Send a fault, without the advice after its semicolon, or the end of the fault if `reason` is empty. The
         caller repeats a fault that lasts."""
-        fault = reason.partition("; ")[0]
+        fault, _ = split_advice(reason)
         if fault and fault != self._fault:
             self._context.log.warning("%s", reason)
         if (fault or self._fault) and self._context.is_alive(HOST_CONDITIONS):

@@ -38,7 +38,7 @@ _MENTION = re.compile(
 def deliver(order: dict[str, Any]) -> str:
     """Why the message did not arrive. Empty if it did, or if there is no title and it could be sent."""
     if order["is_heartbeat"]:
-        return _beat(order["url"])
+        return _request(order["url"], None)
     order = order | {"url": _as_apprise_knows(order["url"])}
     url = order["url"]
     is_web = url.lower().startswith(("http://", "https://"))
@@ -129,13 +129,8 @@ def _post(url: str, order: dict[str, Any]) -> str:
     return _request(url, json.dumps(body).encode())
 
 
-def _beat(url: str) -> str:
-    """Nearly all monitors accept GET. The others get a POST."""
-    problem = _request(url, None)
-    return _request(url, b"{}") if problem.endswith(("status 405", "status 501")) else problem
-
-
 def _request(url: str, body: bytes | None) -> str:
+    """Without a body, this is a heartbeat. Nearly all monitors accept GET for it, and the others get a POST."""
     headers = {"User-Agent": "Raftyard"} | ({} if body is None else {"Content-Type": "application/json"})
     parts = urlsplit(url)
     user, _, host = parts.netloc.rpartition("@")
@@ -146,6 +141,8 @@ def _request(url: str, body: bytes | None) -> str:
         with build_opener(_NoRedirects).open(request, timeout=TIMEOUT_S):
             return ""
     except HTTPError as error:
+        if body is None and error.code in (405, 501):
+            return _request(url, b"{}")
         where = "; use the URL to which it redirects" if 300 <= error.code < 400 else ""
         return f"it answers with status {error.code}{where}"
     except URLError as error:

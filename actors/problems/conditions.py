@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
+from ..causes.kinds import DiskFull
+from ..causes.stored import decode, describe
 from ..messages.conditions import Condition
 from ..responses import ProblemView
 from .kinds import problem
@@ -37,20 +39,22 @@ def condition_problems(hosts: Sequence[TroubledHost], steady: Collection[str] = 
 
 
 def _problem_of(condition: Condition, host: TroubledHost) -> ProblemView:
-    return problem(
+    fault = describe(condition.fault)
+    found = problem(
         _KINDS.get(condition.part, "program-down"),
         nodes=host.nodes,
         where=f" on {host.address}" if host.address else "",
         program=_PROGRAMS.get(condition.part, f"The {condition.part}"),
-        fault=condition.fault,
-        reason=sentence(condition.fault),
+        fault=fault,
+        reason=sentence(fault),
         path=condition.subject or "/",
     )
+    return found | {"is_full": bool(decode(condition.fault, DiskFull))} if condition.part == "disk" else found
 
 
 def describe_conditions(conditions: Sequence[Condition], outage: str) -> dict[str, str]:
     """Map each part of a host that does not work to a sentence. `outage` is why its engine does not respond."""
     found = {"engine": sentence(outage)} if outage else {}
     for one in conditions:
-        found[one.part] = f"{found.get(one.part, '')} {sentence(one.fault)}".strip()
+        found[one.part] = f"{found.get(one.part, '')} {sentence(describe(one.fault))}".strip()
     return found

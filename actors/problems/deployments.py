@@ -5,15 +5,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from ..causes.kinds import NotAllowed
+from ..causes.stored import decode
 from ..responses import ProblemView
 from ..state.specs.domains import url_of
 from ..state.specs.service import ServiceSpec, wanted_runtime
 from ..state.specs.volumes import Owner, located, starts_first, staying_mounts
-from .allowing import divided, with_joint_setting
+from .allowing import refused, with_joint_setting
 from .kinds import problem
 from .loopback import is_loopback
 from .visitors import checks_client_addresses
-from .words import some
+from .words import answering_at, some
 
 Service = tuple[str, ServiceSpec]
 _AT_LOCALHOST = ("", "0.0.0.0", "::", "127.0.0.1", "::1")
@@ -31,7 +33,8 @@ def notes_on(
     real = [(name, spec) for name, spec in services if wanted_runtime(spec) != "simulated" and spec.replicas]
     if not runtimes:
         return [_simulated(real)] if real else []
-    found = with_joint_setting([refused(name, why) for name, why in refusals])
+    causes = {name: decode(why.strip(), NotAllowed) or NotAllowed(refusal=why.strip()) for name, why in refusals}
+    found = [refused(name, cause) for name, cause in with_joint_setting(causes).items()]
     alone = [name for name, spec in real if _stops_first(name, spec)]
     if alone:
         one = f"Each replica of {alone[0]} ends" if len(alone) == 1 else f"Replicas of {some(alone, 'service')} end"
@@ -39,15 +42,15 @@ def notes_on(
     if any(spec.copies > 1 and staying_mounts(spec.volumes) for _, spec in real):
         found += [problem("standbys-not-copied", service=name) for name, spec in real if spec.standbys]
     for is_local in (True, False):
-        answers = [
-            f"{name} answers at {' and '.join(places)}"
+        addresses = {
+            name: places
             for name, spec in real
             if (places := _places(spec, published_at, domains_at, is_local=is_local))
-        ]
-        if answers:
+        }
+        if addresses:
             kind = "answers-here" if is_local else "answers-others"
             reason = _advise_on_opening(real, published_at, domains_at[0]) if is_local else ""
-            found.append(problem(kind, ports=", ".join(answers), reason=reason))
+            found.append(problem(kind, ports=answering_at(addresses), reason=reason) | {"addresses": addresses})
     return found + [note for name, spec in real if (note := _hidden_clients_note(name, spec, published_at))]
 
 
@@ -79,12 +82,6 @@ def _hidden_clients_note(name: str, spec: ServiceSpec, published_at: str) -> Pro
     address = f', host_ip: "{ports[0].host_ip}"' if ports[0].host_ip else ""
     example = f"{{published: {numbers[0][0]}, target: {numbers[0][1]}{protocol}{address}, mode: host}}"
     return problem("clients-hidden", service=name, example=example)
-
-
-def refused(service: str, why: str, age_s: float | None = None) -> ProblemView:
-    """A service that a setting of the server does not allow."""
-    what, advice = divided(why)
-    return problem("not-allowed", service=service, problem=what, reason=advice, age_s=age_s)
 
 
 def _simulated(services: Sequence[Service]) -> ProblemView:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from ..causes.stored import split_advice
 from ..responses import DnsRecordView, ProblemView
 from .kinds import problem
 from .words import sentence, some
@@ -13,7 +14,7 @@ CHECK_SETTINGS = "check the provider and the settings, which `raftyard dns add` 
 
 def provider_problem(zone: str, why: str, host: str = "") -> ProblemView:
     """`why` may end with advice, after a semicolon. `host`: the address of a host that does not lead."""
-    what, _, advice = why.partition("; ")
+    what, advice = split_advice(why)
     where = f" from {host}" if host else ""
     return problem("dns-provider", zone=zone, where=where, problem=what, reason=sentence(advice or CHECK_SETTINGS))
 

@@ -6,12 +6,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NotRequired, TypedDict
 
+from ..causes.kinds import CertificatePending
+from ..causes.stored import encode, split_advice
 from ..responses import ProblemView
 from ..state.values.certificates import CertificateRecord, best_for, is_for
 from .kinds import problem
 from .words import sentence, some, span
 
-PENDING = "its certificate is being requested"
+PENDING = encode(CertificatePending())
 """The problem of a new domain that will answer in a moment."""
 _WARNED_S = 14 * 86_400
 """How long before its end a certificate of the user is reported."""
@@ -119,7 +121,7 @@ def domain_problems(closed: Iterable[ClosedDomain]) -> list[ProblemView]:
     found = []
     for key, all_names in domains.items():
         service, why, program = key
-        what, _, advice = why.partition("; ")
+        what, advice = split_advice(why)
         names, where = some(list(all_names), "domain"), "".join(f" on {host}" for host in hosts[key] if host)
         if program:
             found.append(problem("program-missing", service=service, domains=names, where=where, program=program))

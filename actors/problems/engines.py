@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NotRequired, TypedDict
 
+from ..causes.stored import describe, split_advice
 from ..responses import ProblemView
 from .clients import FailingRequests, Listeners, client_problems
 from .kinds import problem
@@ -83,7 +84,7 @@ def engine_problems(engines: Sequence[EngineHealth]) -> list[ProblemView]:
             total["replicas"] += some["replicas"]
             total["problem"] = some["problem"] or total["problem"]
     for (service, reason), hosts in closed.items():
-        what, _, advice = reason.partition("; ")
+        what, advice = split_advice(reason)
         where = "".join(f" on {host}" for host in dict.fromkeys(hosts) if host)
         found.append(
             problem("port-closed", service=service, problem=what, where=where, reason=sentence(advice))
@@ -99,14 +100,14 @@ def engine_problems(engines: Sequence[EngineHealth]) -> list[ProblemView]:
         [(one.get("host", ""), {} if one["away"] else one.get("networks", {})) for one in engines]
     )
     for one in engines:
-        if why := one.get("no_addresses"):
+        if why := describe(one.get("no_addresses", "")):
             reason = f"Programs that resolve a name only once lose a service when its replicas change. {sentence(why)}"
             found.append(problem("no-service-addresses", where=one.get("host") or "this host", reason=reason))
     for service, total in unhealthy.items():
         many = total["replicas"]
         replicas = f"{counted(many, 'replica')} of {service} {'is' if many == 1 else 'are'}"
         found.append(
-            problem("unhealthy", service=service, replicas=replicas, problem=sentence(total["problem"]))
+            problem("unhealthy", service=service, replicas=replicas, problem=sentence(describe(total["problem"])))
         )
     return found
 

@@ -2,31 +2,23 @@
 
 from __future__ import annotations
 
-import re
+from msgspec.structs import replace
 
+from ..causes.kinds import Cause, ImageNotPulled
+from ..causes.other_programs import is_image_unknown
 from .words import sentence
 
-_REFUSED = re.compile(r"image (?P<name>\S+) cannot be pulled: (?P<answer>.+)", re.DOTALL)
-_UNKNOWN = re.compile(
-    # Registries do not tell images that do not exist from private ones.
-    r"access denied|access to the (requested )?resource is (denied|not authorized)|authorization failed"
-    r"|authentication required|: denied$|\b403 \(Forbidden\)"
-    r"|manifest unknown|name unknown|name not known to registry|manifest for \S+ not found|: not found$",
-    re.IGNORECASE | re.MULTILINE,
-)
 
-
-def without_answer(reason: str) -> tuple[str, str]:
-    """The reason with advice in place of the registry's answer, and this answer. The second part is empty, and the
+def without_answer(cause: Cause) -> tuple[str, str]:
+    """The cause with advice in place of the registry's answer, and this answer. The second part is empty, and the
     first one unchanged, unless an image does not exist or access to it is denied."""
-    found = _REFUSED.search(reason)
-    if found is None or not _UNKNOWN.search(found["answer"].strip()):
-        return reason, ""
-    name = found["name"].removesuffix(":latest")  # The engine adds it to names without a tag.
-    return f"{reason[: found.start()]}image {name} cannot be pulled: check its name", found["answer"].strip()
+    if not isinstance(cause, ImageNotPulled) or not is_image_unknown(cause.answer):
+        return str(cause), ""
+    name = cause.image.removesuffix(":latest")  # The engine adds it to names without a tag.
+    return str(replace(cause, image=name, answer="check its name")), cause.answer.strip()
 
 
-def explained(reason: str, more: str = "") -> str:
-    """The reason in sentences, then `more`, and the registry's answer at the end."""
-    what, answer = without_answer(reason)
-    return " ".join(filter(None, (sentence(what), more, sentence(answer))))
+def explained(cause: Cause, more: str = "", *, before: str = "") -> str:
+    """The cause in a sentence that begins with `before`, then `more`, and the registry's answer at the end."""
+    what, answer = without_answer(cause)
+    return " ".join(filter(None, (sentence(before + what), more, sentence(answer))))

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
+from ..causes.kinds import PacketsBlocked
+from ..causes.stored import decode, describe
 from ..responses import ProblemView
 from .kinds import problem
 from .words import sentence
-
-_BLOCKED = re.compile(r"no packets arrive from (.+?)\. ")
-"""The reason with which engines of all versions blame a firewall."""
 
 
 def network_problems(engines: Sequence[tuple[str, Mapping[str, str]]]) -> Iterator[ProblemView]:
@@ -20,9 +18,9 @@ def network_problems(engines: Sequence[tuple[str, Mapping[str, str]]]) -> Iterat
         for network, why in networks.items():
             places.setdefault(network, []).append((host, why))
     for network, found in places.items():
-        senders = {host for host, why in found if not why or _BLOCKED.match(why)}
+        senders = {host for host, why in found if not why or decode(why, PacketsBlocked)}
         quiet = [host.strip("[]") for host, _ in engines if host not in senders]
-        divided = {host: why for host, why in found if why and not _blames_only(quiet, why)}
+        divided = {host: describe(why) for host, why in found if why and not _blames_only(quiet, why)}
         if divided and len(found) > 1:
             yield _divided(network, divided)
 
@@ -30,8 +28,8 @@ def network_problems(engines: Sequence[tuple[str, Mapping[str, str]]]) -> Iterat
 def _blames_only(quiet: Collection[str], why: str) -> bool:
     """Whether the reason is that nothing arrives from hosts that send nothing: they have no replica in the network, or
     a problem of their own."""
-    blamed = _BLOCKED.match(why)
-    return blamed is not None and all(host in quiet for host in blamed[1].split(", "))
+    blamed = decode(why, PacketsBlocked)
+    return blamed is not None and all(host in quiet for host in blamed.hosts)
 
 
 def _divided(network: str, reasons: Mapping[str, str]) -> ProblemView:

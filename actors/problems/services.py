@@ -8,27 +8,39 @@ from shlex import quote
 
 import msgspec
 
+from ..causes.delays import Delay, Filter, Misplaced, Noticed
+from ..causes.kinds import (
+    BrokenCheck,
+    Cause,
+    NotAllowed,
+    NotStarted,
+    OtherWriter,
+    PausedByRequest,
+    Quote,
+    ReplicasFailed,
+    VolumeVanished,
+    Wait,
+    WriterIsEnding,
+)
+from ..causes.stored import decode, decode_any, decode_failure, describe, split_advice
 from ..responses import ProblemView
 from ..state.machine import ClusterState
-from ..state.queries.waiting_reasons import obstacle
+from ..state.queries.waiting_reasons import Obstacle, obstacle
 from ..state.specs.directories import is_directory
 from ..state.tables import restarts
 from ..state.tables.exit_history import Exit
-from ..state.tables.node_filters import NO_RUNTIME
 from ..state.tables.tasks import Tasks
-from ..state.tasks.notices import BROKEN_CHECK, OTHER_WRITER
+from ..state.tables.volumes import name_nodes
 from ..state.values.records import ServiceRecord
 from ..state.values.task_states import TaskState
-from ..state.volumes.known_data import VANISHED
 from ..state.volumes.problems import DataProblem
+from .allowing import refused, with_joint_setting
 from .crashes import ENDS, Loop, worst_loop
-from .deployments import refused
 from .images import explained, without_answer
 from .kinds import INSPECT, problem
 from .words import counted, has, sentence, some, span
 
 OUTPUT_LINES = 4
-_NOT_STARTED = "it could not be started"
 EXPLAINED = 100
 """The maximum number of services for which nodes are examined, because that takes time."""
 DELAYED_S = 15
@@ -37,7 +49,7 @@ POOL_WAIT_S = 30
 
 
 class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
-    """What the problems of a service follow from. `pending` replicas are on no node, and `why_pending` says why, unless
+    """What the problems of a service follow from. `pending` replicas are on no node, and `obstacle` says why, unless
     this passes by itself."""
 
     name: str
@@ -51,6 +63,7 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     update: str = ""
     """The state of the last update."""
     update_message: str = ""
+    """As it is stored."""
     previous_ran: bool = True
     """Whether a rollback would lead to a version that was running."""
     is_job: bool = False
@@ -59,8 +72,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """Whether it has published ports or domains."""
     runs_once: bool = False
     """Whether its replicas are not to be restarted, although it is no job that others may wait for."""
-    broken_check: str = ""
-    """Why its health check does not work."""
+    notice: Cause | None = None
+    """What a node reports about one of its replicas."""
     loop: Loop | None = None
     """Of replicas that keep ending."""
     exit: Exit | None = None
@@ -70,20 +83,14 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     waits_for_restart: bool = False
     """Whether that replica has crashed, and the delay of the restart policy has not passed."""
     exit_age_s: float = 0.0
-    missing_label: str = ""
-    has_no_room: bool = False
-    why_pending: str = ""
-    why_misplaced: str = ""
-    """Why replicas do not run where they should, although all run."""
-    pool_wait: str = ""
+    obstacle: Obstacle | None = None
+    misplaced: Misplaced | Noticed | None = None
+    """Why replicas do not run where they should, although all are placed."""
+    pool_wait: Delay | None = None
     """What replicas of a stack with copies wait for on their host. That is normal for some seconds."""
     pool_wait_s: float = 0.0
     data: DataProblem | None = None
     """What is wrong with its volumes."""
-    vanished: str = ""
-    """`VOLUME on NODE`, if a replica waits because that no longer exists."""
-    other_writer: str = ""
-    """Who writes to the data for which a replica waits, and what to do, separated by semicolons."""
     broken_node: str = ""
     """The node whose replica cannot be updated, because the node is broken and has its data."""
     image_problem: str = ""
@@ -95,25 +102,25 @@ Found = ProblemView | None
 
 def _update(service: ServiceFacts) -> Found:
     """Updates that were paused by a user are not a problem."""
-    if service.update not in ("paused", "rollback_paused") or service.update_message.startswith(
-        "paused by request"
-    ):
+    if service.update not in ("paused", "rollback_paused") or decode(service.update_message, PausedByRequest):
         return None
-    what = service.update_message.partition(";")[0].strip()
     runs = "The previous version is still running." if service.running else "No replica is running."
     if service.running_new:
         runs = f"The new version is running in {service.running_new:,} of {counted(service.replicas, 'replica')}."
-    reason = explained(_with_last_end(what, service), runs)
+    reason = _explain_failure(service, runs)
     kind = "update-failed" if service.update == "paused" else "rollback-failed"
     found = problem(kind, service=service.name, version=service.version, reason=reason) | _output(service.exit)
     return found if service.previous_ran else found | {"command": INSPECT.format(service=quote(service.name))}
 
 
-def _with_last_end(what: str, service: ServiceFacts) -> str:
-    """`1 of 3 replicas failed`, and how the last of them has, if that is known."""
-    if service.exit is None or not what.endswith("replicas failed") or not (how := _how(service.exit)):
-        return what
-    return f"{what} with {how}" if how.startswith("exit code") else f"{what}: {how}"
+def _explain_failure(service: ServiceFacts, more: str = "") -> str:
+    """Say why the update has failed. If replicas have, say how the last of them has ended."""
+    failure, last = decode_failure(service.update_message), service.exit
+    if last is None or not isinstance(failure, ReplicasFailed) or not (how := _how(last)):
+        return explained(failure, more)
+    if last.code is not None:
+        return explained(Quote(f"{failure} with {how}"), more)
+    return explained(decode_any(last.reason.strip().partition("\n")[0]), more, before=f"{failure}: ")
 
 
 def _blocked(service: ServiceFacts) -> Found:
@@ -125,9 +132,9 @@ def _blocked(service: ServiceFacts) -> Found:
 def _start(service: ServiceFacts) -> Found:
     if not service.is_rejected or service.exit is None:
         return None
-    if "ALLOW_" in service.exit.reason:
-        return refused(service.name, service.exit.reason, service.exit_age_s)
-    what, answer = without_answer(service.exit.reason.strip())
+    if refusal := _refusal(service):
+        return refused(service.name, refusal, service.exit_age_s)
+    what, answer = without_answer(decode_any(service.exit.reason.strip()))
     what, _, more = what.partition("\n")
     what, _, advice = what.partition(": ") if len(what) > LONG else (what, "", "")
     reason = "\n".join(filter(None, (sentence(advice), sentence(answer), more)))
@@ -138,6 +145,10 @@ def _start(service: ServiceFacts) -> Found:
         reason=reason,
         age_s=service.exit_age_s,
     )
+
+
+def _refusal(service: ServiceFacts) -> NotAllowed | None:
+    return decode(service.exit.reason.strip(), NotAllowed) if service.is_rejected and service.exit else None
 
 
 LONG = 200
@@ -177,16 +188,15 @@ def _delayed(service: ServiceFacts) -> Found:
 
 
 def _placement(service: ServiceFacts) -> Found:
-    if not service.pending or not service.why_pending:
+    found = service.obstacle
+    if not service.pending or found is None:
         return None
     replicas = f"{counted(service.pending, 'replica')} of {service.name}"
-    if service.missing_label:
-        return problem(
-            "no-label", service=service.name, replicas=replicas, label=service.missing_label, node="NODE"
-        )
-    kind = "no-room" if service.has_no_room else "no-suitable-node"
-    reason = sentence(service.why_pending)
-    if NO_RUNTIME["process"] in service.why_pending:
+    if found.label:
+        return problem("no-label", service=service.name, replicas=replicas, label=found.label, node="NODE")
+    kind = "no-room" if found.is_room else "no-suitable-node"
+    reason = sentence(str(found.nodes))
+    if Filter("runtime", "process") in found.nodes.counts:
         reason += " For a container, specify its image: --image NAME"
     return problem(kind, service=service.name, replicas=replicas, reason=reason)
 
@@ -200,7 +210,7 @@ def _data(service: ServiceFacts) -> Found:
     data = service.data
     if data is None:
         return None
-    other = data.others.partition(" and ")[0] if data.kind == "away" else ""
+    other = data.others[0] if data.kind == "away" and data.others else ""
     kind = f"volume-{data.kind}"
     if data.kind == "away" and not data.nodes:
         kind = "volume-lost" if data.has_backups else "volume-left"
@@ -211,26 +221,27 @@ def _data(service: ServiceFacts) -> Found:
         replicas=f"{counted(service.pending, 'replica') if service.pending else 'The new version'} of {service.name}",
         volume=data.volume,
         where=data.where,
-        others=data.others,
+        others=name_nodes(data.others),
         more=_SAME_EVERYWHERE if is_directory(data.volume) else "",
         node=other or "NODE",
-        elsewhere=data.others or "another node",
+        elsewhere=name_nodes(data.others) or "another node",
         reason=_waits_for_node(data, other or "NODE") if kind == "volume-away" else data.reason,
     )
 
 
 def _vanished(service: ServiceFacts) -> Found:
-    if not service.vanished:
+    notice = service.notice
+    if not isinstance(notice, VolumeVanished):
         return None
-    volume, _, node = service.vanished.partition(" on ")
-    return problem("volume-vanished", service=service.name, volume=volume, node=node)
+    return problem("volume-vanished", service=service.name, volume=notice.volume, node=notice.node)
 
 
 def _other_writer(service: ServiceFacts) -> Found:
-    if not service.other_writer:
+    notice = service.notice
+    if not isinstance(notice, OtherWriter):
         return None
-    what, *advice = service.other_writer.split("; ")
-    return problem("volume-in-use", service=service.name, problem=what, reason=" ".join(map(sentence, advice)))
+    advice = f"{sentence(notice.remedy)} {sentence(notice.to_share)}"
+    return problem("volume-in-use", service=service.name, problem=notice.conflict, reason=advice)
 
 
 def _waits_for_node(data: DataProblem, other: str) -> str:
@@ -250,9 +261,10 @@ def _pool(service: ServiceFacts) -> Found:
 
 
 def _misplaced(service: ServiceFacts) -> Found:
-    if not service.why_misplaced:
+    cause = service.misplaced
+    if cause is None:
         return None
-    what, _, reason = service.why_misplaced.removeprefix("no suitable node: ").partition("; ")
+    what, reason = (cause.problem, cause.details) if isinstance(cause, Misplaced) else split_advice(str(cause))
     if not service.replicas:  # A global service has as many as there are suitable nodes.
         return problem(
             "no-suitable-node", service=service.name, replicas=service.name, reason=sentence(reason)
@@ -261,22 +273,21 @@ def _misplaced(service: ServiceFacts) -> Found:
 
 
 def _broken_check(service: ServiceFacts) -> Found:
-    if not service.broken_check:
+    if not isinstance(service.notice, BrokenCheck):
         return None
-    return problem("broken-check", service=service.name, problem=sentence(service.broken_check))
+    return problem("broken-check", service=service.name, problem=sentence(str(service.notice.problem)))
 
 
 def _rolled_back(service: ServiceFacts) -> Found:
     if service.update != "rollback_completed" or not service.update_message:
         return None
-    what = service.update_message.partition(";")[0]
-    return problem("rolled-back", service=service.name, reason=explained(_with_last_end(what, service)))
+    return problem("rolled-back", service=service.name, reason=_explain_failure(service))
 
 
 def _image(service: ServiceFacts) -> Found:
     if not service.image_problem:
         return None
-    return problem("image-unknown", service=service.name, reason=explained(service.image_problem))
+    return problem("image-unknown", service=service.name, reason=explained(decode_any(service.image_problem)))
 
 
 FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
@@ -317,15 +328,20 @@ def _is_down(service: ServiceFacts) -> bool:
     return not service.is_job and (all_end or not service.running)
 
 
-def service_problems(state: ClusterState, now_ms: int) -> Iterator[ProblemView]:
+def service_problems(state: ClusterState, now_ms: int) -> list[ProblemView]:
     """The problems of all services, at this time on the cluster clock."""
+    problems: list[ProblemView] = []
+    refusals: dict[str, NotAllowed] = {}
     explained = 0
     for record in state.services():
         explained += bool(record.pending)
         facts = _facts(state, record, now_ms, explains=explained <= EXPLAINED)
-        found = problem_of(facts)
-        if found is not None:
-            yield found
+        if (found := problem_of(facts)) is not None:
+            problems.append(found)
+            if found["kind"] == "not-allowed" and (refusal := _refusal(facts)):
+                refusals[record.name] = refusal
+    joint = with_joint_setting(refusals)
+    return [one | {"reason": joint[one["service"]].advice} if one["service"] in joint else one for one in problems]
 
 
 def still_simulated(services: Iterable[ServiceRecord]) -> Iterator[ProblemView]:
@@ -338,7 +354,7 @@ def still_simulated(services: Iterable[ServiceRecord]) -> Iterator[ProblemView]:
 
 def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains: bool) -> ServiceFacts:
     """The facts about a service. Without `explains`, nodes are not examined."""
-    name, update = record.name, record.update
+    name, update, noticed = record.name, record.update, state.notice_about(record.name)
     facts = ServiceFacts(
         name=name,
         replicas=record.replicas,
@@ -353,9 +369,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         has_clients=bool(record.spec.ports or record.spec.domains),
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,
         runs_once=record.spec.restart.condition == "none" and not record.spec.is_job,
-        broken_check=state.notice_about(name, BROKEN_CHECK),
-        vanished=state.notice_about(name, VANISHED),
-        other_writer=state.notice_about(name, OTHER_WRITER),
+        notice=None if noticed is None else noticed.notice,
         broken_node=_blocking_node(state, record),
     )
     facts = _with_ends(facts, state, record, now_ms)
@@ -365,18 +379,23 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
     if record.spec.volumes or record.has_volumes:
         facts = msgspec.structs.replace(facts, data=state.volumes.data_problem(name))
     if not record.pending and (record.misplaced or record.spec.volumes or record.spec.is_global):
-        why = state.why_not_running(name, now_ms)
-        if why.startswith("waiting") and any(name in pool.services for pool in state.volume_table().pools.values()):
-            waited_s = (now_ms - state.desired_tasks(name).last_change_ms(0)) / 1_000
-            facts = msgspec.structs.replace(facts, pool_wait=why, pool_wait_s=waited_s)
-        elif not why.startswith(("given up", "starting", "moving")):
-            facts = msgspec.structs.replace(facts, why_misplaced=why)
-    found = obstacle(state, record, now_ms) if record.pending and explains and not facts.is_rejected else None
-    if found is None:
-        return facts
-    return msgspec.structs.replace(
-        facts, missing_label=found.label, has_no_room=found.is_room, why_pending=found.counts
-    )
+        facts = _with_delay(facts, state, state.delay_of(name, now_ms), now_ms)
+    if record.pending and explains and not facts.is_rejected:
+        facts = msgspec.structs.replace(facts, obstacle=obstacle(state, record, now_ms))
+    return facts
+
+
+def _with_delay(facts: ServiceFacts, state: ClusterState, delay: Delay | None, now_ms: int) -> ServiceFacts:
+    """What its replicas wait for, although all are placed."""
+    match delay:
+        case Noticed(notice=Wait()) if any(facts.name in pool.services for pool in state.volume_table().pools.values()):
+            waited_s = (now_ms - state.desired_tasks(facts.name).last_change_ms(0)) / 1_000
+            return msgspec.structs.replace(facts, pool_wait=delay, pool_wait_s=waited_s)
+        case Noticed(notice=WriterIsEnding() | BrokenCheck()):
+            return facts
+        case Misplaced() | Noticed():
+            return msgspec.structs.replace(facts, misplaced=delay)
+    return facts
 
 
 def _blocking_node(state: ClusterState, record: ServiceRecord) -> str:
@@ -436,8 +455,9 @@ def _how(exit: Exit) -> str:
     """`exit code 1`, or the first line of the reason. The exit code does not tell why a replica has never started."""
     what = exit.reason.strip().partition("\n")[0]
     if exit.code is None:
-        return what
-    return f"exit code {exit.code}" + (f" ({what})" if what.startswith(_NOT_STARTED) else "")
+        return describe(what)
+    never_ran = decode(what, NotStarted)
+    return f"exit code {exit.code}" + (f" ({never_ran})" if never_ran else "")
 
 
 def _output(exit: Exit | None) -> ProblemView:

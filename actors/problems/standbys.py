@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from shlex import quote
 from typing import Any
 
+from ..causes.delays import NodeAway
 from ..responses import ProblemView
 from ..standbys.sentences import causes
 from ..standbys.view import Condition, Member
@@ -109,7 +110,7 @@ def _missing_standbys(database: Condition) -> ProblemView | None:
         return problem("standby-cannot-copy", service=name, nodes=nodes, **facts)
     if homeless:
         return problem("standby-without-host", service=name, nodes=nodes, **facts)
-    is_down = any(one.why == f"{one.node} is down" for one in missing)
+    is_down = any(one.why == NodeAway(node=one.node or "", state="down") for one in missing)
     more = "If a host is permanently lost, remove it, so that another one can take over." if is_down else ""
     return problem("standby-missing", service=name, nodes=nodes, more=more, **facts)
 

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from ..causes.kinds import StorageFull
+from ..causes.older_texts import says_disk_is_full
+from ..causes.stored import decode
 from ..responses import ProblemView
 from .kinds import problem
 from .words import sentence
 
-_FULL = "free some space"
-"""All kinds of storage give this advice for a full disk."""
 _EXPLAINED = ("nodes-unreachable", "nodes-silent", "disk-failing")
 
 
@@ -43,7 +44,7 @@ def without_repeated_disks(problems: Sequence[ProblemView]) -> list[ProblemView]
     full = [one["about"] for one in problems if one["kind"] == "disk-full"]
 
     def is_repeated(one: ProblemView) -> bool:
-        is_full = one["kind"] == "disk-failing" and one["sentence"].endswith(" is full.")
+        is_full = one["kind"] == "disk-failing" and one.get("is_full", says_disk_is_full(one["sentence"]))
         return is_full and any(about.endswith(one.get("about", "")) for about in full)
 
     return [one for one in problems if not is_repeated(one)]
@@ -51,9 +52,8 @@ def without_repeated_disks(problems: Sequence[ProblemView]) -> list[ProblemView]
 
 def _problem(failure: StorageFailure, probed: ProblemView | None) -> ProblemView:
     where, nodes = failure.host and f" on {failure.host}", (failure.node,)
-    if _FULL in failure.reason:
-        reason = sentence(failure.reason.partition(f"; {_FULL}")[0])
-        return problem("disk-full", nodes=nodes, what=failure.node, where=where, reason=reason)
+    if full := decode(failure.reason, StorageFull):
+        return problem("disk-full", nodes=nodes, what=failure.node, where=where, reason=sentence(full.error))
     if probed is not None:
         return probed
     return problem("storage-failed", nodes=nodes, what=failure.node, where=where, reason=sentence(failure.reason))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 
 def counted(count: int, noun: str) -> str:
@@ -35,6 +35,11 @@ def some(names: Sequence[str], noun: str = "node") -> str:
     if len(names) > 3:
         return counted(len(names), noun)
     return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
+
+
+def answering_at(addresses: Mapping[str, Sequence[str]]) -> str:
+    """`web answers at localhost:80 and localhost:443, db answers at localhost:5432`"""
+    return ", ".join([f"{service} answers at {' and '.join(places)}" for service, places in addresses.items()])
 
 
 def sentence(text: str) -> str:

@@ -6,6 +6,7 @@ from collections import defaultdict
 
 import msgspec
 
+from ..causes.kinds import Cause
 from ..runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
 from ..state.values.commands import Ended
 from ..state.values.task_states import TaskState
@@ -27,7 +28,7 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     """Why it cannot be created or started."""
     waits_for_disk: bool = False
     """The last attempt has failed because the disk of this host takes no writes."""
-    data_obstacle: str = ""
+    data_obstacle: Cause | None = None
     """Why it must not start: a volume has vanished, or somebody else writes to it."""
     has_ended: bool = False
     end: Ended | None = None

@@ -33,7 +33,7 @@ from ..messages import (
 from ..raft.config import RaftConfig
 from ..raft.membership import member_id
 from ..storage.base import MEND_MEMBER, StorageBroken
-from ..storage.folder import DataFolder, FolderInUse, new_life
+from ..storage.folder import DataFolder, FolderInUse, FolderUnusable, new_life
 from ..storage.simulated import DiskFaults
 from ..system import (
     ActorError,
@@ -233,7 +233,7 @@ class Replicated(GroupCalls):
                 hint=f"open each folder in one process only, and stop the other one first; {FOR_WORKERS}",
             ) from error
         except StorageBroken as error:
-            reason = error.reason if "--ephemeral" in str(error) else error
+            reason = error.reason if isinstance(error, FolderUnusable) else error
             raise Conflict(f"the data folder cannot be used: {reason}", hint="use another folder") from error
         there = ", ".join(home.nodes)
         if home.id and there != me:

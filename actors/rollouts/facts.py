@@ -17,6 +17,13 @@ class Conversion(TypedDict):
     problem: NotRequired[ProblemView]
 
 
+class Delays(TypedDict):
+    """The `reason` of a service and the `waiting` of its update, without times."""
+
+    service: str
+    update: str
+
+
 class RolloutFacts(TypedDict):
     """The facts about one service. Hosts exchange this, so fields are only added."""
 
@@ -40,3 +47,4 @@ class RolloutFacts(TypedDict):
     engine_hosts: NotRequired[list[str]]
     """Along with `guards`: the `host_id` of the nodes that run real replicas. Their hosts have a web server."""
     conversion: NotRequired[Conversion]
+    delays: NotRequired[Delays]

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
+from ..causes.kinds import NotStarted
+from ..causes.older_texts import without_times
+from ..causes.stored import decode
 from .facts import RolloutFacts
 
 JOBS = ("replicated-job", "global-job")
@@ -14,8 +16,6 @@ MONITOR_S = 5.0
 """The default of `update.monitor_s`, which responses omit."""
 COPY_S = 30.0
 """How long a rollout waits for a standby that copies its database."""
-_COUNTDOWN = re.compile(r"; next attempt in [\d.]+ s|, for up to \d+ s| after \d+ s")
-"""Numbers that change all the time are not reported as progress."""
 _UNFINISHED = ("updating", "rollback_started", "paused", "rollback_paused")
 
 Service = dict[str, Any]
@@ -86,7 +86,7 @@ def _count_exited(service: Service) -> int:
     if policy.get("condition") != "none" or service["mode"] not in ("replicated", "global"):
         return 0
     last: dict[str, Any] = next(iter(service.get("history", ())), {})
-    has_run = last.get("exit_code") is not None and "could not be started" not in (last.get("reason") or "")
+    has_run = last.get("exit_code") is not None and not decode(last.get("reason") or "", NotStarted)
     return int(service["given_up"]) if has_run else 0
 
 
@@ -129,14 +129,23 @@ def describe_delays(facts: RolloutFacts) -> Iterator[str]:
         yield pulling  # The replicas that need the image wait for others to stop.
     if _is_looking_for_image(service):
         yield "looking for a newer image"
-    reason, waiting = service.get("reason"), service.get("update", {}).get("waiting")
+    reason, waiting = _read_delays(facts)
     if "conversion" in facts:
         yield facts["conversion"]["progress"]
     elif why := (waiting or reason) if "standbys" in service else (reason or waiting):
-        yield _COUNTDOWN.sub("", why)
+        yield why
 
 
-def describe_remarks(service: Service) -> Iterator[str]:
+def describe_remarks(facts: RolloutFacts) -> Iterator[str]:
     """Say what is unusual about a service whose replicas are ready."""
-    if service.get("reason") and not _count_exited(service):
-        yield _COUNTDOWN.sub("", service["reason"])
+    reason, _ = _read_delays(facts)
+    if reason and not _count_exited(facts["service"]):
+        yield reason
+
+
+def _read_delays(facts: RolloutFacts) -> tuple[str, str]:
+    """Return what the service and its update wait for. Numbers that change all the time are no progress."""
+    if "delays" in facts:
+        return facts["delays"]["service"], facts["delays"]["update"]
+    service = facts["service"]
+    return without_times(service.get("reason", "")), without_times(service.get("update", {}).get("waiting", ""))

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from ..causes.kinds import PausedByRequest
+from ..causes.stored import decode, decode_failure
 from ..responses import ProblemView, RolloutView, ServiceRollout
 from .facts import RolloutFacts
 from .progress import (
@@ -70,7 +72,7 @@ class Rollout:
         failure = _find_failure(facts, own) or (None if lasting is None else ("stuck", lasting))
         parts = [describe_replicas(service)]
         if is_ready and not obstacles and failure is None:
-            parts += () if own else describe_remarks(service)
+            parts += () if own else describe_remarks(facts)
             return {"name": name, "state": "succeeded", "progress": "; ".join(parts)}
         if obstacles and obstacles[0]["kind"] in _NOT_LISTENING:
             parts.append("not listening yet")
@@ -118,14 +120,14 @@ def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure |
         known = (reported[kind] for kind in kinds if kind in reported)
         return cause, next(known, _describe_failure(cause, name, sentence))
 
-    why = f": {message.partition(';')[0]}" if message else ""
+    why = f": {decode_failure(message)}" if message else ""
     if facts["fate"] == "overtaken":
         author = f" by {service['version_author']}" if "version_author" in service else ""
         now = f"{name} is now at version {service['version']}"
         return failure("overtaken", f"Another change{author} has overtaken this one: {now}.")
     if facts["fate"] == "rolled-back":
         return failure("rolled-back", f"The update of {name} was rolled back{why}.", *_OF_UPDATES)
-    if state.endswith("paused") and message.startswith("paused by request"):
+    if state.endswith("paused") and decode(message, PausedByRequest):
         return failure("paused", f"The update of {name} was paused by request. Resume it, or roll it back.")
     if service["mode"] in JOBS and (service["given_up"] or state == "paused"):
         kinds = ("update-failed", "not-allowed", "cannot-start", *_OF_RUNS)

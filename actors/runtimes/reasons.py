@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
+from ..causes.kinds import CheckCannotRun, CheckFailed
+from ..causes.other_programs import is_program_missing
+from ..causes.stored import decode, encode
 from ..portable.signals import SIGNAL_NAMES, SIGNAL_NUMBERS
 from .interface import EngineRefused, OutputLine
 
@@ -38,25 +40,23 @@ def why_ended(
     return "\n".join([what, *kept])
 
 
-def problem_of(exit_code: int, output: bytes, what: str = "the check") -> str:
-    """Why a command in a replica has failed, by default that of its health check. Empty if it has not."""
-    if exit_code == 0:
-        return ""
-    text = output.decode("utf-8", "replace").strip()[-300:]
-    return f"{what} ended with {exit_code}" + (f": {text}" if text else "")
+def problem_of(exit_code: int, output: bytes) -> str:
+    """Why a health check has failed. Empty if it has not."""
+    return encode(CheckFailed(code=exit_code, output=end_of_output(output))) if exit_code else ""
 
 
-_BROKEN = re.compile(
-    r"^the check cannot run: |^the check ended with 12[67]\b"
-    # A shell can hide the exit code: `curl -f http://localhost || exit 1`.
-    r"|^the check ended with \d+: (.*\n)*.*\bsh: ((?!\bsh: ).)*\bnot found"
-)
+def end_of_output(output: bytes) -> str:
+    """Return the part of a command's output that a reason quotes."""
+    return output.decode("utf-8", "replace").strip()[-300:]
 
 
 def is_broken(problem: str) -> bool:
     """Whether a health check has failed because its program does not exist or cannot be executed, so that it says
     nothing about the replica."""
-    return _BROKEN.search(problem) is not None
+    if (failed := decode(problem, CheckFailed)) is None:
+        return decode(problem, CheckCannotRun) is not None
+    # A shell can hide the exit code: `curl -f http://localhost || exit 1`.
+    return failed.code in (126, 127) or is_program_missing(failed.output)
 
 
 def signal_number(name: str) -> int:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING, Any
 
+from ..causes.kinds import ChaosFault
+from ..causes.stored import encode
 from .format import PART_FAULTS, Chaos
 from .quantities import ns_of
 
@@ -54,7 +56,8 @@ def play_chaos(sim: Simulation, chaos: Chaos) -> None:
             continue
         # A separate stream for each fault, so that omitting one does not change the others.
         sim.random = Random(f"chaos/{sim.seed}/{number}")
-        sim.emit("scenario-step", step=number, verb=verb, what=f"chaos {number}: {verb} for {lasting_s:.3f}s")
+        what = encode(ChaosFault(number=number, fault=f"{verb} for {lasting_s:.3f}s"))
+        sim.emit("scenario-step", step=number, verb=verb, what=what)
         _strike(sim, verb, lasting_s)
     sim.pass_until(end_ns)
     sim.emit("scenario-log", text="chaos is over: everything is healed")

@@ -537,9 +537,13 @@ class Step(msgspec.Struct, frozen=True, kw_only=True, rename={"for_": "for", "in
     project: Any = None
     """What was read for a `deploy` with a path: a LoadedProject."""
 
+    @property
+    def action(self) -> str:
+        """What the step does."""
+        return self.name or f"{self.verb}: {shown_argument(self.argument)}"
+
     def __str__(self) -> str:
-        shown = self.name or f"{self.verb}: {shown_argument(self.argument)}"
-        return f"step {self.number} ({shown})"
+        return f"step {self.number} ({self.action})"
 
 
 class Chaos(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):

@@ -51,6 +51,10 @@ class Failure(msgspec.Struct, frozen=True, kw_only=True):
     before: tuple[Event, ...]
     seen: tuple[str, ...] = ()
     """For a condition that was not met: the values that it refers to."""
+    action: str = ""
+    """If the step itself has failed: what it does."""
+    is_vacuous: bool = False
+    """Whether the property has failed because it could not have been violated."""
 
 
 class Outcome(msgspec.Struct, frozen=True, kw_only=True):
@@ -222,12 +226,14 @@ class _Run:
             column=0 if step is None else step.column,
             before=tuple(sim.events[max(0, many - TAIL) : many]),
             seen=getattr(error, "seen", ()),
+            action=step.action if broken is None and step is not None else "",
+            is_vacuous=broken is not None and broken.is_vacuous,
         )
 
     def _crashed(self, sim: Simulation, error: Exception) -> Failure:
         reason = f"{type(error).__name__}: {error}"
         failed = self._failure(sim, ScenarioFailed(reason))
-        return msgspec.structs.replace(failed, promise="no actor crashes", reason=reason)
+        return msgspec.structs.replace(failed, promise="no actor crashes", reason=reason, action="", is_vacuous=False)
 
 
 def play_step(sim: Simulation, step: Step) -> None:

@@ -4,19 +4,19 @@ violated."""
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
 import msgspec
 
+from ..causes.kinds import ChaosFault
+from ..causes.stored import decode
 from ..parsing.yaml_document import dump
 from .document import WrongScenario
 from .format import Scenario, Step
 from .parsing import read_scenario
 from .running import Failure, Outcome, play
-from .watch import NOTHING_CHECKED
 
 _Item = TypeVar("_Item")
 
@@ -65,7 +65,9 @@ def shrink(
 class _Shrinker:
     """Runs candidates, and counts the runs."""
 
-    def __init__(self, seed: int, cause: tuple[str, ...], most_runs: int, progress: Callable[[int, int], None]) -> None:
+    def __init__(
+        self, seed: int, cause: tuple[object, ...], most_runs: int, progress: Callable[[int, int], None]
+    ) -> None:
         self._seed = seed
         self._cause = cause
         self._most_runs = most_runs
@@ -110,11 +112,10 @@ class _Shrinker:
         return items, outcome
 
 
-def _cause(failure: Failure) -> tuple[str, ...]:
-    """The promise, of a step that failed without its number, which changes when others are left out; and what there was
-    of what a condition is about, as an `expect` that nothing came before fails too."""
-    vacuous = [NOTHING_CHECKED] if NOTHING_CHECKED in failure.reason else []
-    return re.sub(r"^step \d+ ", "step ", failure.promise), *failure.seen, *vacuous
+def _cause(failure: Failure) -> tuple[object, ...]:
+    """The promise, or the step that failed without its number, which changes when others are left out; and what there
+    was of what a condition is about, as an `expect` that nothing came before fails too."""
+    return failure.action or failure.promise, *failure.seen, failure.is_vacuous
 
 
 def _with_steps(scenario: Scenario, left: list[Step]) -> Scenario:
@@ -126,7 +127,7 @@ def _with_steps(scenario: Scenario, left: list[Step]) -> Scenario:
 def struck(outcome: Outcome) -> list[int]:
     """The numbers of the random faults before the failure."""
     shown = [str(event.data["what"]) for event in outcome.events if event.kind == "scenario-step"]
-    return [int(found[1]) for what in shown if (found := re.match(r"chaos (\d+): ", what))]
+    return [fault.number for what in shown if (fault := decode(what, ChaosFault))]
 
 
 def _fewer_faults(scenario: Scenario) -> list[Scenario]:

@@ -33,6 +33,11 @@ class Broken(msgspec.Struct, frozen=True, kw_only=True):
     reason: str
     t_ns: int
     events: int
+    is_vacuous: bool = False
+
+
+class _NothingChecked(PromiseBroken):
+    """A property could not have been violated."""
 
 
 class Watch:
@@ -231,7 +236,7 @@ class Watch:
             checkers = [checker for checker in (*self.checkers, *self._gone) if checker.name == name]
             obstacles = [why for checker in checkers if (why := checker.why_impossible())]
             if checkers and len(obstacles) == len(checkers):
-                raise PromiseBroken(name, f"{NOTHING_CHECKED}: {obstacles[0]}")
+                raise _NothingChecked(name, f"{NOTHING_CHECKED}: {obstacles[0]}")
             reasons = [why for checker in checkers if (why := checker.why_unexercised())]
             if checkers and len(reasons) == len(checkers):
                 self.unexercised[name] = reasons[0]
@@ -249,7 +254,7 @@ class Watch:
         """Stop checking the condition."""
         name, _, why_vacuous = self._conditions.pop(number, ("", None, None))
         if why_vacuous is not None and (why := why_vacuous()) is not None:
-            self.note(PromiseBroken(name, why))
+            self.note(_NothingChecked(name, why))
 
     def note(self, error: AssertionError) -> None:
         """A property was violated. Only the first violation counts. Must not be called with the lock: a thread that
@@ -268,5 +273,6 @@ class Watch:
                 reason=reason,
                 t_ns=self._inside.system.now_ns,
                 events=len(self._recorder.events),
+                is_vacuous=isinstance(error, _NothingChecked),
             )
         self._inside.system.events.emit("promise-broken", cluster=self._inside.cluster, promise=promise, reason=reason)

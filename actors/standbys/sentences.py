@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from ..causes.delays import NodeAway, UpdateWaitsForStandbys
 from .view import Condition, Member
 
 _DOINGS = {
@@ -18,8 +19,8 @@ _DOINGS = {
     "unknown": ("has not reported yet", "have not reported yet"),
     "foreign": ("has the data of another database", "have the data of another database"),
     "copy": ("cannot copy the data", "cannot copy the data"),
-    "is down": ("is down", "are down"),
-    "does not respond": ("does not respond", "do not respond"),
+    "down": ("is down", "are down"),
+    "silent": ("does not respond", "do not respond"),
 }
 """What one node does, and what several do."""
 
@@ -29,23 +30,28 @@ def causes(members: Sequence[Member]) -> str:
     nodes: dict[str, list[str]] = {}
     others: dict[str, None] = {}
     for one in members:
-        doing = one.why.removeprefix(f"{one.node} ") or (
-            one.trouble if one.trouble in _DOINGS else one.activity
-        )
+        doing = _doing_of(one)
         if one.node is not None and doing in _DOINGS:
             nodes.setdefault(doing, []).append(one.node)
         else:
-            others[one.why or "a host is being chosen"] = None
+            others[str(one.why or "a host is being chosen")] = None
     together = [
         f"{' and '.join(sorted(names))} {_DOINGS[doing][len(names) > 1]}" for doing, names in nodes.items()
     ]
     return ", and ".join([*together, *others])
 
 
-def why_update_waits(database: Condition) -> str:
-    """Why no further member is replaced. Empty if that is not because of a standby."""
+def _doing_of(member: Member) -> str:
+    """Return the key in `_DOINGS`, if there is one for the member."""
+    if member.why is None:
+        return member.trouble if member.trouble in _DOINGS else member.activity
+    return member.why.state if isinstance(member.why, NodeAway) and member.why.node == member.node else ""
+
+
+def find_update_delay(database: Condition) -> UpdateWaitsForStandbys | None:
+    """Find the standbys because of which no further member is replaced."""
     why = causes(database.missing_standbys)
-    return f"the update continues once both standbys stream: {why}" if why and database.is_served else ""
+    return UpdateWaitsForStandbys(why) if why and database.is_served else None
 
 
 def why_drain_waits(database: Condition, node: str, drained: Collection[str]) -> str:

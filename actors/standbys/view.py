@@ -8,6 +8,8 @@ from typing import Literal
 import msgspec
 from msgspec.structs import replace
 
+from ..causes.delays import NodeAway
+from ..causes.kinds import Cause
 from ..state.machine import ClusterState
 from ..state.tables.tasks import Task
 from ..state.values.standbys import MEMBERS
@@ -34,7 +36,7 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
     task: int | None = None
     is_primary: bool = False
     lag_bytes: int | None = None
-    why: str = ""
+    why: Cause | None = None
     trouble: str = ""
     error: str = ""
     cramped: bool = False
@@ -94,7 +96,7 @@ def condition_of(state: ClusterState, watch: Watch, now_ms: int, cluster_ms: int
     tasks, obstacles = state.desired_tasks(database.service), state.member_obstacles(database.service)
     by_member = {task.slot - 1: task for task in tasks}
     members = [
-        _member(state, watch, i, by_member.get(i), obstacles.get(i, ""), now_ms, silent)
+        _member(state, watch, i, by_member.get(i), obstacles.get(i), now_ms, silent)
         for i in range(MEMBERS)
     ]
     primary = None if group.primary is None else watch.report(group.primary, now_ms)
@@ -127,7 +129,7 @@ def _member(
     watch: Watch,
     member: int,
     task: Task | None,
-    obstacle: str,
+    obstacle: Cause | None,
     now_ms: int,
     silent: Collection[str],
 ) -> Member:
@@ -152,14 +154,14 @@ def _member(
         return replace(found, activity="stopped")
     status = watch.status(member, now_ms)
     if node is not None and status is None and (node.status != "ready" or node.name in silent):
-        how = "does not respond" if node.status == "ready" else "is down"
-        return replace(found, activity="unreachable", why=f"{node.name} {how}")
+        away = NodeAway(node=node.name, state="silent" if node.status == "ready" else "down")
+        return replace(found, activity="unreachable", why=away)
     if task is None or node is None:
         return replace(found, activity="waiting", why=obstacle) if obstacle else found
     if status is None and task.state == TaskState.RUNNING:
         if now_ms - watch.since_ms < SILENT_MS:
             return replace(found, activity="unknown")
-        return replace(found, activity="unreachable", why=f"{node.name} does not respond")
+        return replace(found, activity="unreachable", why=NodeAway(node=node.name, state="silent"))
     if status is None or status.report is None:
         return found
     report = watch.report(member, now_ms)

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Protocol
 
+from ..causes.stored import split_last_advice
 from ..raft.core import Restored
 from ..raft.events import HardState, Persist, Snapshot
 from ..raft.membership import Membership, decode_membership
@@ -65,7 +66,7 @@ class StorageBroken(Exception):
     @property
     def reason(self) -> str:
         """The message without its last part, which advises users of the command line."""
-        return str(self).rsplit("; ", 1)[0]
+        return split_last_advice(str(self))[0]
 
 
 class DiskUnwritable(StorageBroken):

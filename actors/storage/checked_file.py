@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 
+from ..causes.kinds import StorageFull
+from ..causes.stored import encode
 from .base import DiskUnwritable, StorageBroken, StorageDamaged
 from .disk_space import is_disk_full, is_disk_unwritable
 from .durable_files import replace_file
@@ -82,6 +84,6 @@ def broken(what: str) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        advice = "; free some space on the disk" if is_disk_full(error) else ""
+        text = f"{what}: {error.strerror}"
         kind = DiskUnwritable if is_disk_unwritable(error) else StorageBroken
-        raise kind(f"{what}: {error.strerror}{advice}") from error
+        raise kind(encode(StorageFull(error=text, more=" on the disk")) if is_disk_full(error) else text) from error

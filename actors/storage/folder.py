@@ -257,6 +257,10 @@ class ClusterFolder:
         self._saved = None
 
 
+class FolderUnusable(StorageBroken):
+    """This process cannot store any data in the folder."""
+
+
 class FolderInUse(StorageBroken):
     """Another process has locked the folder."""
 
@@ -286,7 +290,7 @@ class DataFolder:
         """Raises StorageBroken with a message that says what to do."""
         if sqlite_version_info < OLDEST_SQLITE:
             oldest = ".".join(map(str, OLDEST_SQLITE))
-            raise StorageBroken(
+            raise FolderUnusable(
                 f"this Python has SQLite {sqlite_version}, and storing data requires {oldest} or later; "
                 "use a newer Python, or start with --ephemeral to store no data"
             )
@@ -294,7 +298,7 @@ class DataFolder:
             make_folder(self.path)
             handle = os.open(self.path / LOCK, os.O_RDWR | os.O_CREAT, 0o644)
         except OSError as error:
-            raise StorageBroken(
+            raise FolderUnusable(
                 f"{self.path} cannot be used for data ({error.strerror}); specify another directory with --data or "
                 "DATA_DIR, or start with --ephemeral to store no data"
             ) from None

@@ -8,6 +8,8 @@ from errno import ENOSPC, EROFS
 from pathlib import Path
 from typing import Literal
 
+from ..causes.kinds import DiskFull
+from ..causes.stored import encode
 from ..portable.files import sync_file
 from .disk_space import Disk, disk_of, has_free_inodes, is_disk_full
 from .reserve import fill_reserve, reserve_for_logs
@@ -94,4 +96,4 @@ def _describe_error(path: str, error: OSError) -> str:
 
 
 def _describe_full(path: str) -> str:
-    return f"the disk of {path} is full"
+    return encode(DiskFull(path))

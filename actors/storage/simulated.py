@@ -11,6 +11,8 @@ from struct import Struct
 
 import msgspec
 
+from ..causes.kinds import StorageFull
+from ..causes.stored import encode
 from ..raft.core import Restored
 from ..raft.events import Persist, RandomStream, Snapshot
 from .base import StorageBroken, StorageDamaged
@@ -169,7 +171,7 @@ class SimulatedStorage:
     def _check_disk(self, *, is_full: bool = False) -> None:
         if is_full or self.disk.fault == "exhausted":
             self._is_open = False
-            raise StorageBroken("the simulated disk is full; free some space")
+            raise StorageBroken(encode(StorageFull(error="the simulated disk is full")))
         if self.disk.fault == "read-only":
             self._is_open = False
             raise StorageBroken("the simulated disk is read-only; repair it")

@@ -19,6 +19,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 
+from ..causes.kinds import StorageFull
+from ..causes.stored import encode
 from ..portable.files import sync_folder
 from ..raft.core import Restored
 from ..raft.events import HardState, Persist, Snapshot
@@ -260,7 +262,7 @@ class SqliteStorage:
             yield self._database
             self._database.execute("COMMIT")
         except (sqlite3.Error, InvalidMembership) as error:
-            self._broken = f"{self.path} could not be written: {error}; {_advice(error, self.path)}"
+            self._broken = _explain(self.path, "could not be written", error)
             self.close()
             raise StorageBroken(self._broken) from error
         self._check_files()
@@ -355,11 +357,11 @@ class SqliteStorage:
         except sqlite3.DatabaseError as error:
             self.close()
             if _may_pass(error):
-                raise StorageBroken(f"{self.path} cannot be read: {error}; {_advice(error, self.path)}") from error
+                raise StorageBroken(_explain(self.path, "cannot be read", error)) from error
             raise self._damaged(str(error)) from error
         except OSError as error:
             self.close()
-            raise StorageBroken(f"{self.path} cannot be read: {error}; {_advice(error, self.path)}") from error
+            raise StorageBroken(_explain(self.path, "cannot be read", error)) from error
         except UnicodeDecodeError as error:
             # The text of a schema in the file was changed, which SQLite repeats in its error.
             self.close()
@@ -578,14 +580,16 @@ def _may_pass(error: sqlite3.DatabaseError) -> bool:
     return getattr(error, "sqlite_errorcode", sqlite3.SQLITE_OK) & 0xFF in _PASSING
 
 
-def _advice(error: Exception, path: Path) -> str:
-    """SQLite reports a full disk as an I/O error if it cannot create its shared memory."""
+def _explain(path: Path, what: str, error: Exception) -> str:
+    """Say what has failed, and what to do. SQLite reports a full disk as an I/O error if it cannot create its shared
+    memory."""
     text, disk = str(error), disk_of(path.parent)
+    failure, retry = f"{path} {what}: {error}", "the node retries automatically"
     if "full" in text or (disk is not None and disk.total_mib and not disk.free_mib):
-        return "free some space on the disk; the node retries automatically"
+        return encode(StorageFull(error=failure, more=f" on the disk; {retry}"))
     if "locked" in text or "busy" in text:
-        return "stop the program that uses it; the node retries automatically"
-    return "check the disk and the permissions of the directory; the node retries automatically"
+        return f"{failure}; stop the program that uses it; {retry}"
+    return f"{failure}; check the disk and the permissions of the directory; {retry}"
 
 
 def _identity(name: str) -> tuple[int, int]:

@@ -8,6 +8,7 @@ from tempfile import TemporaryDirectory
 
 import msgspec
 
+from raftyard.actors.causes.other_programs import is_login_refused, is_password_wrong
 from raftyard.actors.runtimes.interface import BackupTask, EngineConflict, EngineRefused
 from raftyard.actors.runtimes.restic.jobs import open_repository
 from raftyard.actors.runtimes.restic.output import Stored
@@ -50,9 +51,9 @@ def download_archive(access: VolumeBackup, id: str | None) -> tuple[Snapshot, Cl
 
 
 def _advise(access: VolumeBackup, problem: str) -> str:
-    if "Permission denied (" in problem:
+    if is_login_refused(problem):
         return "connect to this server with `ssh -A`, or put a key for the backup account into ~/.ssh"
-    if "wrong password" in problem or access.env or access.to.startswith(("/", "sftp:")):
+    if is_password_wrong(problem) or access.env or access.to.startswith(("/", "sftp:")):
         return "nothing was changed"
     # sudo-rs ignores -E.
     return (

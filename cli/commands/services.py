@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import click
 
+from raftyard.actors.causes.stored import describe
 from raftyard.actors.errors import StaleVersion
 from raftyard.actors.problems.words import counted
 from raftyard.api.client import Client
@@ -62,10 +63,11 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
         yield shown["reason"]
     update = shown.get("update", {"state": "completed"})
     if update["state"] != "completed":
+        message = describe(update["message"])
         waiting = "" if "reason" in shown and "standbys" not in shown else update["waiting"]
         replaced = f"{update['replaced']} of {shown['replicas']} replicas replaced"
         yield "; ".join(
-            filter(None, (f"{update['state'].replace('_', ' ')}: {replaced}", waiting, update["message"]))
+            filter(None, (f"{update['state'].replace('_', ' ')}: {replaced}", waiting, message))
         )
         if update["state"].endswith("paused"):
             if update.get("previous_ran", True):

@@ -85,8 +85,7 @@ def checked(text: str) -> Settings:
         try:
             settings = load(file, {})
         except SettingError as error:
-            message = str(error).replace(str(file), str(SETTINGS))
-            raise Invalid(message.replace(".env or the environment", str(SETTINGS))) from None
+            raise Invalid(error.describe(str(SETTINGS)).replace(str(file), str(SETTINGS))) from None
     if settings.data_dir != Settings().data_dir:
         raise Invalid(f"{SETTINGS}: omit DATA_DIR; to use another disk, mount it at {HOME}")
     for warning in settings.warnings:

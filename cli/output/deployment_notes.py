@@ -3,22 +3,21 @@ failure of a host would stop."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from urllib.parse import urlsplit
 
 import click
 
+from raftyard.actors.causes.older_texts import read_addresses
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.loopback import is_loopback
+from raftyard.actors.problems.words import answering_at
 from raftyard.api.client import Client
 
 from .health import described
 from .printing import Answer
-
-_LOCALHOST = re.compile(r"(?<= )localhost:(?=\d)")
 
 
 def finish(client: Client, changed: Answer, follow: Callable[[], int] | None = None) -> None:
@@ -39,16 +38,21 @@ def seen_from_here(note: Answer, url: str) -> Answer:
     """The note with addresses that work on this machine, which reaches the server at `url`. For the server,
     `localhost` and `this machine` mean itself."""
     host = urlsplit(url).hostname or "localhost"
-    if host == "localhost" or is_loopback(host):
+    if host == "localhost" or is_loopback(host) or note["kind"] not in ("answers-here", "answers-others"):
         return note
-    if note["kind"] == "answers-others":
-        address = f"[{host}]:" if ":" in host else f"{host}:"
-        text = _LOCALHOST.sub(lambda _: address, note["sentence"]).replace(", also from other machines", "")
-    elif note["kind"] == "answers-here":
-        text = _LOCALHOST.sub("port ", note["sentence"]).replace("on this machine only", f"but only on {host} itself")
-    else:
-        return note
-    return note | {"sentence": text}
+    is_local = note["kind"] == "answers-here"
+    instead = "port " if is_local else f"[{host}]:" if ":" in host else f"{host}:"
+    addresses = {
+        service: [instead + port if (port := _local_port(place)) else place for place in places]
+        for service, places in (note.get("addresses") or read_addresses(note["sentence"])).items()
+    }
+    return note | {"sentence": answering_at(addresses) + (f", but only on {host} itself." if is_local else ".")}
+
+
+def _local_port(address: str) -> str:
+    """Return the port of an address at `localhost`, or else an empty string."""
+    host, _, port = address.partition(":")
+    return port if host == "localhost" else ""
 
 
 def _renewed(client: Client, changed: Answer, note: Answer) -> Answer:

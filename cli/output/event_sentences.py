@@ -11,6 +11,7 @@ from typing import Any
 
 import msgspec
 
+from raftyard.actors.causes.stored import describe, without_pending_count
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted, some, span
 
@@ -21,8 +22,6 @@ NEAR_NS, LONGEST_NS = 100_000_000, 2_000_000_000
 """Events of one kind share a line, unless they are further apart than this, or the first and the last are."""
 
 _FIELD = re.compile(r"{(\w+)\b:?(\w*)}")
-_WHO = re.compile(r": \d+ of \d+ replicas (wait|is waiting)")
-"""What a reason repeats from the beginning of the sentence."""
 _SCRIPT = files("raftyard.api").joinpath("page", "events", "templates.js").read_text(encoding="utf-8")
 TEMPLATES: dict[str, str] = json.loads(_SCRIPT.partition(" = ")[2].rstrip(";\n"))
 
@@ -190,14 +189,14 @@ def _service_update(events: list[Answer]) -> str:
     data = events[0]["data"]
     state = data["state"].lower()
     words = {"updating": "update started", "paused": "update paused", "completed": "update completed"}
-    message = f" ({_first_line(data['message'])})" if data.get("message") else ""
+    message = f" ({_first_line(describe(data['message']))})" if data.get("message") else ""
     return f"{data['service']}: {words.get(state, state.replace('_', ' '))}{message}"
 
 
 def _service_waits(events: list[Answer]) -> str:
     data = events[0]["data"]
     if data["waits"]:
-        why = _first_line(_WHO.sub("", data["reason"]))
+        why = _first_line(without_pending_count(data["reason"]))
         return f"{counted(data['waits'], 'replica')} of {data['service']} pending: {why}"
     return f"No replica of {data['service']} is pending now"
 

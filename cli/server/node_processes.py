@@ -13,11 +13,12 @@ from raftyard.server.errors import CannotStart
 from raftyard.server.settings import Settings
 
 from ..stop_signals import StopRequest
+from .output import TO_JOIN
 
 MOST = 9
 REST, PEERS = 10, 20
 """Ports of the processes, counted from that of the first one, which the nodes' own follow."""
-JOIN = "to add a host, run there: raftyard "
+JOIN = f"{TO_JOIN}raftyard "
 
 
 def run_processes(settings: Settings, environment: Mapping[str, str]) -> None:

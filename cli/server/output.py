@@ -6,6 +6,9 @@ import logging
 import os
 import sys
 
+TO_JOIN = "to add a host, run there: "
+"""The beginning of a line for which `node_processes.py` waits."""
+
 
 class WithoutFirstElection(logging.Filter):
     """Omits the first leader of cluster 0 from the log of a terminal, where it is also printed."""
@@ -16,8 +19,7 @@ class WithoutFirstElection(logging.Filter):
 
     def filter(self, record: logging.LogRecord) -> bool:
         """Whether the record is logged."""
-        text = record.getMessage()
-        is_first = not self._is_over and "became leader " in text and text.endswith(" cluster=0")
+        is_first = not self._is_over and getattr(record, "leads_cluster", None) == "0"
         self._is_over |= is_first
         return not is_first
 

@@ -30,7 +30,7 @@ from ..stop_signals import StopRequest
 from . import memory
 from .event_logger import logging_events
 from .installed_service import is_installed_service, is_python_gone
-from .output import WithoutFirstElection, print_line, prints_to_journal
+from .output import TO_JOIN, WithoutFirstElection, print_line, prints_to_journal
 
 if TYPE_CHECKING:
     from raftyard.server.host_process import HostProcess
@@ -179,4 +179,4 @@ def _announce_host(host: HostProcess, stop: StopRequest) -> None:
     if secret := host.table.hosts.secret:
         # The journal of systemd may have more readers than the token.
         command = "what `raftyard host token` prints" if prints_to_journal() else host.command(secret)
-        print_line(f"to add a host, run there: {command}")
+        print_line(TO_JOIN + command)

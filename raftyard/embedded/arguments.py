@@ -48,7 +48,7 @@ def read_arguments(data: StrPath | None, arguments: Mapping[str, object]) -> Set
 
 def name_arguments(error: CannotStart) -> str:
     """Return the message with arguments in place of the settings that it names."""
-    message = re.sub(r"(; set \w+)? in \.env or the environment", "", str(error))
+    message = error.problem if isinstance(error, SettingError) else str(error)
     return _SETTING.sub(lambda setting: setting[0].lower(), message)
 
 

@@ -20,7 +20,18 @@ _Value = TypeVar("_Value")
 
 
 class SettingError(CannotStart):
-    """The value of a setting is invalid. The message names the setting, what was expected, and where to set it."""
+    """The value of a setting is invalid. The message names the setting, what was expected, and where to set it.
+
+    `pointer` continues the `problem`, with `{}` for the place of the settings.
+    """
+
+    def __init__(self, problem: str, *, pointer: str = "") -> None:
+        self.problem, self._pointer = problem, pointer
+        super().__init__(self.describe(".env or the environment"))
+
+    def describe(self, place: str) -> str:
+        """Return the message for settings that are in this place."""
+        return self.problem + self._pointer.format(place)
 
 
 def read_variables(env_file: Path) -> dict[str, str]:
@@ -46,7 +57,7 @@ def checked(name: str, value: str, check: Callable[[str], _Value]) -> _Value:
     except ValueError as expected:
         # A token is secret and must not appear on a terminal or in a log, even if it is invalid.
         shown = "..." if name == "TOKEN" else value
-        raise SettingError(f"{name}={shown}: {expected}; set {name} in .env or the environment") from None
+        raise SettingError(f"{name}={shown}: {expected}", pointer=f"; set {name} in {{}}") from None
 
 
 def whole_number(low: int, high: int) -> Callable[[str], int]:

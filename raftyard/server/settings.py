@@ -319,7 +319,8 @@ def _check_node_ports(settings: Settings) -> None:
     if settings.nodes <= _MAX_NODES_WITH_PORTS and last > MAX_PORT:
         raise SettingError(
             f"PORT={settings.port}: the ports of {settings.nodes} nodes would reach {last}, beyond {MAX_PORT}; "
-            f"set PORT to {MAX_PORT - settings.nodes} or less in .env or the environment"
+            f"set PORT to {MAX_PORT - settings.nodes} or less",
+            pointer=" in {}",
         )
 
 

@@ -3,13 +3,15 @@
 import pytest
 from engine_yard import EngineYard
 
-from raftyard.actors.problems.allowing import Allowance, advice
+from raftyard.actors.causes.kinds import Allowance
+from raftyard.actors.causes.stored import encode
+from raftyard.actors.problems.allowing import not_allowed
 from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeService
 
 pytestmark = pytest.mark.slow
 
 NEEDED = Allowance(mounts=("/srv/app/data",))
-REFUSED = f"mounting /srv/app/data is not allowed. {advice(NEEDED)}"
+REFUSED = encode(not_allowed("mounting /srv/app/data is not allowed", NEEDED))
 MOUNTS = {"volumes": [{"type": "bind", "source": "/srv/app/data", "target": "/data"}]}
 
 

@@ -18,7 +18,6 @@ def test_a_full_disk_behind_stdout_stops_nothing():
 
 
 def test_the_first_leader_of_cluster_0_is_not_also_logged():
-    elections = ["became leader term=1 cluster=0.a", "became leader term=1 cluster=0", "became leader term=2 cluster=0"]
-    records = [logging.makeLogRecord({"msg": f"cluster/0/node/n: {text}"}) for text in elections]
+    records = [logging.makeLogRecord(facts) for facts in ({}, *({"leads_cluster": id} for id in ("0.a", "0", "0")))]
     is_logged = WithoutFirstElection().filter
-    assert [is_logged(record) for record in records] == [True, False, True]
+    assert [is_logged(record) for record in records] == [True, True, False, True]

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PURE = ("raft", "state", "scheduling", "parsing", "problems", "rollouts", "standbys", "copies")
+PURE = ("raft", "state", "scheduling", "parsing", "problems", "rollouts", "standbys", "copies", "causes")
 # What is in actors/, from top to bottom. Each uses only what is on the lines below its own.
 LAYERS = """
     rehearsal
@@ -27,7 +27,7 @@ LAYERS = """
     scheduling
     standbys  copies
     raft  state  system
-    errors  units  programs  portable
+    errors  units  programs  portable  causes
 """
 HEIGHTS = {name: -line for line, names in enumerate(LAYERS.splitlines()) for name in names.split()}
 # What api/ may use of actors/: the requests that it sends, and what it is answered.

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from raftyard.actors.causes.delays import DataDivided, Filter, NodeAway, NodeCounts, NoOtherHost
+from raftyard.actors.causes.kinds import BrokenCheck, CheckFailed, OtherWriter, VolumeVanished
 from raftyard.actors.messages import conditions
 from raftyard.actors.problems.conditions import TroubledHost, condition_problems
 from raftyard.actors.problems.crashes import Loop
@@ -16,6 +18,7 @@ from raftyard.actors.problems.standbys import standby_problems
 from raftyard.actors.problems.storage import StorageFailure, with_storage_problems
 from raftyard.actors.problems.volumes import move_problems
 from raftyard.actors.standbys.view import Condition, Member
+from raftyard.actors.state.queries.waiting_reasons import Obstacle
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.specs.service import HostPort, ServiceSpec, UpdatePolicy
 from raftyard.actors.state.tables.exit_history import Exit
@@ -42,8 +45,12 @@ def copies(kind, service=""):
     return problem(kind, service=service, continues="continues", later="", count=2, hosts="1 host", **names, **times)
 
 
-def data(kind, where, others="", nodes=()):
+def data(kind, where, others=(), nodes=()):
     return DataProblem(kind=kind, volume="shop_data", where=where, others=others, nodes=nodes)
+
+
+def on_five_nodes(*failed, **facts):
+    return Obstacle(nodes=NodeCounts({Filter(*failed): 5}), **facts)
 
 
 def storage(reason):
@@ -100,7 +107,7 @@ def divided(**hosts):
     return engine_problems([{"kind": "container", "away": "", "ports": [], "unhealthy": {}} | one for one in found])[0]
 
 
-DOWN = {"activity": "unreachable", "why": "{} is down"}
+DOWN = {"activity": "unreachable", "is_down": True}
 
 
 def database(primary=None, first=None, second=None, **facts):
@@ -108,8 +115,10 @@ def database(primary=None, first=None, second=None, **facts):
     usual = {"activity": "serving", "is_primary": True}, {"activity": "streaming"}, {"activity": "streaming"}
     members = []
     for number, changes in enumerate((primary, first, second)):
-        one = {"slot": number + 1, "node": f"node_{number}", "why": ""} | usual[number] | (changes or {})
-        members.append(Member(**one | {"why": one["why"].format(one["node"])}))
+        one = {"slot": number + 1, "node": f"node_{number}"} | usual[number] | (changes or {})
+        if one.pop("is_down", False):
+            one["why"] = NodeAway(node=one["node"], state="down")
+        members.append(Member(**one))
     condition = Condition(service="shop_db", volume="shop_data", members=tuple(members), **{"is_served": True} | facts)
     return list(standby_problems(condition))
 
@@ -140,7 +149,7 @@ EXAMPLES = {
         second={"activity": "blocked", "trouble": "copy"}
     )[0],
     "shop_db has one of two standbys: there is no other host.": database(
-        second={"activity": "waiting", "node": None, "why": "there is no other host"}
+        second={"activity": "waiting", "node": None, "why": NoOtherHost()}
     )[0],
     "Raftyard does not hear from the primary of shop_db: node_0 is down.": database(DOWN)[0],
     "The data of shop_db is not in its volume shop_data.": database(data_mount="/var/lib/postgresql/data")[0],
@@ -182,10 +191,10 @@ EXAMPLES = {
         "volume-unread", **BACKUP, replicas="1 replica of shop_db", reason="Wrong password."
     ),
     "shop_db cannot start: the volume shop_data had data, but no longer exists on node_1.": service(
-        "shop_db", 1, vanished="shop_data on node_1"
+        "shop_db", 1, notice=VolumeVanished(volume="shop_data", node="node_1")
     ),
     "shop_db cannot start: the container shop-db-1 writes to shop_data.": service(
-        "shop_db", 1, other_writer="the container shop-db-1 writes to shop_data; stop it with `docker stop shop-db-1`"
+        "shop_db", 1, notice=OtherWriter(runtime="container", writer="shop-db-1", volume="shop_data", remedy="stop it")
     ),
     "The latest backup of shop_data failed its weekly check.": problem(
         "backup-broken", **BACKUP, reason="Wrong password."
@@ -223,7 +232,7 @@ EXAMPLES = {
     ),
     "web is simulated: nothing really runs and no port is opened.": note(runtimes=()),
     "The health check of web does not work, and is ignored.": service(
-        running=3, broken_check="the check ended with 127: sh: curl: not found"
+        running=3, notice=BrokenCheck(CheckFailed(code=127, output="sh: curl: not found"))
     ),
     "web has exited with code 1.": service(replicas=1, given_up=1, runs_once=True, exit=EXIT),
     "The cluster has no leader, so nothing can be changed.": problem(
@@ -289,19 +298,19 @@ EXAMPLES = {
     "db has crashed and is waiting to restart.": service("db", 1, waits_for_restart=True, exit=EXIT, exit_age_s=20),
     "import has failed.": service("import", 1, given_up=1, exit=EXIT),
     "2 replicas of encoder cannot be placed: no node has the label gpu=yes.": service(
-        "encoder", 2, pending=2, missing_label="gpu=yes", why_pending="constraints not met on 5 nodes"
+        "encoder", 2, pending=2, obstacle=on_five_nodes("constraints", label="gpu=yes")
     ),
     "1 replica of web cannot be placed: no node is suitable.": service(
-        pending=1, why_pending="no GPU on 5 nodes"
+        pending=1, obstacle=on_five_nodes("gpu")
     ),
     "1 replica of web cannot be placed: no node has room.": service(
-        pending=1, has_no_room=True, why_pending="too few free slots on 5 nodes"
+        pending=1, obstacle=on_five_nodes("slots", is_room=True)
     ),
     "1 replica of db cannot start: the volume shop_data is on node_0, which is down.": service(
-        "db", 1, pending=1, data=data("away", "on node_0, which is down", others="node_2", nodes=("node_0",))
+        "db", 1, pending=1, data=data("away", "on node_0, which is down", others=("node_2",), nodes=("node_0",))
     ),
     "1 replica of db cannot start: the volume shop_data is on node_0, which was removed.": service(
-        "db", 1, pending=1, data=data("away", "on node_0, which was removed", others="node_2")
+        "db", 1, pending=1, data=data("away", "on node_0, which was removed", others=("node_2",))
     ),
     "The disk of node_1 on 10.0.0.2 is full.": storage("database or disk is full; free some space on the disk"),
     "The disk of /srv is full.": engine(disks=[{"path": "/srv", "free_mib": 3, "total_mib": 81_920, "uses": {}}]),
@@ -313,7 +322,7 @@ EXAMPLES = {
         "db", 2, data=data("divided", "on node_0 and node_1")
     ),
     "db uses the data of its volume shop_data on node_0. There is other data on node_1.": service(
-        "db", 1, data=data("copies", "on node_0", others="node_1")
+        "db", 1, data=data("copies", "on node_0", others=("node_1",))
     ),
     "db stays where its volume shop_data is: on node_0, which is being drained.": service(
         "db", 1, data=data("stays", "on node_0, which is being drained")
@@ -321,7 +330,7 @@ EXAMPLES = {
     "The volume shop_data could not be moved to node_2.": volume_move(problem="the disk of node_2 is full"),
     "The volume shop_data is being moved to node_2.": volume_move(),
     "db is running, but its volume data has different data on node_1 and node_2.": service(
-        "db", 1, why_misplaced="its volume data has different data on node_1 and node_2"
+        "db", 1, misplaced=DataDivided(volume="data", where="on node_1 and node_2")
     ),
     "site cannot be reached: port 8080 is in use by another program.": engine(
         ports=[{"service": "site", "problem": "port 8080 is in use by another program; stop that"}]

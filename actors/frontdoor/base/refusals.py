@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, NoReturn
 
+from ...causes.stored import split_last_advice
 from ...errors import (
     Conflict,
     InvalidRequest,
@@ -85,8 +86,8 @@ def conflict(refused: Mapping[str, Any]) -> Conflict:
     code, reason = refused["code"], refused["reason"]
     if code not in _ADVISED:
         return Conflict(reason)
-    cause, _, advice = reason.rpartition("; ")
-    return Conflict(cause or advice, hint=advice if cause else "")
+    what, advice = split_last_advice(reason)
+    return Conflict(what, hint=advice)
 
 
 def misdirected(message: Any) -> NoReturn:

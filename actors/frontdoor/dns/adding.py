@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
+from ...causes.stored import split_advice
 from ...dns.interface import Exchange
 from ...dns.plans import RecordSet, plan_zone
 from ...dns.providers import read_zone
@@ -70,7 +71,7 @@ def _exchange(base: DnsBase, zone: DnsZone, expected: Sequence[RecordSet], chang
 
     def answered(answer: Exchange) -> Sequence[RecordSet]:
         if answer.problem or answer.records is None:
-            what, _, advice = answer.problem.partition("; ")
+            what, advice = split_advice(answer.problem)
             hint = advice or "check the zone's name and the settings, which must allow reading and changing it"
             raise Conflict(f"{zone.name} cannot be managed: {what}", hint=hint)
         return answer.records

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Literal
 
+from ...causes.kinds import CertificatePending
 from ...leader.answers.domains import RUNNING
 from ...problems.domains import PENDING, DomainReport, certificate_problems
 from ...problems.kinds import by_severity
@@ -94,7 +95,7 @@ def _state(site: Site, running: int, report: DomainReport, problems: list[Proble
     if needs_replicas and (own := [one for one in problems if one.get("service") == site.service]):
         is_partly = own[0]["severity"] != "error" or (own[0]["kind"] == "unhealthy" and running > 1)
         return "impaired" if is_partly else "fails", _told(own[0])
-    return ("pending", sentence(PENDING)) if closed else ("answers", "")
+    return ("pending", sentence(str(CertificatePending()))) if closed else ("answers", "")
 
 
 def _redirect(site: Site) -> str:

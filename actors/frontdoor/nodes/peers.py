@@ -5,6 +5,7 @@ Whether such a host is down, or only the path to it is broken, is for the leader
 
 from __future__ import annotations
 
+from ...causes.stored import split_advice
 from ...messages import LeaderView, Message
 from ...messages.conditions import HOST_CONDITIONS, ProbeResult
 from ...transport.interface import split
@@ -54,4 +55,4 @@ class Peers(Part):
 
 def _describe_fault(address: str, problem: str) -> str:
     ip, port = split(address)
-    return f"there is no connection to TCP port {port} of {ip} ({problem.partition(';')[0]})"
+    return f"there is no connection to TCP port {port} of {ip} ({split_advice(problem)[0]})"

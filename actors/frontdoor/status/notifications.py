@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from ...causes.stored import split_advice
 from ...errors import Conflict, NotFound
 from ...leader.answers.notifying import NOTIFYING
 from ...messages import NOBODY, NOTIFIER, AskSecrets, Message, cluster_actor
@@ -214,7 +215,7 @@ class Notifications(Part):
 
         def checked(problem: str) -> Promise:
             if problem:
-                what, _, hint = problem.partition("; ")
+                what, hint = split_advice(problem)
                 raise Conflict(f"notifications cannot be sent there: {what}", hint=hint)
             self._deliveries.forget(receiver)
             command = commands.AddReceiver(name=name, url=url, is_heartbeat=request.is_heartbeat)
@@ -243,7 +244,7 @@ class Notifications(Part):
 
         def sent(receiver: Receiver, problem: str) -> Done:
             if problem:
-                what, _, hint = problem.partition("; ")
+                what, hint = split_advice(problem)
                 raise Conflict(f"the message did not reach {request.receiver}: {what}", hint=hint)
             self._deliveries.forget(receiver)
             self._report(receiver, problem)

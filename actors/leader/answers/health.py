@@ -8,7 +8,6 @@ from typing import Any
 
 from ...copies.condition import PoolCondition
 from ...messages import ARCHIVER, Question
-from ...problems.allowing import with_joint_setting
 from ...problems.copies import copy_problems, explain_waiting
 from ...problems.headline import Activity
 from ...problems.kinds import by_severity
@@ -47,7 +46,7 @@ def assess_health(
     found = [
         *node_problems(state, without_engine, activity),
         *(silence_problems(state, tuple(silent), ceil(min(silent.values()))) if silent else ()),
-        *with_joint_setting(explain_waiting(service_problems(state, now_ms), pools)),
+        *explain_waiting(service_problems(state, now_ms), pools),
         *copy_problems(state, pools),
         *of_controllers,
         *move_problems(state.volume_table().moving.moves.values()),

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ...messages import Question
 from ...responses import ChangedService, ServiceDetail
 from ...rollouts.error_rates import Release
-from ...rollouts.facts import Fate, RolloutFacts
+from ...rollouts.facts import Delays, Fate, RolloutFacts
 from ...rollouts.guards import guard_digests
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template
@@ -19,7 +19,7 @@ from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
 from .copies import describe_conversion
 from .kinds import QuestionKind, Source
-from .services import add_ages, add_progress, summarize_service
+from .services import add_ages, add_progress, delay_of_update, summarize_service
 
 
 def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
@@ -56,6 +56,7 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
         "stable_s": max(0, now_ms - stable_since_ms) / 1_000,
         "has_crashed": has_crashed,
         "member_ages_s": [(task.id, (now_ms - task.updated_ms) / 1_000) for task in members],
+        "delays": _describe_delays(record, source),
     }
     if conversion := describe_conversion(state, source.loop, record):
         facts["conversion"] = conversion
@@ -64,6 +65,14 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
         facts["guards"] = guards
         facts["engine_hosts"] = sorted({node.host_id for node in nodes.among(nodes.is_present & nodes.is_real)})
     return facts
+
+
+def _describe_delays(record: ServiceRecord, source: Source) -> Delays:
+    own, of_update = source.state.delay_of(record.name, source.now_ms), delay_of_update(record, source)
+    return {
+        "service": "stopped" if record.is_stopped else str(own.without_times()) if own else "",
+        "update": str(of_update.without_times()) if of_update else "",
+    }
 
 
 def _find_fate(record: ServiceRecord, version: int, log_index: int) -> Fate:

@@ -6,12 +6,13 @@ from collections.abc import Iterable
 from typing import cast
 
 from ... import responses
+from ...causes.delays import Delay
 from ...messages import Question
 from ...scheduling.placement.comparison import compare
 from ...standbys import sentences
 from ...state import views
 from ...state.machine import ClusterState
-from ...state.queries.waiting_reasons import explain, why_update_waits
+from ...state.queries.waiting_reasons import explain, find_update_delay
 from ...state.specs.redaction import spec_view
 from ...state.tables.exit_history import Exit, Past
 from ...state.values.records import ServiceRecord
@@ -106,6 +107,9 @@ def _service_detail(
             "summary": waiting.summary,
             "nodes": {address(node): why for node, why in waiting.nodes},
         }
+    delay = state.delay_of(record.name, now_ms) if "reason" in view else None
+    if delay is not None and delay.next_attempt_s is not None:
+        view["next_attempt_s"] = delay.next_attempt_s
     compared = compare(state, record.name, measured=None if loop is None else loop.controllers.usage.measured)
     if compared:
         view["placement"] = {
@@ -131,19 +135,29 @@ def _service_detail(
 
 def add_progress(view: responses.ServiceDetail, record: ServiceRecord, source: Source, max_history: int = 100) -> None:
     """Add how far the update has come, and the last replicas that have ended."""
-    state, address, loop, _, now_ms = source
+    state, address, _, _, now_ms = source
     nodes = state.node_table().records
     if record.update is not None:
-        view["update"]["waiting"] = why_update_waits(state, record.name, now_ms)
-        view["update"]["replaced"] = len(state.desired_tasks(record.name).of_version(record.template))
-        database = database_condition(state, loop, record.name) if record.update.is_active else None
-        if database is not None and view["update"]["replaced"] < record.replicas:
-            view["update"]["waiting"] = sentences.why_update_waits(database) or view["update"]["waiting"]
+        view["update"]["waiting"] = str(delay_of_update(record, source) or "")
+        view["update"]["replaced"] = _count_replaced(state, record)
     exits = {exit.task: exit for exit in state.exits(record.name).values()}
     view["history"] = [
         _past_task_view(past, address(nodes[past.node].name), now_ms, exits.get(past.task))
         for past in state.history(record.name, max_history)
     ]
+
+
+def delay_of_update(record: ServiceRecord, source: Source) -> Delay | None:
+    """Find out why an update does not continue."""
+    state, is_active = source.state, record.update is not None and record.update.is_active
+    database = database_condition(state, source.loop, record.name) if is_active else None
+    is_replacing = database is not None and _count_replaced(state, record) < record.replicas
+    delay = sentences.find_update_delay(database) if database is not None and is_replacing else None
+    return delay or find_update_delay(state, record.name, source.now_ms)
+
+
+def _count_replaced(state: ClusterState, record: ServiceRecord) -> int:
+    return len(state.desired_tasks(record.name).of_version(record.template))
 
 
 def add_ages(

@@ -73,7 +73,7 @@ class MajorUpgrades(Controller):
         error = next((f": {member.error}" for member in members if member.error), "")
         if stuck := [member for member in members if member.activity in ("unreachable", "waiting", "blocked")]:
             delays[MAX_OBSTACLE_MS] = causes(stuck) + error
-        elif notice := self.leader.state.notice_about(upgrade.successor, ""):
+        elif notice := self.leader.state.notice_about(upgrade.successor):
             delays[MAX_OBSTACLE_MS] = f"the new version is still {notice}"
         elif upgrade.phase == "checking" and not watch.is_readable():
             why = "its primary does not admit the new version, perhaps because an older Raftyard has started it"

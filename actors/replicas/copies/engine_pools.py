@@ -10,6 +10,7 @@ from contextlib import suppress
 import msgspec
 from msgspec.structs import replace
 
+from ...causes.kinds import Cause, WaitsForLease, WaitsForPool
 from ...copies import leases
 from ...copies.orders import PoolOrder, PoolStatus
 from ...messages import Message
@@ -117,15 +118,15 @@ class EnginePools:
 
     # -- what the Engine asks
 
-    def find_obstacle(self, wanted: DesiredReplica) -> str:
+    def find_obstacle(self, wanted: DesiredReplica) -> Cause | None:
         """Say why a replica must not start with the volumes of a pool now."""
         for local, order in self._list_ordered() if wanted.key.cluster == CLUSTER else ():
             if any(volume in order.volumes for volume in volumes_of_replica(wanted)):
                 if order.role != "source" or local.status.epoch != order.epoch:
-                    return f"waiting for the pool of {order.stack}: {local.status.problem or 'it is being opened'}"
+                    return WaitsForPool(stack=order.stack, problem=local.status.problem or "it is being opened")
                 if not local.leases.allow_starts(self._now_ms()):
-                    return f"waiting until it is certain that no other host has taken over {order.stack}"
-        return ""
+                    return WaitsForLease(order.stack)
+        return None
 
     def has_stopped(self, key: ReplicaKey) -> bool:
         """Check whether the fence has stopped a replica, which then starts again whatever its restart policy says."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from ...causes.other_programs import may_blame_disk
 from ...messages.disks import DISK_PROBE, CheckDisk, DiskChecked
 from ...runtimes.interface import ReplicaKey
 from ...state.values.task_states import TaskState
@@ -17,8 +18,6 @@ WAIT_S = 6.0
 """Long enough for a fault to become a condition of this host."""
 FORGET_S = 60.0
 """A slot that returns after this time is handed back again."""
-_SIGNS = ("no space left on device", "disk quota exceeded", "read-only file system", "input/output error")
-"""These have other causes, too, so the probe has to confirm them."""
 
 
 @dataclass(kw_only=True)
@@ -55,7 +54,7 @@ class DiskWaits:
     def state_of_refused(self, key: ReplicaKey, reason: str) -> TaskState:
         """Decide the state of a replica that could not be created or started."""
         context = self._engine.context
-        if not any(sign in reason.lower() for sign in _SIGNS) or not context.is_alive(DISK_PROBE):
+        if not may_blame_disk(reason) or not context.is_alive(DISK_PROBE):
             return TaskState.REJECTED
         wait = self._waits.setdefault(key, _Wait(until_s=context.now() + WAIT_S))
         if wait.is_confirmed is None:

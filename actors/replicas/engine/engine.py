@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from ...causes.kinds import Cause
 from ...ingress.ports.publisher import PortsServed
 from ...messages import HOST, Message, StartChannel
 from ...messages.host import EngineStarted
@@ -366,13 +367,13 @@ class Engine(Actor):
     def _start_replica(self, wanted: DesiredReplica, existing: ObservedReplica | None) -> None:
         """Start a replica, unless its data has vanished or is in use. In that case, the next list tries again."""
 
-        def check_writers(obstacle: str) -> None:
+        def check_writers(obstacle: Cause | None) -> None:
             if obstacle:
                 decide(obstacle)
             else:
                 self._writers.check_writers(wanted, decide)
 
-        def decide(obstacle: str) -> None:
+        def decide(obstacle: Cause | None) -> None:
             if wanted.key not in self.table.wanted:
                 self._release(wanted.key, has_run=False)
                 return

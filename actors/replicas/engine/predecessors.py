@@ -11,8 +11,6 @@ from collections.abc import Iterable, Mapping
 from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
 from ...state.specs.volumes import is_written_alone
 
-WAITS = "waiting until its predecessor has ended, which writes to the same data"
-
 Slot = tuple[str, str, int]
 """The cluster, the service, and the number."""
 

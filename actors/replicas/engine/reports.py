@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...causes.kinds import BrokenCheck, Cause, Quote, WaitsForDisk, WaitsForImage, WaitsForPredecessor
+from ...causes.stored import encode
 from ...runtimes.interface import DesiredReplica, ReplicaKey
-from ...state.tasks.notices import BROKEN_CHECK
 from ...state.values.commands import Ended, Notice
 from ...state.values.task_states import TaskState
 from ..engine_messages import ReplicaStates
@@ -16,7 +17,7 @@ from ..replica_table import Place
 from ..volumes.engine_volumes import EngineVolumes
 from .health import HealthChecks
 from .outage import Outage
-from .predecessors import WAITS, Predecessors
+from .predecessors import Predecessors
 
 
 class AgentReports:
@@ -79,17 +80,21 @@ class AgentReports:
         """What the user should know about a replica that has not ended."""
         tracked, task = self._table.tracked[one.key], one.key.task
         if tracked.waits_for_disk and not tracked.has_run:
-            yield Notice(task=task, text="waiting for the disk of its host, which is full or read-only")
+            yield _notice(task, WaitsForDisk())
             return
         if tracked.refusal is not None or tracked.has_ended:
             return
         current = tracked.current
         if current is None:
             if (refusal := self._images.keeper.refusal(one)) is not None:
-                yield Notice(task=task, text=f"waiting for its image: {refusal.reason}", retry_s=refusal.pause_s)
+                yield _notice(task, WaitsForImage(Quote(refusal.reason)), refusal.pause_s)
             elif self._predecessors.are_writing(one):
-                yield Notice(task=task, text=WAITS)
+                yield _notice(task, WaitsForPredecessor())
             elif tracked.data_obstacle:
-                yield Notice(task=task, text=tracked.data_obstacle)
+                yield _notice(task, tracked.data_obstacle)
         elif current.state == "running" and self._checks.is_broken(current.id):
-            yield Notice(task=task, text=f"{BROKEN_CHECK}{self._checks.problem(current.id)}")
+            yield _notice(task, BrokenCheck(Quote(self._checks.problem(current.id))))
+
+
+def _notice(task: int, cause: Cause, retry_s: float = 0.0) -> Notice:
+    return Notice(task=task, text=encode(cause), retry_s=retry_s)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from shlex import quote
 
+from ...causes.kinds import Cause, OtherWriter, WaitsForWriter, WaitsForWriterList, WriterIsEnding
 from ...runtimes.interface import (
     DataMount,
     DesiredReplica,
@@ -19,12 +20,9 @@ from ...runtimes.interface import (
 )
 from ...runtimes.volume_writers import as_writer, data_mounts, select_writers
 from ...state.specs.volumes import allows_outsiders, written_mounts
-from ...state.tasks.notices import OTHER_WRITER
 from ...state.values.volume_sharing import AllowedWriters
 from ..engine_messages import CallResult
 from ..engine_part import EngineCore
-
-_TO_SHARE = "if both are meant to use it, mount it read-only, or set shared: true in its x-raftyard"
 
 
 class WriterChecks:
@@ -38,20 +36,20 @@ class WriterChecks:
         self._unlisted: dict[ReplicaKey, list[VolumeWriter]] = {}
         """For each check in progress, the replicas that have been starting at any time since it began."""
 
-    def check_writers(self, wanted: DesiredReplica, then: Callable[[str], None]) -> None:
-        """Pass on the reason to wait. If it is empty, call `finish_start` after the attempt to start."""
+    def check_writers(self, wanted: DesiredReplica, then: Callable[[Cause | None], None]) -> None:
+        """Pass on the reason to wait. If there is none, call `finish_start` after the attempt to start."""
         try:
             mounts = data_mounts(wanted) if wanted.allowed_writers else ()
         except EngineRefused:
             mounts = ()  # The engine will refuse the replica, and say why.
         if not mounts:
-            then("")
+            then(None)
             return
 
         def decide(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
             unlisted = select_writers(mounts, self._unlisted.pop(wanted.key))
             if result.problem:
-                reason = f"waiting until the engine says who uses its volumes: {result.reason}"
+                reason: Cause | None = WaitsForWriterList(result.reason)
             else:
                 reason = self._reason_to_wait(wanted, (*result.value, *unlisted))
             if not reason:
@@ -67,14 +65,14 @@ class WriterChecks:
         """Note that the engine has started a replica, or has failed to."""
         self._starting.pop(key, None)
 
-    def _reason_to_wait(self, wanted: DesiredReplica, writers: Iterable[VolumeWriter]) -> str:
-        """Name the first unexpected writer, and what to do about it. Empty if there is none."""
+    def _reason_to_wait(self, wanted: DesiredReplica, writers: Iterable[VolumeWriter]) -> Cause | None:
+        """Name the first unexpected writer, and what to do about it."""
         by_target = {allowed.target: allowed for allowed in wanted.allowed_writers}
         for writer in writers:
             for mount in writer.mounts:
                 if mount.target in by_target and not self._is_expected(writer, wanted, mount, by_target[mount.target]):
                     return self._describe_writer(writer, wanted, mount.source)
-        return ""
+        return None
 
     def _is_expected(
         self, writer: VolumeWriter, wanted: DesiredReplica, mount: DataMount, allowed: AllowedWriters
@@ -94,19 +92,18 @@ class WriterChecks:
             return False
         return key.cluster in table.here and key.cluster not in table.incomplete_clusters()
 
-    def _describe_writer(self, writer: VolumeWriter, wanted: DesiredReplica, volume: str) -> str:
+    def _describe_writer(self, writer: VolumeWriter, wanted: DesiredReplica, volume: str) -> Cause:
         if self._is_leaving(writer, wanted):
-            return f"starting once {writer.name} has ended, which still writes to {volume}"
+            return WriterIsEnding(writer=writer.name, volume=volume)
         if _is_of_same_stack(writer, wanted):
-            advice = f"if {writer.service} is not being replaced, deploy again"
-            return f"waiting for {writer.name}, which still writes to {volume}; {advice}"
+            return WaitsForWriter(writer=writer.name, volume=volume, service=writer.service)
         if writer.key is None:
             stop = f"stop it with `docker stop {quote(writer.name)}` on the host of {wanted.node}"
         elif (writer.key.home, writer.key.cluster) == (wanted.key.home, wanted.key.cluster):
             stop = f"remove its service with `raftyard service remove {quote(writer.service)}`"
         else:
             stop = f"remove {writer.service} from the other Raftyard cluster on the host of {wanted.node}"
-        return f"{OTHER_WRITER}the {wanted.kind} {writer.name} writes to {volume}; {stop}; {_TO_SHARE}"
+        return OtherWriter(runtime=wanted.kind, writer=writer.name, volume=volume, remedy=stop)
 
 
 def _is_of_same_stack(writer: VolumeWriter, wanted: DesiredReplica) -> bool:

@@ -12,8 +12,10 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
+from ...causes.kinds import Allowance
+from ...causes.stored import encode
 from ...errors import command_line
-from ...problems.allowing import Allowance, advice
+from ...problems.allowing import not_allowed
 from ...state.specs.containers import TIME, Mount
 from ...state.specs.privileges import privileges_of
 from ...state.specs.service import ServiceSpec
@@ -42,7 +44,7 @@ def permitted(
     actual |= resolved or {}
     refusal = refusal_of(spec, policy, socket, actual, granted)
     if refusal is not None:
-        raise EngineRefused(f"{refusal.text} {advice(refusal.needed, command)}")
+        raise EngineRefused(encode(not_allowed(refusal.text, refusal.needed, command)))
     volumes = tuple(
         msgspec.structs.replace(mount, source=actual[mount.source]) if mount.type == "bind" else mount
         for mount in spec.volumes
@@ -59,12 +61,12 @@ class Refusal(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def text(self) -> str:
-        """The refusal as a sentence."""
+        """The refusal in words."""
         shown = [*self.mounts[:MOST_NAMED]]
         if len(self.mounts) > len(shown):
             shown.append(f"{len(self.mounts) - len(shown)} more")
         what = [*self.others, *([f"mounting {_listed(shown)}"] if shown else [])]
-        return f"{_listed(what)} {'is' if len(what) == 1 else 'are'} not allowed."
+        return f"{_listed(what)} {'is' if len(what) == 1 else 'are'} not allowed"
 
 
 def refusal_of(

@@ -20,6 +20,8 @@ from typing import Any, Literal
 
 import msgspec
 
+from ...causes.kinds import NotStarted
+from ...causes.stored import encode
 from ...messages import ChannelTarget, ReadOutput
 from ...messages.drills import HostOutage
 from ...state.specs.containers import Healthcheck
@@ -497,7 +499,7 @@ class DockerRuntime:
             details["ExitCode"],
             () if error else self.logs(id, 0, 10),
             is_out_of_memory=details["OOMKilled"],
-            error=f"it could not be started: {error}" if error else "",
+            error=encode(NotStarted(error)) if error else "",
         )
 
     def was_interrupted(self, id: str) -> bool:

@@ -41,6 +41,8 @@ from urllib.parse import quote
 
 import msgspec
 
+from ...causes.kinds import CheckCannotRun
+from ...causes.stored import encode
 from ...messages import ChannelTarget, ReadOutput
 from ...messages.drills import HostOutage
 from ...programs import launcher
@@ -401,7 +403,7 @@ class ProcessRuntime:
                 start_new_session=True,
             )
         except OSError as error:
-            return f"the check cannot run: {error}"
+            return encode(CheckCannotRun(str(error)))
         with test:
             try:
                 output, _ = test.communicate(timeout=check.timeout_s)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ...state.values.volume_backups import Snapshot
 from ..interface import BackupTask, EngineRefused
-from ..reasons import problem_of
+from ..reasons import end_of_output
 from .backup import back_up
 from .commands import Command, Limit, Place, finish
 from .repository import Repository
@@ -26,7 +26,8 @@ def prepare(command: Command, task: BackupTask) -> None:
     limit = Limit(total_s=total_s, idle_s=total_s, stuck_s=total_s / 6, is_blind=True)
     result = finish(command, BEFORE, limit, task.control)
     if result.code:
-        raise EngineRefused(problem_of(result.code, (result.output + result.errors).encode(), BEFORE))
+        output = end_of_output((result.output + result.errors).encode())
+        raise EngineRefused(f"{BEFORE} ended with {result.code}" + (f": {output}" if output else ""))
 
 
 @contextmanager

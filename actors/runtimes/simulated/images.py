@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 
+from ...causes.kinds import ImageNotPulled
+from ...causes.stored import encode
 from ...state.specs.service import ServiceSpec
 from ...state.values.registry_logins import RegistryLogin
 from ..interface import DesiredReplica, EngineRefused, ImageHere, WantedImage
@@ -85,7 +87,7 @@ class SimulatedImages:
             return image
         is_pulled = image not in self.present if "@" in image else asks_registry or image not in self.names
         if is_pulled and self.registry.is_away:
-            raise EngineRefused(f"image {image} cannot be pulled: the registry does not answer")
+            raise EngineRefused(encode(ImageNotPulled(image=image, answer="the registry does not answer")))
         if is_pulled and "@" not in image:
             self.names[image] = self.registry.newest(image)
         pinned = self.names.get(image, image)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from ...causes.delays import Restarting, WaitsForServices
 from ...node import Node
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain, is_held_up, why_update_waits
@@ -138,5 +139,5 @@ def _find_failure(state: ClusterState, service: ServiceRecord) -> str:
         return ""
     if service.done > service.completed:
         return f"{service.done - service.completed} of {service.replicas} replicas were given up"
-    held_back = state.why_held_back(service.name) if service.pending else ""
-    return held_back if held_back.startswith(("restarting", "not started yet")) else ""
+    held_back = state.why_held_back(service.name) if service.pending else None
+    return str(held_back) if isinstance(held_back, Restarting | WaitsForServices) else ""

@@ -24,12 +24,12 @@ def shiviz_log(events: Sequence[Event], messages: Sequence[Sent] = (), *, cluste
     clocks: dict[str, dict[str, int]] = {}
     lines = [EXPRESSION, ""]
     in_flight: dict[int, dict[str, int]] = {}
-    for _, _, _, host, number, what in sorted(_moments(events, messages)):
+    for _, _, is_sent, host, number, what in sorted(_moments(events, messages)):
         clock = clocks.setdefault(host, {})
-        for other, count in (in_flight.pop(number, {}) if what.startswith("receive ") else {}).items():
+        for other, count in in_flight.pop(number, {}).items():
             clock[other] = max(clock.get(other, 0), count)
         clock[host] = clock.get(host, 0) + 1
-        if what.startswith("send "):
+        if is_sent:
             in_flight[number] = dict(clock)
         lines += [f"{host} {json.dumps(clock, sort_keys=True)}", what]
     return "\n".join(lines) + "\n"
@@ -38,7 +38,7 @@ def shiviz_log(events: Sequence[Event], messages: Sequence[Sent] = (), *, cluste
 def _moments(
     events: Sequence[Event], messages: Sequence[Sent]
 ) -> Iterator[tuple[int, int, int, str, int, str]]:
-    """(time, the handled message, before or after it, host, number of the message, description)."""
+    """(time, the handled message, 1 if it sends a message after that, host, number of the message, description)."""
     for event in events:
         if event.node is not None:
             yield event.t_ns, _LATEST, 0, event.node, -1, event_line(event).strip()

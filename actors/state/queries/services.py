@@ -7,6 +7,8 @@ from itertools import islice
 
 import msgspec
 
+from ...causes.delays import Delay, Noticed
+from ...causes.kinds import Cause
 from ..services import nested
 from ..services.dependencies import is_waiting, unmet, unmet_for_update
 from ..services.rollbacks import RollbackPreview, preview_rollback
@@ -30,7 +32,7 @@ from ..values.records import (
     Template,
 )
 from .standbys import obstacles, placed_database
-from .waiting_reasons import why_held_back, why_not_running, why_waiting
+from .waiting_reasons import find_delay, why_held_back
 
 
 class ServiceQueries:
@@ -225,13 +227,12 @@ class ServiceQueries:
             return None
         return assignments.template_of_version(self._tables.services.all, found, version)
 
-    def notice_about(self, service: str, beginning: str) -> str:
-        """Return the rest of the service's notice if it has this beginning, and otherwise an empty string."""
+    def notice_about(self, service: str) -> Noticed | None:
+        """Return the first notice about a replica of the service."""
         found = self._tables.services.find(service)
         if found is None or not self._tables.notices:
-            return ""
-        text = notice_of(found, self._tables, self._tables.clock_ms)
-        return text.removeprefix(beginning) if text.startswith(beginning) else ""
+            return None
+        return notice_of(found, self._tables, self._tables.clock_ms)
 
     def pending(self, now_ms: int | None = None) -> tuple[Pending, ...]:
         """Services with waiting replicas, in the order of creation, each with the reason.
@@ -257,28 +258,33 @@ class ServiceQueries:
             service=service.name,
             waiting=service.pending,
             replicas=service.replicas,
-            reason=why_waiting(service, self._tables, now_ms),
+            reason=str(find_delay(service, self._tables, now_ms)),
         )
 
-    def why_waiting(self, service: str, now_ms: int | None = None) -> str:
-        """Why replicas of that service wait, in a sentence. Empty if none does."""
+    def delay_of(self, service: str, now_ms: int | None = None) -> Delay | None:
+        """Why replicas of a service are pending, or what else prevents it from running as it should."""
         found = self._tables.services.find(service)
-        return "" if found is None else why_waiting(found, self._tables, now_ms)
+        return None if found is None else find_delay(found, self._tables, now_ms)
+
+    def why_waiting(self, service: str, now_ms: int | None = None) -> str:
+        """The same in a sentence, if replicas are pending. Otherwise empty."""
+        found = self._tables.services.find(service)
+        return "" if found is None or not found.pending else str(find_delay(found, self._tables, now_ms))
 
     def why_not_running(self, service: str, now_ms: int | None = None) -> str:
-        """What prevents a service from running as it should, although no replica waits. Otherwise empty."""
+        """The same in a sentence, if no replica is pending. Otherwise empty."""
         found = self._tables.services.find(service)
-        return "" if found is None else why_not_running(found, self._tables, now_ms)
+        return "" if found is None or found.pending else str(find_delay(found, self._tables, now_ms) or "")
 
-    def member_obstacles(self, service: str) -> dict[int, str]:
+    def member_obstacles(self, service: str) -> dict[int, Cause]:
         """Why no node takes these members of a database with standbys."""
         database = placed_database(self._tables.volumes, service)
         return {} if database is None else dict(obstacles(database, self._tables))
 
-    def why_held_back(self, service: str, now_ms: int | None = None) -> str:
-        """What replicas of a service wait for, in a sentence, unless it is room on a node. Otherwise empty."""
+    def why_held_back(self, service: str, now_ms: int | None = None) -> Delay | None:
+        """What replicas of a service wait for, unless it is room on a node."""
         found = self._tables.services.find(service)
-        return "" if found is None else why_held_back(found, self._tables, now_ms)
+        return None if found is None else why_held_back(found, self._tables, now_ms)
 
 
 def _stack(name: str, services: Sequence[Service]) -> StackRecord:

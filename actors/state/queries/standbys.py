@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...causes.delays import Filter, MembersMove, NodeAway, NodeUnsuitable, NoOtherHost, Unsuitable
+from ...causes.kinds import Cause
 from ..services.standbys import free_places, places_of
 from ..tables.cluster_tables import ClusterTables
 from ..tables.node_filters import NodeFilters
@@ -22,8 +24,8 @@ def placed_database(volumes: VolumeTable, service: str) -> Database | None:
     return None if founder is not None and database.engines[founder] is None else database
 
 
-def obstacles(database: Database, tables: ClusterTables) -> Iterator[tuple[int, str]]:
-    """(member, why no node takes it) of those that should run, and cannot: `node_2 is down`."""
+def obstacles(database: Database, tables: ClusterTables) -> Iterator[tuple[int, Cause]]:
+    """(member, why no node takes it) of those that should run, and cannot."""
     nodes, volumes, service = tables.nodes, tables.volumes, tables.services.known(database.service)
     if not service.pending:
         return
@@ -31,28 +33,23 @@ def obstacles(database: Database, tables: ClusterTables) -> Iterator[tuple[int, 
     for slot in tables.replicas_of(service).on(nodes.ready).unused_slots(service.replicas):
         places = nodes.among(places_of(volumes, database, slot - 1) & nodes.is_present)
         if not places:
-            yield slot - 1, "there is no other host"
+            yield slot - 1, NoOtherHost()
         elif all(map(filters.first_failed, places)):
             node = next((one for one in places if one.status == "ready"), places[0])
-            why = filters.reason(node)
-            is_state = why in ("down", "draining", "paused")
-            yield slot - 1, f"{node.name} is {why}" if is_state else f"{node.name} cannot run it ({why})"
+            match filters.first_failed(node):
+                case Filter(kind="down" | "draining" | "paused" as state):
+                    yield slot - 1, NodeAway(node=node.name, state=state)
+                case _:
+                    yield slot - 1, NodeUnsuitable(node=node.name, reason=filters.reason(node))
 
 
-def why_members_wait(database: Database, tables: ClusterTables) -> str:
-    """Empty if a node would take each of them."""
-    found = [f"replica {member + 1} cannot start, because {why}" for member, why in obstacles(database, tables)]
-    return "; ".join(found)
-
-
-def why_members_stay(database: Database, service: Service, tables: ClusterTables) -> str:
-    """A sentence about members whose hosts are no longer suitable. On a drained host, a member is where it belongs."""
+def why_members_stay(database: Database, service: Service, tables: ClusterTables) -> MembersMove | Unsuitable | None:
+    """Find members whose hosts are no longer suitable. On a drained host, a member is where it belongs."""
     nodes = tables.nodes
     suitable = nodes.suitable(service.spec)
     staying = tables.replicas_of(service).on(nodes.ready & ~suitable)
     if not staying:
-        return ""
-    which = f"{len(staying)} of {service.replicas} replicas"
+        return None
     if (free_places(tables.volumes, database) & suitable & nodes.open).any():
-        return f"moving: {which} go to other hosts, one at a time, while both standbys stream"
-    return f"no suitable node: {which} are on nodes that are no longer suitable, and stay there; add a suitable host"
+        return MembersMove(count=len(staying), replicas=service.replicas)
+    return Unsuitable(count=len(staying), replicas=service.replicas, nodes=None)

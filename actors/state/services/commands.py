@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 import msgspec
 
+from ...causes.kinds import PausedByRequest
 from ..access import older_ownership, owners
 from ..domains.kept_guards import keep_guards_since, update_removed_guards
 from ..domains.publishing import check_ports
@@ -280,7 +281,7 @@ def _steer(
     if goes_on:
         updates.go_on(service, change, tables.clock_ms)
     else:
-        updates.pause(service, change, "paused by request; resume it, or change the service")
+        updates.pause(service, change, PausedByRequest())
     tables.services.settle(service)
     return Outcome(services=True, version=service.version)
 

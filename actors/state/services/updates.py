@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Literal
 
 import msgspec
 
+from ...causes.kinds import Cause, Quote, ReplicasFailed, UpdateContinues, UpdatePaused, UpdateRolledBack
+from ...causes.stored import encode
 from ..domains.kept_guards import spec_before_release
 from ..rules import Rules
 from ..specs.kept_settings import keep_in_rollback
@@ -39,10 +41,11 @@ def begin(
     change: Change,
     state: Literal["updating", "rollback_started"],
     clock_ms: int,
-    message: str = "",
+    cause: Cause | None = None,
 ) -> None:
     """Replicas of other templates have to be replaced from now on."""
     previous_ran = service.update is None or service.update.previous_ran
+    message = "" if cause is None else encode(cause)
     service.update = UpdateStatus(
         state=state, started_ms=clock_ms, total=service.replicas, message=message, previous_ran=previous_ran
     )
@@ -66,11 +69,11 @@ def go_on(service: Service, change: Change, clock_ms: int) -> None:
         service.update = msgspec.structs.replace(service.update, monitors_again=monitors_again)
 
 
-def pause(service: Service, change: Change, message: str) -> None:
+def pause(service: Service, change: Change, cause: Cause) -> None:
     """No more replicas are replaced until the update is resumed."""
     assert service.update is not None, "only an update can be paused"
     state = PAUSED[service.update.state]
-    service.update = msgspec.structs.replace(service.update, state=state, message=message)
+    service.update = msgspec.structs.replace(service.update, state=state, message=encode(cause))
     _tell(service, change)
 
 
@@ -97,30 +100,30 @@ def count_failures(
     service.update = update = msgspec.structs.replace(update, failures=failed)
     if failed <= policy.max_failure_ratio * update.total or policy.failure_action == "continue":
         return
-    told = f"{failed} of {update.total} replicas failed"
+    failure = ReplicasFailed(failed=failed, total=update.total)
     if policy.failure_action == "rollback" and update.state == "updating" and service.previous is not None:
-        roll_back(service, change, clock_ms, message=f"{told}; rolled back", keeps_count=keeps_count)
+        roll_back(service, change, clock_ms, UpdateRolledBack(failure), keeps_count=keeps_count)
         return
-    pause(service, change, f"{told}; paused until the service is changed")
+    pause(service, change, UpdatePaused(failure))
 
 
 def fail(service: Service, change: Change, reason: str, clock_ms: int, *, may_continue: bool = False) -> None:
     """Roll back or pause a failed update, as its policy says. With `may_continue`, it can also go on."""
-    update = service.update
+    update, failure = service.update, Quote(reason)
     assert update is not None, "only an update can fail"
     service.update = msgspec.structs.replace(update, failures=update.failures + 1)
     is_back = policy_of(service).failure_action == "rollback" and update.state == "updating"
     if is_back and service.previous is not None:
-        roll_back(service, change, clock_ms, message=f"{reason}; rolled back", keeps_count=True)
+        roll_back(service, change, clock_ms, UpdateRolledBack(failure), keeps_count=True)
     elif may_continue and policy_of(service).failure_action == "continue":
-        service.update = msgspec.structs.replace(service.update, message=f"{reason}; the update continues")
+        service.update = msgspec.structs.replace(service.update, message=encode(UpdateContinues(failure)))
     else:
         service.update = msgspec.structs.replace(service.update, monitors_again=may_continue)
-        pause(service, change, f"{reason}; paused until the service is changed")
+        pause(service, change, UpdatePaused(failure))
 
 
 def roll_back(
-    service: Service, change: Change, clock_ms: int, message: str = "", *, keeps_count: bool = False
+    service: Service, change: Change, clock_ms: int, cause: Cause | None = None, *, keeps_count: bool = False
 ) -> None:
     """Return to the spec before the update. Replicas that were not replaced yet stay. keeps_count: the number of
     replicas is not part of a version, except in older logs."""
@@ -141,7 +144,7 @@ def roll_back(
         service.lookup, service.template = None, previous[0]
         service.set_restarts(b"")
     service.previous = None
-    begin(service, change, "rollback_started", clock_ms, message)
+    begin(service, change, "rollback_started", clock_ms, cause)
 
 
 def become(

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 
 import numpy as np
 
+from ...causes.delays import Filter
 from ..specs import constraints
 from ..specs.service import Placement, ServiceSpec, wanted_runtime
 from ..specs.volumes import volumes_in
@@ -19,14 +20,6 @@ from ..values.records import NodeRecord
 from . import gpus
 from .nodes import NodeTable, Room
 from .volumes import VolumeTable
-
-TOO_FEW_SLOTS = "too few free slots"
-AT_LIMIT = "maximum replicas per node reached"
-NO_GPU = "no GPU"
-CONSTRAINT = "constraint"
-NO_VOLUME = "without its volume"
-NO_RUNTIME = {"container": "no container engine", "process": "no processes enabled", "simulated": ""}
-"""What a node lacks to run a replica, by the runtime of the replica."""
 
 
 def places_left(volume_table: VolumeTable, spec: ServiceSpec, fits: Ints, held: Callable[[], Ints]) -> Ints:
@@ -59,112 +52,110 @@ class NodeFilters:
         self._nodes, self._volumes, self._room = nodes, volumes, room
         self._needs, self._placement = needs_of(spec), spec.where
         self._held = held() if self._placement.max_replicas_per_node else np.zeros(nodes.size, dtype=np.int64)
-        self._failed: list[tuple[str, Mask]] = []
-        """The kinds of filters, each with the nodes that it is the first to exclude."""
+        self._failed: list[tuple[Filter, Mask]] = []
+        """The filters, each with the nodes that it is the first to exclude."""
         left = nodes.is_present.copy()
-        for kind, is_met in _filters(volumes, room, spec, self._held):
+        for one, is_met in _filters(volumes, room, spec, self._held):
             stopped = left & ~is_met
             if stopped.any():
-                self._failed.append((kind, stopped))
+                self._failed.append((one, stopped))
                 left &= is_met
         self.passed = nodes.count(left)
         """The number of nodes that can take the replica."""
 
-    def counts(self, *, is_recorded: bool = False) -> dict[str, int]:
-        """The number of the other nodes for each kind of filter. is_recorded: the kinds are the same in all versions,
-        of which earlier ones did not name constraints."""
-        counts: dict[str, int] = {}
-        for kind, nodes in self._failed:
-            kind = "constraints not met" if is_recorded and kind.startswith(CONSTRAINT) else kind
-            counts[kind] = counts.get(kind, 0) + self._nodes.count(nodes)
+    def counts(self, *, is_recorded: bool = False) -> dict[Filter, int]:
+        """The number of the other nodes for each filter. is_recorded: the filters are the same in all versions, of
+        which earlier ones did not name constraints."""
+        counts: dict[Filter, int] = {}
+        for failed, nodes in self._failed:
+            failed = Filter("constraints") if is_recorded and failed.kind == "constraint" else failed
+            counts[failed] = counts.get(failed, 0) + self._nodes.count(nodes)
         return counts
 
-    def first_failed(self, node: NodeRecord) -> str:
-        """The kind of the first filter that excludes the node. Empty if none does."""
-        return next((kind for kind, nodes in self._failed if nodes[node.number]), "")
+    def first_failed(self, node: NodeRecord) -> Filter | None:
+        """The first filter that excludes the node."""
+        return next((failed for failed, nodes in self._failed if nodes[node.number]), None)
 
     def reason(self, node: NodeRecord) -> str:
-        """The same with details: how much the node lacks, or which constraint it does not satisfy."""
-        nodes, room, number, kind = self._nodes, self._room, node.number, self.first_failed(node)
+        """The same in words, with details: how much the node lacks, or which constraint it does not satisfy."""
+        nodes, room, number, failed = self._nodes, self._room, node.number, self.first_failed(node)
         needs, placement = self._needs, self._placement
-        if kind in ("", TOO_FEW_SLOTS):
+        if failed is None or failed.kind == "slots":
             told = f"{int(room.free(SLOTS)[number])} of {node.capacity} slots free"
-            return f"{told}, {needs.slots} needed" if kind else told
-        if kind.startswith(NO_VOLUME):
-            volume = kind.removeprefix(f"{NO_VOLUME} ")
-            return f"its volume {volume} is {self._volumes.where(volume)}"
-        if kind in NO_RUNTIME.values():
-            return f"{kind} (it offers {' and '.join(node.runtimes) or 'simulated replicas only'})"
-        if kind in ("down", "broken", "draining", "paused", "different platform"):
-            os, arch = node.platform
-            return f"different platform: {os or 'unknown'}/{arch or 'unknown'}" if "platform" in kind else kind
-        if kind.startswith(CONSTRAINT):
-            return "; ".join(_broken(nodes, placement, number))
-        if kind == AT_LIMIT:
-            return f"{int(self._held[number])} replicas here, at most {placement.max_replicas_per_node} per node"
-        if kind.startswith("port "):
-            return kind
-        if needs.gpus and kind.startswith((NO_GPU, "no whole GPU", "fewer than ")):
-            return _gpu_detail(room, needs, number, kind)
-        resource, units = next((name, units) for name, units in needs.more if kind == f"too little {name}")
-        has = nodes.capacities(node).get(resource, 0)
-        return f"{int(room.free(resource)[number])} of {has} {resource} free, {units} needed"
+            return told if failed is None else f"{told}, {needs.slots} needed"
+        match failed.kind:
+            case "volume":
+                return f"its volume {failed.subject} is {self._volumes.where(failed.subject)}"
+            case "runtime":
+                return f"{failed} (it offers {' and '.join(node.runtimes) or 'simulated replicas only'})"
+            case "platform":
+                os, arch = node.platform
+                return f"{failed}: {os or 'unknown'}/{arch or 'unknown'}"
+            case "constraint":
+                return "; ".join(_broken(nodes, placement, number))
+            case "limit":
+                return f"{int(self._held[number])} replicas here, at most {placement.max_replicas_per_node} per node"
+            case "gpu-model":
+                model = room.devices.models[int(room.devices.model[number])] or "unknown"
+                return f"GPUs of model {model}, {failed.subject} needed"
+            case "gpu-room":
+                return _describe_free_gpus(room, needs, number)
+            case "resource":
+                resource, has = failed.subject, nodes.capacities(node).get(failed.subject, 0)
+                units = dict(needs.more)[resource]
+                return f"{int(room.free(resource)[number])} of {has} {resource} free, {units} needed"
+        return str(failed)
 
 
-def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) -> Iterator[tuple[str, Mask]]:
-    """(kind, bool[nodes]: whether the filter accepts the node), one after the other."""
+def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) -> Iterator[tuple[Filter, Mask]]:
+    """(filter, bool[nodes]: whether it accepts the node), one after the other."""
     nodes = volumes.nodes
     needs, placement = needs_of(spec), spec.where
-    yield "down", nodes.ready
-    yield "broken", ~nodes.with_health("broken")
+    yield Filter("down"), nodes.ready
+    yield Filter("broken"), ~nodes.with_health("broken")
     stays = volumes.staying(volumes_in(placement))
-    yield "draining", ~nodes.draining | stays
-    yield "paused", nodes.open | stays
+    yield Filter("draining"), ~nodes.draining | stays
+    yield Filter("paused"), nodes.open | stays
     if nodes.minds_runtime(spec):
-        yield NO_RUNTIME[wanted_runtime(spec)], nodes.running(spec)
+        yield Filter("runtime", wanted_runtime(spec)), nodes.running(spec)
     for volume in _held_volumes(spec):
-        yield f"{NO_VOLUME} {volume}", volumes.holding(volume)
-    yield TOO_FEW_SLOTS, room.free(SLOTS) >= needs.slots
+        yield Filter("volume", volume), volumes.holding(volume)
+    yield Filter("slots"), room.free(SLOTS) >= needs.slots
     ports = [name for name, _ in needs.more if name.startswith(PORT)]
     for name, units in needs.more:
         if name not in ports:
-            yield f"too little {name}", room.free(name) >= units
+            yield Filter("resource", name), room.free(name) >= units
     if needs.gpus:
         yield from _gpu_filters(room, needs)
     if not nodes.meeting(placement).all():
         for rule in placement.all_constraints:
-            yield f"{CONSTRAINT} {rule[:80]} not met", nodes.meeting(Placement(constraints=(rule,)))
-    yield "different platform", nodes.on_platform(placement)
+            yield Filter("constraint", rule[:80]), nodes.meeting(Placement(constraints=(rule,)))
+    yield Filter("platform"), nodes.on_platform(placement)
     for name in ports:
-        yield f"port {_port(name)} in use", room.free(name) >= 1
+        yield Filter("port", _port(name)), room.free(name) >= 1
     if placement.max_replicas_per_node:
-        yield AT_LIMIT, held < placement.max_replicas_per_node
+        yield Filter("limit"), held < placement.max_replicas_per_node
 
 
-def _gpu_filters(room: Room, needs: Needs) -> Iterator[tuple[str, Mask]]:
+def _gpu_filters(room: Room, needs: Needs) -> Iterator[tuple[Filter, Mask]]:
     devices, free = room.devices, room.gpu_free()
-    yield NO_GPU, devices.count > 0
+    yield Filter("gpu"), devices.count > 0
     will_do = devices.will_do(needs)
     if needs.gpu_models:
-        yield f"{NO_GPU} of model {' or '.join(needs.gpu_models)}", will_do
+        yield Filter("gpu-model", " or ".join(needs.gpu_models)), will_do
     here = free[:, room.open & will_do]
     if needs.gpus == 1:
         most = int(here.max(initial=0))
-        size = "no whole GPU" if needs.gpu_milli == gpus.WHOLE else f"{NO_GPU} with {needs.gpu_milli} milli"
-        kind = f"{size} free ({most} milli at most)"
+        size = "no whole GPU" if needs.gpu_milli == gpus.WHOLE else f"no GPU with {needs.gpu_milli} milli"
+        lack = f"{size} free ({most} milli at most)"
     else:
         most = int(np.count_nonzero(here >= needs.gpu_milli, axis=0).max(initial=0))
         size = "whole GPUs free" if needs.gpu_milli == gpus.WHOLE else f"GPUs with {needs.gpu_milli} milli free"
-        kind = f"fewer than {needs.gpus} {size} ({most} at most)"
-    yield kind, np.count_nonzero(free >= needs.gpu_milli, axis=0) >= needs.gpus
+        lack = f"fewer than {needs.gpus} {size} ({most} at most)"
+    yield Filter("gpu-room", lack), np.count_nonzero(free >= needs.gpu_milli, axis=0) >= needs.gpus
 
 
-def _gpu_detail(room: Room, needs: Needs, number: int, kind: str) -> str:
-    model = room.devices.models[int(room.devices.model[number])] or "unknown"
-    if kind == NO_GPU:
-        return kind
-    if "of model" in kind:
-        return f"GPUs of model {model}, {' or '.join(needs.gpu_models)} needed"
+def _describe_free_gpus(room: Room, needs: Needs, number: int) -> str:
     free = sorted(room.gpu_free()[:, number][: int(room.devices.count[number])].tolist(), reverse=True)
     return f"GPUs with {', '.join(map(str, free))} milli free, {needs.gpus} with {needs.gpu_milli} needed"
 

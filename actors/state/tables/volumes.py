@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ..specs.directories import is_directory, overlap
 from ..specs.volumes import LOST, Volume, is_among, is_anonymous
 from ..values.copies import Pool
@@ -143,12 +145,12 @@ class VolumeTable:
         answered = dict(self.directories.get(volume, ()))
         return tuple([record for record in there if self.nodes.engine_of(record.number) not in answered])
 
-    def copies_besides(self, volume: str) -> str:
-        """`node_1 and node_2`: where data exists that replicas do not use."""
+    def copies_besides(self, volume: str) -> tuple[str, ...]:
+        """The nodes with data that replicas do not use."""
         used = self.engines_with(volume)
         others = [engine for engine in self.copies(volume) if engine not in used]
         there = {self.nodes.engine_of(record.number): record for record in reversed(self.nodes.present())}
-        return _named([there[engine] for engine in others if engine in there])
+        return tuple([there[engine].name for engine in others if engine in there])
 
     def holding(self, volume: str) -> Mask:
         """bool[nodes]: whether replicas with this volume can start there, because the data is there, or there is none
@@ -197,16 +199,15 @@ class VolumeTable:
         there = [record for record in there if record.status != "removed"] or there[-1:]
         if not there:
             return "on a host that has left"
-        names = _named(there)
+        names = name_nodes([record.name for record in there])
         state = there[0].status if there[0].status != "ready" else _UNAVAILABLE.get(there[0].availability, "")
         state = "broken" if there[0].health == "broken" else state
         verb = "was" if state == "removed" else "is" if len(there) == 1 else "are"
         return f"on {names}, which {verb} {state}" if state else f"on {names}"
 
 
-def _named(records: list[NodeRecord]) -> str:
+def name_nodes(names: Sequence[str]) -> str:
     """`node_1 and node_2`"""
-    names = [record.name for record in records]
     return " and ".join(names) if len(names) < 3 else f"{names[0]} and others"
 
 

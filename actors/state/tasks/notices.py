@@ -4,21 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ...causes.delays import Noticed
+from ...causes.stored import decode_any
 from ..values.commands import Notice
 from ..values.records import StoredNotice
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
     from ..tables.services import Service
-
-MOST_TEXT = 1_000
-"""The maximum number of characters."""
-
-
-BROKEN_CHECK = "its health check does not work, and is ignored: "
-"""The beginning of a notice about a check whose program does not exist."""
-OTHER_WRITER = "its data is in use: "
-"""The beginning of a notice about a container that the user has to stop. Advice follows after a semicolon."""
 
 
 def take_notices(tables: ClusterTables, node: int, told: tuple[Notice, ...]) -> bool:
@@ -43,15 +36,13 @@ def take_notices(tables: ClusterTables, node: int, told: tuple[Notice, ...]) -> 
     return True
 
 
-def notice_of(service: Service, tables: ClusterTables, now_ms: int) -> str:
-    """The first notice about a replica of the service, in words. Empty if there is none."""
+def notice_of(service: Service, tables: ClusterTables, now_ms: int) -> Noticed | None:
+    """Return the first notice about a replica of the service."""
     for node in sorted(tables.notices):
         for stored in tables.notices[node]:
             task = tables.desired_task(stored.notice.task)
             if task is None or task.service != service.number or task.node != node:
                 continue
-            text = stored.notice.text[-MOST_TEXT:]
-            if stored.next_ms is None:
-                return text
-            return f"{text}; next attempt in {max(0.1, round((stored.next_ms - now_ms) / 1_000, 1)):g} s"
-    return ""
+            retry_s = None if stored.next_ms is None else max(0.1, round((stored.next_ms - now_ms) / 1_000, 1))
+            return Noticed(notice=decode_any(stored.notice.text), retry_s=retry_s)
+    return None

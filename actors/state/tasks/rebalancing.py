@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import msgspec
 
+from ...causes.delays import FilterKind
 from ..tables.cluster_tables import ClusterTables, Handlers
-from ..tables.node_filters import AT_LIMIT, TOO_FEW_SLOTS, NodeFilters
+from ..tables.node_filters import NodeFilters
 from ..tables.rebalance import MOST_MOVES, MOST_PARALLEL, Move, MoveState, Rebalance
 from ..values.changes import Change
 from ..values.commands import GoOnRebalance, RebalanceMove, StartRebalance, StopRebalance
@@ -20,7 +21,7 @@ from . import plan_execution
 
 STEPS_AT_ONCE = 8
 """The maximum number of moves that one entry processes, so that no handler takes long."""
-_PASSING = (TOO_FEW_SLOTS, "too little ", "port ", AT_LIMIT)
+_PASSING: tuple[FilterKind, ...] = ("slots", "resource", "port", "limit")
 """Obstacles that another move may remove."""
 
 
@@ -122,7 +123,7 @@ def _next(tables: ClusterTables, rebalance: Rebalance) -> tuple[int, Move] | Non
         return None
     for number, move in _waiting(rebalance):
         kind, reason = _hindrance(tables, move.what)
-        if kind.startswith(_PASSING) and moving:
+        if kind in _PASSING and moving:
             return None  # A move in progress may make room.
         return number, move.dropped(reason) if kind else move
     return None
@@ -142,8 +143,8 @@ def _hindrance(tables: ClusterTables, move: RebalanceMove) -> tuple[str, str]:
     if target.status == "removed":
         return "removed", f"{target.name} was removed"
     filters = NodeFilters(tables.volumes, nodes.room(), service.located, lambda: tables.held(service))
-    kind = filters.first_failed(target)
-    return (kind, f"{target.name}: {filters.reason(target)}") if kind else ("", "")
+    failed = filters.first_failed(target)
+    return (failed.kind, f"{target.name}: {filters.reason(target)}") if failed else ("", "")
 
 
 def _begin(tables: ClusterTables, change: Change, move: Move) -> Move:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ...causes.kinds import VolumeVanished
+from ...causes.stored import decode
 from ..rules import Rules
 from ..specs.service import runtime_of
 from ..specs.volumes import Owner, is_anonymous, of_slot, volumes_of
@@ -16,9 +18,6 @@ from ..tables.tasks import Tasks
 from ..tables.volume_places import mounted_by, tasks_with
 from ..values.task_states import TaskState
 from .backed_up import backed_up
-
-VANISHED = "its data has vanished: "
-"""The beginning of a notice that continues with `VOLUME on NODE`."""
 
 
 def record_data(tables: ClusterTables, reported: Tasks) -> None:
@@ -60,8 +59,8 @@ def has_vanished(tables: ClusterTables, name: str, *, is_listed: bool) -> bool:
     """Check whether a host misses a volume. `is_listed`: engines report the volume under this name."""
     if not _is_expected(tables, name):
         return False
-    notice = f"{VANISHED}{name} on "
-    if any(stored.notice.text.startswith(notice) for notices in tables.notices.values() for stored in notices):
+    missed = [decode(stored.notice.text, VolumeVanished) for notices in tables.notices.values() for stored in notices]
+    if any(cause is not None and cause.volume == name for cause in missed):
         return True
     lists = [tables.volumes.found.get(engine, (name,)) for engine in tables.volumes.places[name].engines]
     is_absent = is_listed and not is_anonymous(name) and not any(name in names for names in lists)

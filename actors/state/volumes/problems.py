@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import TYPE_CHECKING, Literal
 
 import msgspec
 
+from ...causes.kinds import Cause
+from ...causes.other_programs import is_login_refused
 from ..specs.volumes import of_slot
 from ..tables.volumes import VolumeTable
 from ..values.volume_backups import SshKey
@@ -27,7 +29,7 @@ class DataProblem(msgspec.Struct, frozen=True, kw_only=True):
     kind: Literal["away", "undecided", "stays", "divided", "copies", "missing", "unread"]
     volume: str
     where: str
-    others: str = ""
+    others: tuple[str, ...] = ()
     has_backups: bool = False
     reason: str = ""
     nodes: tuple[str, ...] = ()
@@ -89,7 +91,7 @@ def _missing(tables: ClusterTables, name: str) -> DataProblem | None:
 
 def with_login_hint(problem: str, key: SshKey | None) -> str:
     """What to do if an SFTP server has refused the login."""
-    if key is None or "Permission denied (" not in problem:
+    if key is None or not is_login_refused(problem):
         return problem
     return f"{problem.rstrip('.')}. Add the line `{key.authorized_line}` to ~/.ssh/authorized_keys on that server."
 
@@ -112,7 +114,7 @@ def _away(service: Service, tables: ClusterTables, slots: list[int], *, moves: b
     return found[0] if found and all(one is not None for one in found) else None
 
 
-class Away(NamedTuple):
+class Away(Cause, frozen=True):
     """A volume that replicas cannot reach, and `on node_1, which is down`. `volume` is empty if several are on
     different hosts."""
 

@@ -53,7 +53,7 @@ export const helpDialog = ({recorded, ui}, keys) => ui.help && h('dialog', {key:
 /** The last action as a curl command, and what came of it. */
 export function commandLine({mode, rights, ui, set}) {
   const {action, said, isBad} = ui;
-  const hint = rights.label.startsWith('Read-only') ? 'This page is read-only: it shows each action as a curl command.' : 'Every action is shown here as a curl command.';
+  const hint = rights.isReadOnly ? 'This page is read-only: it shows each action as a curl command.' : 'Every action is shown here as a curl command.';
   return h('div', {key: 'line', class: action || said || mode !== 'full' ? 'line' : 'line idle'}, h('code', null, action ? curl(action) : hint),
     said && h('output', {class: isBad ? 'bad' : ''}, said),
     action && h('button', {onclick: () => copy({ui, set})}, 'Copy', h('kbd', null, 'c')));

@@ -35,8 +35,10 @@ export class Rights {
     return stacks.length ? `token ${name} may only deploy ${stacks.join(', ')}` : `token ${name} is not allowed to make changes`;
   }
 
+  get isReadOnly() { return Boolean(this.#ofPage || (this.whyNot() && !this.#stacks.length)); }
+
   /** What the page cannot do, in a line. Empty if it can do everything. */
-  get label() { return this.whyNot() && `${this.#ofPage || !this.#stacks.length ? 'Read-only' : 'Limited'}: ${this.whyNot()}`; }
+  get label() { return this.whyNot() && `${this.isReadOnly ? 'Read-only' : 'Limited'}: ${this.whyNot()}`; }
 
   /** Whether another token would allow more. */
   get lacksRights() { return !this.#ofPage && Boolean(this.whyNot()); }

@@ -1,6 +1,7 @@
 // What the page says of a cluster; sentences.js has the words for events.
 
 import {largestGroup, leaderOf, votersOf} from './model.js';
+import {withoutPendingCount} from './shorten.js';
 
 export const number = new Intl.NumberFormat('en').format;
 export const plural = (count, one, many = `${one}s`) => `${number(count)} ${count === 1 ? one : many}`;
@@ -95,4 +96,4 @@ function recentOverlap(overlap, t) {
 export const isUpdating = ({update}) => ['updating', 'rollback_started'].includes(update);
 
 /** Why replicas of a service are pending. */
-export const why = service => (service.reason || 'being placed').replace(/: \d+ of \d+ replicas (wait|is waiting)/, '');
+export const why = service => withoutPendingCount(service.reason || 'being placed');

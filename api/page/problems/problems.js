@@ -1,7 +1,7 @@
 // What needs attention: each problem as the server says it, and what helps.
 
 import {h} from '../base/draw.js';
-import {remedy} from './remedies.js';
+import {isInViewOfNodes, remedy} from './remedies.js';
 import {number, plural} from '../base/words.js';
 
 const LEVELS = {error: 'bad', warning: 'warn', notice: 'well'};
@@ -35,8 +35,6 @@ export function linksTo({cluster, isSimulated}, found) {
     found.length > NAMED && `and ${number(found.length - NAMED)} more`];
 }
 
-const HERE = /^raftyard (link restore|node list)/; // the view of nodes has buttons for these
-
 /** All of them as a list, beside the nodes. The sentence that is the headline is not repeated. */
 export function problems(app) {
   const {health} = app.ui, found = severe(health);
@@ -45,6 +43,6 @@ export function problems(app) {
   return h('ul', {key: 'problems', class: 'problems', 'aria-label': 'problems', tabindex: 0},
     found.map(one => h('li', {key: `${one.kind} ${one.service ?? one.nodes ?? one.cluster ?? ''} ${one.sentence}`, class: levelOf(one)},
       one.sentence !== health.headline && [h('b', {key: 'what'}, one.sentence), ' ', one.reason, ' '],
-      one.command && h('code', {key: 'command'}, one.command), ' ', !HERE.test(one.command) && remedy(app, one), one.output && h('pre', {key: 'output'}, one.output))),
+      one.command && h('code', {key: 'command'}, one.command), ' ', !isInViewOfNodes(one) && remedy(app, one), one.output && h('pre', {key: 'output'}, one.output))),
     missing > 0 && h('li', {key: 'more'}, `and ${plural(missing, 'more problem')}`));
 }

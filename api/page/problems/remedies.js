@@ -31,6 +31,9 @@ const REMEDIES = {
   status: (app, [, cluster]) => [`Open cluster ${cluster}`, at({cluster}, 'services')],
 };
 
+/** Whether the view of nodes has its own button for the command of a problem. */
+export const isInViewOfNodes = ({command = ''}) => ['link restore', 'node list'].includes(words(command).slice(1, 3).join(' '));
+
 /** The button that helps against a problem, or null: then its command does. */
 export function remedy(app, {command = '', service}) {
   const [program, noun, verb, ...rest] = words(command);

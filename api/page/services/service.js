@@ -53,11 +53,11 @@ function actions(app, service, {spec = {}}, versions) {
 }
 
 /** What is wrong, why, and what helps. */
-function trouble(app, problem, {waiting, reason}, {name, pending, stack, update}) {
-  const next = /next attempt in [\d.]+ \w+/.exec(reason ?? '')?.[0], nodes = pending ? Map.groupBy(Object.entries(waiting?.nodes ?? {}), ([, why]) => why) : [];
+function trouble(app, problem, {waiting, next_attempt_s: next}, {name, pending, stack, update}) {
+  const nodes = pending ? Map.groupBy(Object.entries(waiting?.nodes ?? {}), ([, why]) => why) : [];
   const helps = remedy(app, problem), isHere = helps?.tag === 'a' && problem.service === app.ui.service; // a link to this page
   return h('div', {key: 'trouble', class: `progress ${levelOf(problem)}`, role: 'status'},
-    h('strong', null, problem.sentence), h('span', null, problem.reason, next && ` N${next.slice(1)}.`), h('span', {class: 'space'}), !isHere && helps,
+    h('strong', null, problem.sentence), h('span', null, problem.reason, next && ` Next attempt in ${next} s.`), h('span', {class: 'space'}), !isHere && helps,
     problem.kind === 'update-failed' && update === 'paused'
       && h('button', changing(app, {key: 'again', onclick: () => app.run(app.actions.resume(name))}, stack), 'Try again'),
     [...nodes].map(([why, all]) => h('span', {class: 'soft line-of'}, `${plural(all.length, 'node')}: ${why}`)),

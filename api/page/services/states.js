@@ -1,5 +1,6 @@
 // How each service is doing, in a word: that of its problem, which the server decides, or what its replicas do.
 
+import {afterColon} from '../base/shorten.js';
 import {h} from '../base/draw.js';
 import {levelOf, wordOf} from '../problems/problems.js';
 import {standbysNote} from './standbys.js';
@@ -23,6 +24,6 @@ export function stateOf(service, problem) {
 }
 
 /** The reason in a line: after a colon, the sentence has given a part of it. */
-const noteOf = ({reason, sentence}) => [sentence.split(': ')[1], reason.split('\n')[0]].filter(Boolean).join(' ') || sentence;
+const noteOf = ({reason, sentence}) => [afterColon(sentence), reason.split('\n')[0]].filter(Boolean).join(' ') || sentence;
 
 export const stateMark = ({level, word}) => h('span', {class: `state ${level}`}, h('i', {'aria-hidden': true}, MARKS[level]), word);

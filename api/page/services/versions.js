@@ -17,10 +17,10 @@ export function inWords(value) {
   return typeof value === 'string' ? value : JSON.stringify(value);
 }
 
-/** What is different in the second of two specs, a line for each field. */
-export function difference(before, after) {
+/** What is different in the second of two specs, a line for each field that is not `ignored`. */
+export function difference(before, after, ignored = []) {
   const was = new Map(flat(before)), is = new Map(flat(after)), shown = text => inWords(text == null ? null : JSON.parse(text));
-  return [...new Set([...was.keys(), ...is.keys()])].filter(key => was.get(key) !== is.get(key)).map(key => (
+  return [...new Set([...was.keys(), ...is.keys()])].filter(key => was.get(key) !== is.get(key) && !ignored.includes(key)).map(key => (
     key === 'force_update' ? 'restarted' : `${key.replace(/^env\./, '')}: ${was.has(key) ? `${shown(was.get(key))} → ` : ''}${shown(is.get(key))}`));
 }
 
@@ -34,7 +34,7 @@ export function versionsOf(service) {
   return all.map((one, i) => {
     const before = all[i + 1], changes = before ? difference(before.spec, one.spec) : [one.version === 1 ? 'first version' : 'oldest stored version'];
     const isOther = all.slice(0, i).every(newer => template(newer.spec) !== template(one.spec));
-    const returns = difference(spec, one.spec).filter(line => !/^(replicas:|restarted$)/.test(line));
+    const returns = difference(spec, one.spec, ['replicas', 'force_update']);
     return {version: one.version, since: one.version_age_s, author: one.version_author, changes: changes.length ? changes : ['restarted'], returns: i > 0 && isOther ? returns : null};
   });
 }

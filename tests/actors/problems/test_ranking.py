@@ -1,7 +1,7 @@
 """The headline is what hurts visitors most, and the first remedy discards nothing."""
 
 import pytest
-from problem_examples import EXAMPLES, data, domain, engine, listening, loop, service
+from problem_examples import EXAMPLES, data, domain, engine, listening, loop, on_five_nodes, service
 
 from raftyard.actors.problems.crashes import Loop
 from raftyard.actors.problems.headline import health_of, of_cluster
@@ -10,7 +10,7 @@ from raftyard.actors.problems.storage import StorageFailure, with_storage_proble
 from raftyard.actors.state.volumes.problems import DataProblem
 
 SITE = service("site", 1, has_clients=True, loop=loop(is_crash=True), running=1)
-WORKER = service("worker", 1, pending=1, why_pending="no GPU on 5 nodes")
+WORKER = service("worker", 1, pending=1, obstacle=on_five_nodes("gpu"))
 AWAY = DataProblem(kind="away", volume="data", where="on node_1, which is down", has_backups=True, nodes=("node_1",))
 
 

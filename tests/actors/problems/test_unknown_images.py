@@ -1,8 +1,9 @@
 """A mistyped image: the problem says to check its name, and the registry's answer follows."""
 
 import pytest
-from problem_examples import NO_IMAGE, service
+from problem_examples import NO_IMAGE, on_five_nodes, service
 
+from raftyard.actors.causes.stored import decode_any
 from raftyard.actors.problems.images import without_answer
 from raftyard.actors.state.tables.exit_history import Exit
 
@@ -22,7 +23,7 @@ def test_the_answer_of_the_registry_follows_the_advice():
 
 def test_an_image_that_was_given_as_a_command_is_explained():
     """`raftyard service create web nginx` runs the command nginx, on servers with containers only."""
-    found = service(pending=3, why_pending="no processes enabled on 5 nodes")
+    found = service(pending=3, obstacle=on_five_nodes("runtime", "process"))
     assert found["reason"] == "No processes enabled on 5 nodes. For a container, specify its image: --image NAME"
 
 
@@ -41,7 +42,7 @@ def test_an_image_that_was_given_as_a_command_is_explained():
     ],
 )
 def test_docker_and_podman_say_in_many_ways_that_there_is_no_such_image(answer):
-    assert without_answer(f"image app:9 cannot be pulled: {answer}") == (
+    assert without_answer(decode_any(f"image app:9 cannot be pulled: {answer}")) == (
         "image app:9 cannot be pulled: check its name",
         answer.strip(),
     )
@@ -60,4 +61,4 @@ def test_docker_and_podman_say_in_many_ways_that_there_is_no_such_image(answer):
 def test_the_name_is_not_blamed_for_other_failures(answer):
     reason = f"image app:9 cannot be pulled: {answer}"
 
-    assert without_answer(reason) == (reason, "")
+    assert without_answer(decode_any(reason)) == (reason, "")

@@ -66,7 +66,7 @@ def test_a_reason_names_ten_of_hundreds_of_dependencies():
     loop.put("web", replicas=1, depends_on=dict.fromkeys(others, "started"))
     named = [f"{name} to be started" for name in others[:10]]
     reason = f"not started yet: waiting for {', and for '.join([*named, 'others'])}"
-    assert loop.state.pending_of("web").reason == loop.state.why_held_back("web") == reason
+    assert loop.state.pending_of("web").reason == str(loop.state.why_held_back("web")) == reason
 
 
 def test_the_same_stack_again_changes_nothing(loop):

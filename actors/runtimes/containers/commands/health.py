@@ -7,6 +7,8 @@ import time
 from queue import Empty, SimpleQueue
 from threading import Thread
 
+from ....causes.kinds import CheckCannotRun
+from ....causes.stored import encode
 from ....state.specs.containers import Healthcheck
 from ...reasons import problem_of
 from ..client.api import EngineApi, EngineFailure
@@ -57,7 +59,7 @@ class ContainerChecks:
                 return bytes(client.exec_start(check_id))
         except EngineFailure as failure:
             is_missing = any(words in str(failure) for words in _MISSING)
-            return f"the check {'cannot run' if is_missing else 'did not start'}: {failure}"
+            return encode(CheckCannotRun(str(failure))) if is_missing else f"the check did not start: {failure}"
         except Exception as error:  # The caller needs an answer, whatever the error is.
             return f"the check did not start: {error}"
 

@@ -9,6 +9,8 @@ from pathlib import Path
 from threading import Lock
 from typing import Any, TypeVar
 
+from ....causes.kinds import ImageNotPulled
+from ....causes.stored import encode
 from ....state.specs.containers import Healthcheck
 from ....state.specs.service import ServiceSpec
 from ....state.values.registry_logins import RegistryLogin
@@ -297,11 +299,11 @@ class Images:
                 ):
                     problem = _problem(line)
                     if problem:  # Podman responds with 200 before it knows the result.
-                        raise EngineRefused(f"image {reference} cannot be pulled: {problem}")
+                        raise EngineRefused(encode(ImageNotPulled(image=reference, answer=problem)))
                     layers.note(line)
                     progress(layers.progress(reference))
         except EngineFailure as failure:
-            raise EngineRefused(f"image {reference} cannot be pulled: {failure}") from failure
+            raise EngineRefused(encode(ImageNotPulled(image=reference, answer=str(failure)))) from failure
 
     def prune(self, needed: frozenset[str]) -> None:
         """Remove the images that this home has pulled, except for these and those of existing containers."""

@@ -7,6 +7,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from ....causes.kinds import NoFreeAddresses
+from ....causes.stored import encode
 from ....state.specs.containers import Network
 from ...interface import EngineConflict
 from ..network_names import original_name
@@ -54,7 +56,6 @@ class NetworkPlaces:
 
 OLDER = "it was created before networks could span hosts. Remove the stack and deploy it again"
 """Why a network ends at this host if it cannot be replaced."""
-OTHER_RANGE = "Set STACK_ADDRESSES to a free range on all hosts, then remove all stacks and deploy them again"
 
 
 def _find(
@@ -74,7 +75,7 @@ def _find(
         # Dividing it among hosts would take addresses that the file may assign, or that its containers need.
         raise _Ends(OLDER)
     if not agreed.has_room_for(name):
-        raise _Ends(f"all networks are in use. {OTHER_RANGE}")
+        raise _Ends(encode(NoFreeAddresses("all networks are in use")))
     place = agreed.place_of(name)
     if place is None:
         raise EngineConflict(f"the network {name} has no addresses yet")
@@ -89,7 +90,7 @@ def _find(
     _wanted_pool(place, network)
     taken = overlapping(place.subnet, routes, ignores_wide=True) or agreed.find_host_in(place.subnet)
     if taken and not subnets:
-        raise _Ends(f"this machine already uses {taken}, which overlaps with {place.subnet}. {OTHER_RANGE}")
+        raise _Ends(encode(NoFreeAddresses(f"this machine already uses {taken}, which overlaps with {place.subnet}")))
     return successor_name(name, place) if name in known else name, place
 
 

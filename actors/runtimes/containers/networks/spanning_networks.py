@@ -18,6 +18,8 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from ....causes.kinds import NoFreeAddresses, PacketsBlocked
+from ....causes.stored import decode, encode
 from ....programs.connector.wireguard import VXLAN_BYTES, VXLAN_PORT
 from ....state.specs.containers import Network
 from ...interface import DesiredReplica, EngineAway, EngineConflict, EngineRefused
@@ -28,7 +30,7 @@ from .connector_container import ConnectorContainer, ConnectorReport
 from .connector_request import FIRST_ID
 from .local_replicas import NAMES, EngineNames, ReplicaNames, describe, told_by
 from .network_faults import CONNECTOR_SILENT, RESOLVER_SILENT, RULES_GONE, NetworkFaults
-from .network_places import OLDER, OTHER_RANGE, EngineNetwork, NetworkPlaces, given_subnet
+from .network_places import OLDER, EngineNetwork, NetworkPlaces, given_subnet
 from .podman_networks import RANGE
 from .shared_addresses import NetworkPlace, SharedAddresses
 from .successors import OlderReplicas
@@ -312,7 +314,7 @@ class SpanningNetworks:
         `problems_of` has the reason."""
         if self.addresses is not None and not self.addresses.has_others():
             for why in told_by(row).local.values():
-                if why.endswith(OTHER_RANGE):
+                if decode(why, NoFreeAddresses):
                     return why
         networks = [name for name in (row.get("NetworkSettings") or {}).get("Networks") or () if name in self._joined]
         services = ", ".join(sorted({one for name in networks for one in self._engine_names.to_restart(name)}))
@@ -478,7 +480,4 @@ def _blocked(hosts: Sequence[str], addresses: SharedAddresses, *, has_user_chain
     commands = [
         f"`{rule} -p udp --dport {port} -s {','.join(some)} -j ACCEPT`" for rule, some in rules.items() if some
     ]
-    return (
-        f"no packets arrive from {', '.join(hosts)}. Open UDP port {port} between the hosts, here with "
-        f"{' and '.join(commands)}"
-    )
+    return encode(PacketsBlocked(hosts=tuple(hosts), port=port, commands=" and ".join(commands)))

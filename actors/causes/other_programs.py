@@ -1,0 +1,41 @@
+"""Interprets the messages of other programs that reach us as quotes in stored or transmitted texts, far from the
+adapters of these programs."""
+
+from __future__ import annotations
+
+import re
+
+_UNKNOWN_IMAGE = re.compile(
+    # Registries do not tell images that do not exist from private ones.
+    r"access denied|access to the (requested )?resource is (denied|not authorized)|authorization failed"
+    r"|authentication required|: denied$|\b403 \(Forbidden\)"
+    r"|manifest unknown|name unknown|name not known to registry|manifest for \S+ not found|: not found$",
+    re.IGNORECASE | re.MULTILINE,
+)
+_MISSING_PROGRAM = re.compile(r"\bsh: ((?!\bsh: ).)*\bnot found")
+_DISK_ERRORS = ("no space left on device", "disk quota exceeded", "read-only file system", "input/output error")
+
+
+def is_image_unknown(answer: str) -> bool:
+    """Check whether a registry says that an image does not exist, or denies access to it."""
+    return _UNKNOWN_IMAGE.search(answer.strip()) is not None
+
+
+def is_program_missing(output: str) -> bool:
+    """Check whether a shell says that it cannot find a program."""
+    return _MISSING_PROGRAM.search(output) is not None
+
+
+def is_login_refused(error: str) -> bool:
+    """Check whether SSH says that the server accepts none of its keys."""
+    return "Permission denied (" in error
+
+
+def is_password_wrong(error: str) -> bool:
+    """Check whether restic has reached a repository, and cannot decrypt it."""
+    return "wrong password" in error
+
+
+def may_blame_disk(error: str) -> bool:
+    """Check whether the operating system names an error that a full or failing disk causes, among other things."""
+    return any(words in error.lower() for words in _DISK_ERRORS)
