@@ -165,7 +165,7 @@ class TimedOut(Unavailable):
 
 
 class RolloutFailed(RaftyardError):
-    """A change was accepted, but has failed. `causes` has a word for each failed service, such as `rolled-back`."""
+    """A change was accepted, but has failed. `causes` has a word for each service or node, such as `rolled-back`."""
 
     causes: dict[str, str]
 

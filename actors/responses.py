@@ -38,6 +38,8 @@ class Done(TypedDict):
     log_index: NotRequired[int]
     reason: NotRequired[str]
     """What a request in progress waits for."""
+    verdict: NotRequired["RolloutView"]
+    """With `?wait`."""
 
 
 class Metadata(TypedDict):
@@ -428,6 +430,8 @@ class ServiceDetail(ServiceSummary):
     load_distribution: dict[str, int]
     history: list[PastTask]
     earlier: list[EarlierSpec]
+    verdict: NotRequired["RolloutView"]
+    """With `?wait`."""
     waiting: NotRequired[Waiting]
     next_attempt_s: NotRequired[float]
     """The time until a replica is restarted, or its image is pulled again."""
@@ -586,7 +590,7 @@ class ServiceRollout(TypedDict):
     progress: str
     cause: NotRequired[str]
     """Why it has failed: `rolled-back`, `update-failed`, `rollback-failed`, `paused`, `job-failed`, `overtaken`,
-    `removed` or `stuck`. New versions can add more."""
+    `removed`, `unreachable` or `stuck`. New versions can add more."""
     problem: NotRequired[ProblemView]
     """The failure in words."""
     is_rolling_back: NotRequired[bool]
@@ -641,6 +645,8 @@ class StackDetail(StackSummary):
     """Also the services themselves."""
 
     services: list[ServiceSummary]
+    verdict: NotRequired["RolloutView"]
+    """With `?wait`."""
     dangers: NotRequired[list[Danger]]
     warnings: NotRequired[list[StackWarning]]
     notes: NotRequired[list[ProblemView]]
@@ -1065,6 +1071,55 @@ class DrainFacts(TypedDict):
     """The services among `stays` that have standbys."""
 
 
+class DrainReason(TypedDict):
+    """Something that a drain waits for, that remains on its machine, or that matters for a reboot."""
+
+    kind: str
+    """New versions can add more."""
+    names: list[str]
+    """The services, nodes, zones or domains that it is about."""
+    sentence: str
+
+
+class NodeDrain(TypedDict):
+    """The result of a drain for one node."""
+
+    id: str
+    hostname: NotRequired[str]
+    state: Literal["in-progress", "succeeded", "failed"]
+    progress: str
+    """What it waits for, or why it has failed."""
+    cause: NotRequired[str]
+    """Why it has failed: `down`, `move-failed`, `cancelled` or `removed`. New versions can add more."""
+    waiting: list[DrainReason]
+    """Of the kinds `database`, `replicas`, `successors`, `dns-records`, `dns-ttl` and `load-balancers`."""
+    remaining: list[DrainReason]
+    """After a success, of the kinds `data`, `primary`, `standby`, `neighbours` and `visitors`."""
+    can_reboot: bool
+    """Whether the drain has succeeded, and no service needs a replica that remains on the machine."""
+
+
+class DrainView(TypedDict):
+    """Whether the drain of nodes is in progress, has succeeded, or has failed."""
+
+    state: Literal["in-progress", "succeeded", "failed"]
+    is_final: bool
+    message: str
+    """Why it has failed, or what it is waiting for."""
+    nodes: list[NodeDrain]
+    warnings: list[DrainReason]
+    """After a success, about rebooting all of these machines: `standbys` and `majority`."""
+
+
+class AwaitedVerdict(TypedDict):
+    """The result of one turn of a request that waits."""
+
+    verdict: RolloutView | DrainView | None
+    """The last one of this turn. None if no leader has answered."""
+    waited_s: float
+    """In all turns."""
+
+
 class HostView(TypedDict):
     """One of several processes of a cluster."""
 
@@ -1332,6 +1387,8 @@ class NodeFacts(HostHealth):
     """The settings and resources of a node. Without a leader, only its ID is known."""
 
     id: str
+    verdict: NotRequired[DrainView]
+    """With `?wait`, if it is being drained."""
     availability: NotRequired[str]
     """active, pause (no new replicas) or drain (its replicas move)."""
     status: NotRequired[str]

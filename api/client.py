@@ -15,12 +15,13 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from raftyard.actors.errors import InvalidRequest, TimedOut, UnknownService
-from raftyard.actors.rollouts.waiting import poll_rollout, rollout_error, versions_in
+from raftyard.actors.errors import InvalidRequest, RolloutFailed, TimedOut, UnknownService
+from raftyard.actors.rollouts.waiting import Verdict, drain_error, poll_rollout, rollout_error, versions_in
 from raftyard.actors.units import NS_PER_S, duration_ns
 
+from .calling.drains import DrainReader
 from .calling.http_client import Answer, HttpClient
-from .calling.rollouts import RolloutReader
+from .calling.rollouts import RolloutReader, read_removal
 
 Within = str | float | None
 """Seconds, or a duration such as `30s`."""
@@ -90,9 +91,9 @@ class Client(HttpClient):
         """Run cron services now, whatever their schedules say."""
         return [self.ask("POST", f"services/{name}/run") for name in _listed(services)]
 
-    def delete(self, services: str | Iterable[str]) -> list[Answer]:
-        """Stop and remove services."""
-        return [self.ask("DELETE", f"services/{name}") for name in _listed(services)]
+    def delete(self, services: str | Iterable[str], *, within: Within = None) -> list[Answer]:
+        """Stop and remove services. With `within`, wait until their replicas have ended."""
+        return self._remove("delete", [f"services/{name}" for name in _listed(services)], within)
 
     def deploy(self, document: Mapping[str, Any], *, within: Within = None) -> Answer:
         """Deploy a Compose document, which also contains the name of the `stack`."""
@@ -103,9 +104,9 @@ class Client(HttpClient):
         self._until_there("deploy", [shown], within)
         return shown
 
-    def undeploy(self, stacks: str | Iterable[str]) -> list[Answer]:
-        """Remove stacks with all their services."""
-        return [self.ask("DELETE", f"stacks/{name}") for name in _listed(stacks)]
+    def undeploy(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Answer]:
+        """Remove stacks with all their services. With `within`, wait until their replicas have ended."""
+        return self._remove("undeploy", [f"stacks/{name}" for name in _listed(stacks)], within)
 
     def wait(self, changed: Answer | list[Answer], *, within: str | float) -> None:
         """Wait until a change of services or of a stack has succeeded. `changed` is what its verb has returned."""
@@ -133,24 +134,22 @@ class Client(HttpClient):
         within: Within = None,
     ) -> list[Answer]:
         """Move the replicas of nodes elsewhere, and assign no new ones until `activate`. Those with data that no other
-        node has stay, unless `move_volumes` moves it, too."""
-        names = _listed(nodes)
+        node has stay, unless `move_volumes` moves it, too. With `within`, wait until the replicas run elsewhere and
+        visitors have left; each answer then has the `verdict`, which says what a reboot would stop."""
         limits = {"max_parallel": max_parallel, "deadline_s": None if deadline is None else _seconds(deadline)}
         # Older servers do not know the last one.
         settings = limits | ({"move_volumes": True} if move_volumes else {})
         has_settings = max_parallel or deadline is not None or move_volumes
         body = {"availability": "drain"} | ({"drain": settings} if has_settings else {})
-        answers = [self.ask("PATCH", f"nodes/{name}", body) for name in names]
-        self._wait_for("drain", within, lambda: not any(map(self._has_to_move, names)))
-        return answers
-
-    def _has_to_move(self, name: str) -> bool:
-        """Whether a draining node still has replicas that leave it."""
-        shown = self.node(name)
-        drain = shown.get("drain", {})
-        are_databases = len(drain.get("stays", ())) == len(drain.get("databases", ()))
-        stays = drain.get("stays") and (are_databases or not drain.get("moves_volumes"))
-        return bool(drain["replicas_left"] if stays else shown["load"])
+        reader, within_s = DrainReader(self), None if within is None else _seconds(within)
+        if within_s is not None:
+            reader.prepare()
+        answers = [self.ask("PATCH", f"nodes/{name}", body) for name in _listed(nodes)]
+        if within_s is None or not answers:
+            return answers
+        drained = [answer["id"] for answer in answers]
+        verdict = self._await_verdict("drain", lambda _: reader.read(drained), drain_error, within_s)
+        return [answer | {"verdict": verdict} for answer in answers]
 
     def activate(self, nodes: str | Iterable[str]) -> list[Answer]:
         """Let nodes accept replicas again, after they were drained or paused."""
@@ -214,12 +213,29 @@ class Client(HttpClient):
         if within is None or not changed:
             return changed
         reader = RolloutReader(self, versions_in(changed))
-        [rollout] = deque(poll_rollout(reader.read, self._now_s, self._sleep, _seconds(within)), maxlen=1)
-        if rollout["state"] == "failed":
-            raise rollout_error(rollout)
-        if rollout["state"] != "succeeded":
-            raise TimedOut(f"{verb}: not done within {_seconds(within):g} s: {rollout['message']}", hint="it continues")
+        self._await_verdict(verb, reader.read, rollout_error, _seconds(within))
         return changed
+
+    def _remove(self, verb: str, paths: list[str], within: Within) -> list[Answer]:
+        within_s = None if within is None else _seconds(within)
+        answers = [self.ask("DELETE", path) for path in paths]
+        if within_s is not None:
+            self._await_verdict(verb, lambda _: read_removal(self, paths), rollout_error, within_s)
+        return answers
+
+    def _await_verdict(
+        self,
+        verb: str,
+        read: Callable[[float | None], Verdict],
+        error_of: Callable[[Verdict], RolloutFailed],
+        within_s: float,
+    ) -> Verdict:
+        [verdict] = deque(poll_rollout(read, self._now_s, self._sleep, within_s), maxlen=1)
+        if verdict["state"] == "failed":
+            raise error_of(verdict)
+        if verdict["state"] != "succeeded":
+            raise TimedOut(f"{verb}: not done within {within_s:g} s: {verdict['message']}", hint="it continues")
+        return verdict
 
     def _wait_for(self, verb: str, within: Within, is_done: Callable[[], bool]) -> None:
         if within is None:

@@ -72,6 +72,15 @@ class Unauthorized(Problem):
     code = "unauthorized"
 
 
+ASKS_FOR_TOKEN = {"WWW-Authenticate": 'Bearer realm="raftyard"'}
+
+
+def token_has_ended() -> Unauthorized:
+    """Describe a named token that is no longer valid."""
+    why = "the token was replaced or removed, or has expired"
+    return Unauthorized(why, "ask an administrator for a new one", code="token-ended", headers=ASKS_FOR_TOKEN)
+
+
 class Forbidden(Problem):
     """A web page of another origin sent the request."""
 

@@ -19,7 +19,15 @@ from typing import TYPE_CHECKING, Any
 from raftyard.actors.errors import RaftyardError
 
 from .access import ADMIN, CURRENT, KEY, PREFIX, Caller, Tokens, caller_of
-from .errors import Forbidden, Misdirected, Problem, Unauthorized, problem_of
+from .errors import (
+    ASKS_FOR_TOKEN,
+    Forbidden,
+    Misdirected,
+    Problem,
+    Unauthorized,
+    problem_of,
+    token_has_ended,
+)
 from .formats.problems import problem_body, problem_headers, status_line
 from .listening.deferred import same_caller
 from .listening.environ import TAG
@@ -141,12 +149,10 @@ class Guard:
             return known
         if self._token is None and not has_name:
             return Caller(is_owner=True)
-        asks = {"WWW-Authenticate": 'Bearer realm="raftyard"'}
         if has_name:
-            why = "the token was replaced or removed, or has expired"
-            raise Unauthorized(why, "ask an administrator for a new one", code="token-ended", headers=asks)
+            raise token_has_ended()
         hint = "send the header Authorization: Bearer TOKEN"
-        raise Unauthorized("the token is missing or wrong", hint, headers=asks)
+        raise Unauthorized("the token is missing or wrong", hint, headers=ASKS_FOR_TOKEN)
 
     def _find(self, token: str) -> Caller | None:
         tokens = self._tokens

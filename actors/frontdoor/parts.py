@@ -23,6 +23,7 @@ from .history.problem_watch import ProblemWatch
 from .history.recorder import HistoryRecorder
 from .nodes.admission import Admission
 from .nodes.changes import HostRemoval, NodeChanges
+from .nodes.drains import Drains
 from .nodes.drills import DrillLeases, HostOutages
 from .nodes.first_nodes import NodeOnNewHost
 from .nodes.hosts_without_nodes import HostsWithoutNodes
@@ -31,6 +32,7 @@ from .nodes.leadership_transfers import LeadershipTransfers
 from .nodes.link_table import LinkTable
 from .nodes.lists import NodeLists
 from .nodes.machines import Machines
+from .nodes.neighbours import Neighbours
 from .nodes.peers import Peers
 from .replicas.channels import Channels
 from .replicas.details import ReplicaDetails
@@ -53,6 +55,7 @@ from .status.metrics import Metrics
 from .status.notifications import Notifications
 from .status.overview import Overview
 from .status.storage_failures import StorageFailures
+from .status.verdicts import AwaitedVerdicts
 from .volumes.removal_checks import RemovalChecks
 from .volumes.volumes import Volumes
 
@@ -74,6 +77,8 @@ class Parts:
         others = OtherClusters(shared, offer.own_ports)
         releases = ReleaseChecks(shared, offer.cluster)
         events, recorder = Events(shared, home, metrics.happened, releases.happened), HistoryRecorder(shared)
+        neighbours = Neighbours(shared)
+        rollouts, drains = Rollouts(shared, replicas, health, domains), Drains(shared, dns, neighbours)
         self.links = LinkTable(shared)
         self.nodes = NodeChanges(shared, settings, removal_checks)
         self.nested = None if parent is None else NestedNodes(shared, parent)
@@ -81,7 +86,7 @@ class Parts:
             *(replicas, health, metrics, removal_checks, others, self.nodes),
             ServiceCalls(shared, salt),
             Services(shared, replicas, notes, domains, kept),
-            Rollouts(shared, replicas, health, domains),
+            *(rollouts, drains, neighbours, AwaitedVerdicts(shared, rollouts, drains)),
             WaitingServices(shared),
             PastUsage(shared, home),
             Stacks(shared, others, notes, kept),

@@ -1,4 +1,5 @@
-"""Whether a change of services is in progress, has succeeded, or has failed and why.
+"""Whether a change or a drain is in progress, has succeeded, or has failed and why.
 
-`verdicts.py` decides this once, for REST, the command line, `Client`, scenarios and the dashboard.
+`verdicts.py` decides this once for services, and `drains.py` for nodes: for REST, the command line, `Client`, scenarios
+and the dashboard.
 """

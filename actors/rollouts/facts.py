@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Literal, NotRequired, TypedDict
 
 from ..responses import ProblemView
+from .removals import Ending
 
 Fate = Literal["current", "rolled-back", "overtaken"]
 """What later changes have done to a version."""
@@ -48,3 +49,5 @@ class RolloutFacts(TypedDict):
     """Along with `guards`: the `host_id` of the nodes that run real replicas. Their hosts have a web server."""
     conversion: NotRequired[Conversion]
     delays: NotRequired[Delays]
+    ending: NotRequired[Ending]
+    """If the service is stopped."""

@@ -16,6 +16,7 @@ from .progress import (
     describe_replicas,
     update_state,
 )
+from .removals import RemovalFacts, judge_ending, judge_removed_service
 
 _NOT_LISTENING = ("port-pending", "not-listening", "listens-elsewhere")
 _OF_UPDATES = ("update-failed", "rollback-failed", "rolled-back")
@@ -64,6 +65,8 @@ class Rollout:
         self, facts: RolloutFacts, own: list[ProblemView], general: list[ProblemView], max_monitor_s: float | None
     ) -> ServiceRollout:
         service = facts["service"]
+        if "ending" in facts and (unfinished := judge_ending(service["name"], facts["ending"])):
+            return unfinished
         name, is_ready = service["name"], are_replicas_ready(facts, max_monitor_s)
         obstacles = self._find_obstacles(facts, own, is_ready=is_ready) + ([] if is_ready else general)
         if "conversion" in facts and "problem" in facts["conversion"]:
@@ -108,6 +111,11 @@ class Rollout:
             since_s = self.judged_s
         self._problem_since[service] = worst["kind"], since_s
         return worst if self.judged_s - since_s >= worst["fails_after_s"] else None
+
+
+def judge_removal(services: Sequence[RemovalFacts]) -> RolloutView:
+    """Return the verdict on a removal, from the services of which something is left."""
+    return _sum_up([judge_removed_service(facts) for facts in services], [])
 
 
 def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure | None:

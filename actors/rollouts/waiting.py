@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from ..errors import RolloutFailed, RolloutStuck, Unavailable
 
 if TYPE_CHECKING:
-    from ..responses import ChangedService, RolloutView
+    from ..responses import ChangedService, DrainView, RolloutView
+
+Verdict = TypeVar("Verdict", "RolloutView", "DrainView")
 
 MIN_PAUSE_S, MAX_PAUSE_S = 0.05, 0.3
 PAUSE_SHARE = 0.04
@@ -25,12 +27,12 @@ def versions_in(answers: Iterable[Mapping[str, Any]]) -> tuple[ChangedService, .
 
 
 def poll_rollout(
-    ask: Callable[[float | None], RolloutView],
+    ask: Callable[[float | None], Verdict],
     now: Callable[[], float],
     sleep: Callable[[float], object],
     timeout_s: float,
     max_monitor_s: float | None = None,
-) -> Iterator[RolloutView]:
+) -> Iterator[Verdict]:
     """Yield the results of `ask(max_monitor_s)` until one is final, or the time is up. The time limit also ends the
     monitoring of new services. Raises Unavailable if there is no answer at the end, and no failure is known."""
     began_s, has_failed = now(), False
@@ -49,17 +51,31 @@ def poll_rollout(
         if is_last:
             return
         passed_s = now() - began_s
-        sleep(max(0.0, min(max(MIN_PAUSE_S, passed_s * PAUSE_SHARE), MAX_PAUSE_S, timeout_s - passed_s)))
+        sleep(max(0.0, min(choose_pause_s(passed_s), timeout_s - passed_s)))
+
+
+def choose_pause_s(passed_s: float) -> float:
+    """Return the time until the next question."""
+    return min(max(MIN_PAUSE_S, passed_s * PAUSE_SHARE), MAX_PAUSE_S)
 
 
 def rollout_error(rollout: RolloutView) -> RolloutFailed:
     """Return the exception for a rollout that has failed."""
     causes = {service["name"]: service["cause"] for service in rollout["services"] if "cause" in service}
     problem = next(service["problem"] for service in rollout["services"] if "problem" in service)
-    is_stuck = all(cause in ("stuck", "update-failed") for cause in causes.values())
-    hint = "fix the cause, or roll back" if is_stuck else ""
+    is_stuck = all(cause in ("stuck", "update-failed", "unreachable") for cause in causes.values())
+    hint = "fix the cause, or roll back" if is_stuck and "unreachable" not in causes.values() else ""
     error = (RolloutStuck if is_stuck else RolloutFailed)(rollout["message"], hint=hint, command=problem["command"])
     error.causes = causes
     if output := problem.get("output"):
         error.add_note(output)
+    return error
+
+
+def drain_error(drain: DrainView) -> RolloutFailed:
+    """Return the exception for a drain that has failed. It is stuck if its nodes stay drained."""
+    causes = {node["id"]: node["cause"] for node in drain["nodes"] if "cause" in node}
+    is_stuck = all(cause in ("down", "move-failed") for cause in causes.values())
+    error = (RolloutStuck if is_stuck else RolloutFailed)(drain["message"])
+    error.causes = causes
     return error

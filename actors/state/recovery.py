@@ -88,7 +88,7 @@ def prepare_new_machine(state: ClusterState, now_ms: int, *, is_trial: bool) -> 
     """Have the remaining nodes restore all volumes, and start all services in the order of their dependencies."""
     tables, change = state._tables, Change(state.applied_index, now_ms, "", False, state.rules)
     for node in tables.nodes.present():
-        usable = msgspec.structs.replace(node, status="ready", availability="active", health="healthy")
+        usable = msgspec.structs.replace(node, status="ready", availability="active", health="healthy", displaced=())
         tables.set_node(msgspec.structs.replace(usable, is_restarting=False, drain_ms=None, engine=""))
     needed = {name for service in tables.services for name in service.spec.depends_on}
     for service in tables.services.all.values():

@@ -144,3 +144,5 @@ class Rules(IntEnum):
     TIES_ARE_KEPT = 16
     """Ties to hosts and direct ports are fields of a spec, which later deployments and rollbacks keep
     (`specs/kept_settings.py`)."""
+    DRAINS_ARE_RECORDED = 16
+    """A drain records which services it displaces, and leaders know the questions about drains and removals."""

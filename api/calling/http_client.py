@@ -205,4 +205,6 @@ def _rejection(status: int, text: bytes) -> errors.RaftyardError:
         hint = "set TOKEN to the server's token; a generated one is in .token in its data directory"
     error = Rejected(said, status=status, hint=hint) if kind is None else kind(said, hint=hint)
     error.command = command
+    if isinstance(error, errors.RolloutFailed):
+        error.causes = problem.get("causes", {})
     return error

@@ -31,7 +31,7 @@ class RolloutReader:
             try:
                 return cast("RolloutView", self._client.ask_server("POST", path, body))
             except RaftyardError as error:
-                if not _is_too_old(error):
+                if not is_too_old(error):
                     raise
             from raftyard.actors.rollouts.verdicts import Rollout
 
@@ -66,12 +66,26 @@ class RolloutReader:
         try:
             return list(self._client.ask("GET", "health")["problems"])
         except RaftyardError as error:
-            if not _is_too_old(error):
+            if not is_too_old(error):
                 raise
             return []
 
 
-def _is_too_old(error: RaftyardError) -> bool:
+def read_removal(client: HttpClient, paths: Sequence[str]) -> RolloutView:
+    """Return the verdict on the first of these removals that has not succeeded. Each path is `services/NAME` or
+    `stacks/NAME`. For older servers, a removal is done once it is accepted."""
+    try:
+        for path in paths:
+            verdict = cast("RolloutView", client.ask_server("GET", f"clusters/{client.cluster}/{path}/removal"))
+            if verdict["state"] != "succeeded":
+                return verdict
+    except RaftyardError as error:
+        if not is_too_old(error):
+            raise
+    return {"state": "succeeded", "is_final": True, "message": "", "services": [], "problems": []}
+
+
+def is_too_old(error: RaftyardError) -> bool:
     """Check whether the server lacks a route, or its leader does not know the question."""
     if isinstance(error, Rejected):
         return error.status == 404

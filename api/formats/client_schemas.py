@@ -13,7 +13,7 @@ _TAGS = {
     "services": ("rollout", "usage"),
     "service-calls": ("service",),
     "placement": ("plan", "rebalance", "load", "loadLookupTable"),
-    "nodes": ("", "majority"),
+    "nodes": ("", "majority", "drains"),
     "hosts": ("machines",),
     "links": ("connections",),
     "domains": ("certificates", "dns"),

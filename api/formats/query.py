@@ -22,6 +22,7 @@ WHOLE = re.compile(r"\d{1,18}", re.ASCII)
 
 DEFAULT_WAIT_S = 5.0
 MAX_WAIT_S = 60.0
+MAX_VERDICT_WAIT_S = 3_600.0
 MAX_LOG_ENTRIES = 1000
 MAX_PAGE = 1000
 DEFAULT_TAIL = 1000
@@ -47,6 +48,7 @@ HISTORY = {
     **PAGE,
 }
 WAIT = {"wait": {"type": "string", "enum": ["executed"]}, "timeout": _DURATION}
+VERDICT = {"wait": _DURATION | {"examples": ["5m"], "description": "Wait this long for the verdict, at most 1h."}}
 LOGS = {
     "tail": _WHOLE | {"maximum": MAX_TAIL, "default": DEFAULT_TAIL},
     "since": {"type": "string", "examples": ["10m", "2027-01-31T12:00:00Z"]},
@@ -98,6 +100,23 @@ def wait_seconds(req: Request) -> float | None:
             f"timeout={timeout} is too long", f"wait for {MAX_WAIT_S:.0f}s at most, and repeat the request"
         )
     return wanted
+
+
+def verdict_wait_seconds(req: Request) -> float:
+    """Read `?wait=5m`."""
+    text = req.get_param("wait", required=True)
+    wait_s = seconds(text, "wait")
+    if wait_s > MAX_VERDICT_WAIT_S:
+        raise Malformed(f"wait={text} is too long", "wait for 1h at most")
+    return wait_s
+
+
+def _names(req: Request, name: str) -> tuple[str, ...]:
+    """`?nodes=a,b`, or `?nodes=a&nodes=b`"""
+    names = tuple([one for text in req.get_param_as_list(name) or () for one in text.split(",") if one])
+    if not names:
+        raise Malformed(f"{name} is empty", "omit it, or separate names by commas")
+    return names
 
 
 def _log_range(req: Request) -> tuple[int | None, int | None]:
@@ -208,6 +227,8 @@ class Field(NamedTuple):
 
     read: Callable[[Request], Any]
     schema: dict[str, Any]
+    is_filter: bool = False
+    """Whether only a GET has it. In other requests, a field of this name is in the body."""
 
 
 FIELDS = {
@@ -217,6 +238,7 @@ FIELDS = {
     "accept_loss": Field(lambda req: _flag(req, "accept_loss"), {"type": "boolean", "default": False}),
     "pull": Field(lambda req: _flag(req, "pull"), {"type": "boolean", "default": False}),
     "sizes": Field(lambda req: _flag(req, "sizes"), {"type": "boolean", "default": True}),
+    "nodes": Field(lambda req: _names(req, "nodes"), {"type": "string", "examples": ["node_1,node_2"]}, is_filter=True),
     "hours": Field(_hours, {"type": "integer", "minimum": 1, "maximum": MAX_HOURS}),
     "log": Field(_log_range, {"type": "string", "pattern": LOG, "examples": ["10..20"]}),
     "last": Field(_last, {"type": "integer", "minimum": 1, "maximum": MAX_LOG_ENTRIES, "default": 20}),

@@ -18,8 +18,9 @@ from raftyard.actors.errors import NotFound, NotPermitted, RaftyardError, Unknow
 from raftyard.actors.messages import cluster_actor
 from raftyard.actors.scenarios.client import CLIENT, ReadService
 from raftyard.actors.system import Actor, Promise, System
+from raftyard.api.calling.drains import DrainReader
 from raftyard.api.calling.http_client import PAGE, HttpClient
-from raftyard.api.calling.rollouts import RolloutReader
+from raftyard.api.calling.rollouts import RolloutReader, read_removal
 
 PATIENCE_S = 10.0
 EVENTS_WAIT_S = 1
@@ -88,6 +89,7 @@ class RemoteCluster(Actor):
         self._cluster = cluster
         self._with_events = with_events
         self._rollout = RolloutReader(api, ())
+        self._drains = DrainReader(api)
         self._ended = Event()
         self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="raftyard-remote")
 
@@ -132,10 +134,16 @@ class RemoteCluster(Actor):
         match message:
             case m.SubmitServiceCall(body=body, wait_s=float(wait_s)):
                 return self._submit(body, wait_s)
-            case m.DescribeRollout(services=services):
+            case m.DescribeRollout(services=services, stack=""):
                 if self._rollout.services != services:
                     self._rollout = RolloutReader(self._api, services)
                 return self._rollout.read(message.max_monitor_s)
+            case m.DescribeRemoval(service=service, stack=stack):
+                return read_removal(self._api, [f"services/{service}" if service else f"stacks/{stack}"])
+            case m.DescribeDrains(nodes=nodes):
+                return self._drains.read(nodes)
+            case m.UpdateNodeRequest(body={"availability": "drain"}):
+                self._drains.prepare()
             case ReadService(service=service):
                 return self._read(service)
         return self._api.send(message)

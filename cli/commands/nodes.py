@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from raftyard.actors.problems.words import some
+from raftyard.api.calling.drains import DrainReader
 from raftyard.api.client import Client
 
 from ..client.declaring import (
@@ -20,7 +21,7 @@ from ..client.declaring import (
     shown_as,
     with_client,
 )
-from ..output.drains import drain_of, follow_drains
+from ..output.drains import follow_drains
 from ..output.printing import Answer, Column, Rows, Table
 from ..output.rollout import wait_options
 from ..output.tables import NODES
@@ -90,15 +91,15 @@ def with_pace(command: Callable[..., Any]) -> Callable[..., Any]:
 @with_client
 def _drain(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s: float, **pace: Any) -> None:
     """Move all replicas to other nodes. Preview it with `raftyard plan drain`."""
-    tasks, moves_volumes = client.all("tasks")["results"] if is_waiting else [], pace["move_volumes"]
-    drained = []
+    reader, moves_volumes, drained = DrainReader(client), pace["move_volumes"], []
+    if is_waiting:
+        reader.prepare()
     for name in names:
         [facts] = client.drain(name, **pace)
         drained.append(facts["id"])
         click.echo(f"{name} is being drained" if is_waiting else _begun(name, facts, move_volumes=moves_volumes))
     if is_waiting:
-        nodes = [node for node in client.nodes() if node["id"] in drained]
-        follow_drains(client, [drain_of(node, tasks, moves_volumes=moves_volumes) for node in nodes], timeout_s)
+        follow_drains(reader, drained, timeout_s)
 
 
 def _begun(name: str, drained: Answer, *, move_volumes: bool) -> str:

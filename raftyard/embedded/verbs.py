@@ -156,24 +156,6 @@ class Verbs(Client, ABC):
         self._until_there("deploy", [deployed], within)
         return deployed
 
-    def undeploy(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Answer]:
-        """Remove stacks with all their services."""
-        names = _listed(stacks)
-        services = [service["name"] for name in names for service in self.ask("GET", f"stacks/{name}")["services"]]
-        answers = super().undeploy(names)
-        self._wait_until_removed("undeploy", set(services), within)
-        return answers
-
-    def delete(self, services: str | Iterable[str], *, within: Within = None) -> list[Answer]:
-        """Stop and remove services."""
-        names = _listed(services)
-        answers = super().delete(names)
-        self._wait_until_removed("delete", set(names), within)
-        return answers
-
-    def _wait_until_removed(self, verb: str, names: set[str], within: Within) -> None:
-        self._wait_for(verb, within, lambda: names.isdisjoint(service["name"] for service in self.services()))
-
     def rebalance(
         self, max_moves: int = 100, *, max_parallel: int = 1, dry_run: bool = False, within: Within = None
     ) -> Answer:

@@ -227,3 +227,19 @@ def test_a_single_host_does_nothing_until_a_zone_is_added() -> None:
 
         hosts.ask("a", replace(ADD, is_private=True))
         assert hosts.until(lambda: hosts.records)[SHOP].addresses == (INNER["a"],)
+
+
+def test_a_drain_is_done_a_ttl_after_the_withdrawal_even_if_nobody_has_asked(hosts: DnsHosts) -> None:
+    def waiting(host: str) -> list[str]:
+        return [reason["kind"] for reason in hosts.ask(host, r.DescribeDrains())["nodes"][0]["waiting"]]
+
+    hosts.manage()
+    hosts.ask("a", r.UpdateNodeRequest(node="node_2", body={"availability": "drain"}))
+    hosts.run(1)
+    assert waiting("a") == ["dns-records"]
+    hosts.silent = {"c"}  # Its health URL fails.
+    hosts.until(lambda: hosts.listed() == "ab", 15)
+    hosts.run(55)
+    assert waiting("a") == ["dns-ttl"]
+    hosts.run(18)
+    assert waiting("a") == waiting("b") == []

@@ -39,6 +39,9 @@ class LargeInventory(LargeCluster):
                 results = [_volume(i, sizes) for i in range(VOLUMES)]
             case m.ListDomains():
                 results = [_domain(i) for i in range(12)]
+            case m.DescribeDrains():
+                drained = {"id": "node_2", "state": "succeeded", "remaining": [], "can_reboot": True}
+                return {"nodes": [drained]}
             case _:
                 return super().ask(cluster, message, within_s)
         return {"metadata": {"count": len(results)}, "results": results}

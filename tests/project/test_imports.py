@@ -21,7 +21,8 @@ LAYERS = """
     runtimes
     leader  member
     transport
-    requests  problems  rollouts
+    rollouts
+    requests  problems
     link  storage  responses
     messages  parsing
     scheduling

@@ -16,7 +16,7 @@ from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape, EngineShape
 from raftyard.actors.system import Promise
 from raftyard.api import Client, create_server
-from raftyard.api.calling import http_client, rollouts
+from raftyard.api.calling import http_client, older_drains, rollouts
 from raftyard.cli import main
 from raftyard.cli.client import polling
 from raftyard.cli.output import rollout
@@ -101,7 +101,7 @@ def serve_simulation(sim: Simulation, proxy: VisitedProxy | None = None) -> Iter
         server.start()
         served.url = f"http://localhost:{server.open(0)}"
         patch.setenv("RAFTYARD_API", served.url)
-        for module in (http_client, polling, rollout, rollouts):
+        for module in (http_client, older_drains, polling, rollout, rollouts):
             patch.setattr(module, "time", served)
         try:
             yield served

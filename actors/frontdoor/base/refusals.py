@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from ...causes.stored import split_last_advice
 from ...errors import (
@@ -19,11 +19,15 @@ from ...errors import (
     UnknownStack,
     command_line,
 )
-from ...messages import ClusterSpec
+from ...messages import ClusterSpec, LeaderView
 from ...requests import CreateClusterRequest, ListClusters, RemoveClusterRequest, Request
+from ...state.rules import Rules
 from ...state.services.dependencies import CIRCLE_HINT
 from ...system import Context
 from .field_types import check_field_types
+
+if TYPE_CHECKING:
+    from .claims import Claims
 
 HOW_TO_PERMIT = "an administrator can do this, or create a token that permits it: raftyard token create NAME --admin"
 _ADVISED = (
@@ -115,6 +119,14 @@ def answered(context: Context, handler: Callable[[Any], Any], request: Any) -> A
         context.log.exception("request failed kind=%s", kind)
         promise.fail(RaftyardError(f"{kind} failed here", hint="see the server's log, and please report this error"))
     return promise
+
+
+def check_has_verdicts(view: LeaderView | None, claims: Claims) -> None:
+    """Raise Conflict while an older host could lead, which cannot judge drains, removals and whole stacks."""
+    if view is None:
+        raise claims.no_leader()
+    if view.rules < Rules.DRAINS_ARE_RECORDED:
+        raise Conflict("a host has an older version of Raftyard, which cannot answer this", hint="upgrade all hosts")
 
 
 def check_not_nested(spec: ClusterSpec, why: str, how: str, command: str = "") -> None:

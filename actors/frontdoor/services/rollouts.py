@@ -4,16 +4,21 @@ from __future__ import annotations
 
 from functools import partial
 
-from ...errors import InvalidRequest
-from ...leader.answers.rollouts import ROLLOUT, encode_changes
+from msgspec.structs import replace
+
+from ...errors import InvalidRequest, NotPermitted
+from ...leader.answers.removals import REMOVAL
+from ...leader.answers.rollouts import ROLLOUT, STACK_CHANGE, encode_changes
 from ...messages import Author
-from ...requests import DescribeRollout
+from ...requests import DescribeRemoval, DescribeRollout
 from ...responses import ProblemView, RolloutView
 from ...rollouts.facts import RolloutFacts
 from ...rollouts.progress import update_state
-from ...rollouts.verdicts import Rollout
+from ...rollouts.removals import RemovalFacts
+from ...rollouts.verdicts import Rollout, judge_removal
 from ...system import Promise
 from ..base.part import Part, PartContext, handles
+from ..base.refusals import HOW_TO_PERMIT, check_has_verdicts, unknown_stack
 from ..domains.domains import Domains
 from ..replicas.details import ReplicaDetails
 from ..status.health import Health
@@ -37,18 +42,38 @@ class Rollouts(Part):
     @handles(DescribeRollout)
     def describe(self, request: DescribeRollout) -> Promise:
         """Judge a change. Problems are read last, so that they explain a failure that the facts show."""
-        if not request.services:
-            hint = "send the name and the version of each service, from the response to the change"
-            raise InvalidRequest("expected at least one service", path="$.services", hint=hint)
+        if bool(request.services) == bool(request.stack):
+            hint = "send the name of a stack, or the name and version of each service from the response to the change"
+            raise InvalidRequest("expected either a stack or at least one service", path="$.services", hint=hint)
+        if request.stack:
+            _check_may_see(request.by, request.stack)
+            check_has_verdicts(self._door.view, self._claims)
+            asked = self._questions.ask_leader(STACK_CHANGE(request.stack), unknown_stack(request.stack, self._door.id))
+            return asked.then(lambda services: self.describe(replace(request, stack="", services=tuple(services))))
 
         def judge(facts: Facts, problems: list[ProblemView]) -> RolloutView:
             existing = {service["name"]: service for service in request.services if facts[service["name"]]}
             rollout = self._follow_change(encode_changes(existing.values()))
             return rollout.judge(facts, problems, self._door.context.now(), request.max_monitor_s)
 
-        asked = self._questions.ask_leader(ROLLOUT(names=encode_changes(request.services)))
-        complete = asked.then(partial(_hide_other_stacks, request.by)).then(self._add_engine_details)
+        gathered = self._questions.ask_leader(ROLLOUT(names=encode_changes(request.services)))
+        complete = gathered.then(partial(_hide_other_stacks, request.by)).then(self._add_engine_details)
         return complete.then(lambda facts: self._find_problems(request.by, facts).then(partial(judge, facts)))
+
+    @handles(DescribeRemoval)
+    def describe_removal(self, request: DescribeRemoval) -> Promise:
+        """Judge a removal. Names do not tell the stack of a service, so those of other stacks seem not to exist."""
+        by, service, stack = request.by, request.service, request.stack
+        if bool(service) == bool(stack):
+            raise InvalidRequest("expected either a service or a stack", path="$.service")
+        if not any(service.startswith(f"{own}_") for own in by.stacks or ()):
+            _check_may_see(by, stack)
+        check_has_verdicts(self._door.view, self._claims)
+
+        def judge(services: list[RemovalFacts]) -> RolloutView:
+            return judge_removal([one for one in services if by.reads_all or one["stack"] in (by.stacks or ())])
+
+        return self._questions.ask_leader(REMOVAL(stack or None, names=(service,) if service else ())).then(judge)
 
     def _find_problems(self, by: Author, facts: Facts) -> Promise:
         """List the problems of the status, and then the guards that are not in effect yet."""
@@ -86,6 +111,11 @@ def _is_starting(facts: RolloutFacts) -> bool:
     service = facts["service"]
     is_updating = update_state(service) in ("updating", "rollback_started")
     return is_updating or "image_check" in service or service["running"] + service["completed"] < service["replicas"]
+
+
+def _check_may_see(by: Author, stack: str) -> None:
+    if not by.reads_all and stack not in (by.stacks or ()):
+        raise NotPermitted(f"token {by.name} may only ask about its own stacks", hint=HOW_TO_PERMIT)
 
 
 def _hide_other_stacks(by: Author, services: Facts) -> Facts:

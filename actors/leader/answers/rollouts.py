@@ -14,11 +14,12 @@ from ...rollouts.error_rates import Release
 from ...rollouts.facts import Delays, Fate, RolloutFacts
 from ...rollouts.guards import guard_digests
 from ...state.specs.domains import sites_of
-from ...state.specs.service import ServiceSpec, is_same_template
+from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
 from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
 from .copies import describe_conversion
 from .kinds import QuestionKind, Source
+from .removals import count_ending
 from .services import add_ages, add_progress, delay_of_update, summarize_service
 
 
@@ -58,6 +59,8 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
         "member_ages_s": [(task.id, (now_ms - task.updated_ms) / 1_000) for task in members],
         "delays": _describe_delays(record, source),
     }
+    if record.is_stopped:
+        facts["ending"] = count_ending(state, [record.number])
     if conversion := describe_conversion(state, source.loop, record):
         facts["conversion"] = conversion
     if guards := guard_digests(sites_of([(name, record.spec)])).get(name):
@@ -103,6 +106,25 @@ def _is_scaling(before: ServiceSpec, after: ServiceSpec) -> bool:
     return before.replicas != after.replicas and replace(before, replicas=after.replicas) == after
 
 
+def _find_stack_change(source: Source, question: Question) -> list[ChangedService] | None:
+    """List the versions that the last change of a stack has set. An automatic rollback is the result of that change,
+    although it sets another version."""
+    stack = source.state.stack(question.name or "")
+    records = [record for record in stack.services if not is_temporary(record.spec)] if stack else []
+    undone = [record for record in records if _was_rolled_back(record)]
+    changed_index = max([record.updated_index for record in records if record not in undone], default=0)
+    return [
+        {"name": record.name, "version": record.version - (record in undone and record.updated_index > changed_index)}
+        for record in records
+    ] or None
+
+
+def _was_rolled_back(record: ServiceRecord) -> bool:
+    """Check whether the current version comes from a failure. A rollback that a user has requested has no message."""
+    has_reason = record.update is not None and bool(record.update.message)
+    return has_reason and _find_fate(record, record.version - 1, 0) == "rolled-back"
+
+
 def _list_releases(source: Source, _: Question) -> list[Release]:
     """List the updates whose answers to clients can be compared with those of a version that was running."""
     return [
@@ -121,4 +143,5 @@ def _list_releases(source: Source, _: Question) -> list[Release]:
 
 
 ROLLOUT = QuestionKind("rollout", _describe_rollout)
+STACK_CHANGE = QuestionKind("stack-change", _find_stack_change)
 RELEASES = QuestionKind("releases", _list_releases)

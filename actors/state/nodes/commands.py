@@ -133,6 +133,7 @@ def update_node(tables: ClusterTables, change: Change, command: c.UpdateNode) ->
             drain_deadline_s=command.drain_deadline_s if is_gentle else None,
             drain_ms=None,
             moves_volumes=is_gentle and command.moves_volumes,
+            displaced=_list_displaced(tables, record) if is_gentle else (),
         )
     tries_again = command.moves_volumes and tables.volumes.moving.forget_failed(tables.nodes.engine_of(record.number))
     if new == record and not tries_again:
@@ -146,6 +147,18 @@ def update_node(tables: ClusterTables, change: Change, command: c.UpdateNode) ->
         replicas=concerned,
     )
     return Outcome(nodes=True, services=bool(concerned))
+
+
+def _list_displaced(tables: ClusterTables, record: NodeRecord) -> tuple[tuple[str, int], ...]:
+    """List the services whose successors a drain waits for. A drain that is repeated keeps those that have left."""
+    if tables.rules < Rules.DRAINS_ARE_RECORDED:
+        return ()
+    displaced = dict(record.displaced)
+    for number in tables.tasks.of_node(record.number).desired().service_numbers():
+        service, running = tables.services.all[number], tables.running.get(number, 0)
+        if service.spec.mode == "replicated" and running > displaced.get(service.name, 0):
+            displaced[service.name] = running
+    return tuple(displaced.items())
 
 
 def _fault_of(capacity: int, resources: dict[str, int]) -> str:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ..specs.service import runtime_of
 from ..tables.cluster_tables import ClusterTables
 from ..tables.restarted_nodes import has_refused
@@ -38,6 +40,10 @@ class TaskQueries:
     def _tasks_in(self, service: str) -> Tasks:
         found = self._tables.services.find(service)
         return NO_TASKS if found is None else self._tables.tasks.of_service(found.number)
+
+    def tasks_of_numbers(self, services: Sequence[int]) -> Tasks:
+        """All tasks that have not ended of the services with these numbers, which may have been removed."""
+        return self._tables.tasks.all().of_services(services)
 
     def tasks_of(self, node: str) -> tuple[TaskRecord, ...]:
         """All tasks of a node that have not ended, by ID."""

@@ -62,6 +62,8 @@ class NodeRecord(msgspec.Struct, frozen=True, kw_only=True):
     """Its server has announced a restart, and its next incarnation has not reported yet."""
     machine: Machine = Machine()
     health: NodeHealth = "healthy"
+    displaced: tuple[tuple[str, int], ...] = ()
+    """The replicated services that were on it when its drain began, each with how many replicas ran in the cluster."""
 
 
 UpdateState = Literal[

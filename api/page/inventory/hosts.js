@@ -14,6 +14,13 @@ const FULL = 0.9, NAMED = 4;
 
 export const machinesOf = cluster => ask(`/clusters/${cluster}/machines`).then(({results}) => results);
 
+/** The machines, each with the server's verdicts on the drains of its nodes. A cluster with older hosts has none. */
+async function machinesWithDrains(cluster) {
+  const machines = await machinesOf(cluster), isAnyDrained = machines.some(({availability}) => availability === 'drain');
+  const {nodes = []} = isAnyDrained ? await ask(`/clusters/${cluster}/drains`).catch(() => ({})) : {};
+  return machines.map(machine => ({...machine, drains: nodes.filter(({id}) => machine.nodes.includes(id))}));
+}
+
 /** Its hostname. The address is added if another machine has the same one. */
 export function nameOf(machine, all) {
   const {hostname, engine, address} = machine;
@@ -30,7 +37,7 @@ export class Hosts {
 
   constructor(app, changed) {
     [this.#app, this.#changed] = [app, changed];
-    this.listings = [new Listing(() => machinesOf(app.cluster), () => 4, changed)];
+    this.listings = [new Listing(() => machinesWithDrains(app.cluster), () => 4, changed)];
   }
 
   get items() { return this.listings[0].items; }
@@ -86,15 +93,24 @@ function meter(title, share, text) {
     h('progress', {max: 1, value: share.toFixed(2), 'aria-hidden': 'true'}));
 }
 
-function stateOf({availability, conditions = {}, health, is_reachable: isReachable, replicas, standbys = [], stays = [], usage = {}}) {
-  const left = replicas - standbys.length, rest = standbys.length ? `a standby of ${some(standbys, 2)} stays` : 'no replicas are left';
+function stateOf({availability, conditions = {}, drains, health, is_reachable: isReachable, usage = {}}) {
   if (health === 'broken' || (health && isReachable)) return {word: health, level: health === 'broken' ? 'bad' : 'warn', note: Object.keys(conditions).join(', ')};
   if (!isReachable) return {word: 'unreachable', level: 'bad', note: availability === 'drain' ? 'drained' : ''};
-  if (availability === 'drain' && stays.length) return {word: 'draining', level: 'warn', note: `${some(stays, 2)} ${stays.length > 1 ? 'stay with their' : 'stays with its'} data`};
-  if (availability === 'drain') return left > 0 ? {word: 'draining', level: 'wait', note: `${plural(left, 'replica')} left`} : {word: 'drained', level: 'done', note: rest};
+  if (availability === 'drain') return stateOfDrains(drains);
   if (diskShare(usage) >= FULL) return {word: 'disk nearly full', level: 'warn'};
   if (memoryShare(usage) >= FULL) return {word: 'low on memory', level: 'warn'};
   return availability === 'pause' ? {word: 'paused', level: 'done', note: 'gets no new replicas'} : {word: 'ready', level: 'well'};
+}
+
+function stateOfDrains(drains) {
+  const joined = texts => [...new Set(texts)].join('; ');
+  const progress = state => joined(drains.filter(one => one.state === state).map(one => one.progress));
+  const remaining = drains.flatMap(one => one.remaining).map(({sentence}) => sentence);
+  if (!drains.length) return {word: 'draining', level: 'wait', note: 'its progress is unknown'};
+  if (progress('failed')) return {word: 'drain failed', level: 'bad', note: progress('failed')};
+  if (progress('in-progress')) return {word: 'draining', level: 'wait', note: progress('in-progress')};
+  if (!drains.every(one => one.can_reboot)) return {word: 'drained', level: 'warn', note: joined(remaining)};
+  return {word: 'drained', level: 'done', note: joined(['can be rebooted', ...remaining])};
 }
 
 /** Sentences, of which the one about services that stop stands out. */

@@ -16,8 +16,8 @@ from raftyard.actors.errors import TimedOut
 from raftyard.actors.system import Promise
 from raftyard.api import Client, create_server
 from raftyard.cli import main
-from raftyard.cli.output import drains, rollout
-from raftyard.cli.stacks import ordering
+from raftyard.cli.client import polling
+from raftyard.cli.output import rollout
 from raftyard.server.rest_to_actors import ActorClusters
 
 
@@ -69,7 +69,7 @@ def served_database(count: int = 3) -> Iterator[ServedDatabase]:
         server.start()
         served.url = f"http://localhost:{server.open(0)}"
         patch.setenv("RAFTYARD_API", served.url)
-        for module in (drains, ordering, rollout):
+        for module in (polling, rollout):
             patch.setattr(module, "time", served)
         try:
             yield served

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from raftyard.cli.output.leaving_visitors import LeavingVisitors
+from raftyard.actors.rollouts.visitors import LeavingVisitors
 
 
 def dns(listed: str, *, is_managed: bool = True, other: str = "ready", is_read: bool = True) -> dict[str, Any]:
@@ -22,8 +22,8 @@ def dns(listed: str, *, is_managed: bool = True, other: str = "ready", is_read: 
 @pytest.mark.parametrize(
     ("first", "later", "waited_s", "staying"),
     [
-        (dns("ab"), dns("b"), 75, []),
-        (dns("", is_read=False), dns("b"), 75, []),
+        (dns("ab"), dns("b"), 76, []),
+        (dns("", is_read=False), dns("b"), 76, []),
         (dns("b"), dns("b"), 65, []),  # It may have been withdrawn just now.
         (dns("x", is_managed=False), None, 15, []),
         (dns("ab", is_managed=False), None, 15, ["shop.test"]),
@@ -32,7 +32,19 @@ def dns(listed: str, *, is_managed: bool = True, other: str = "ready", is_read: 
     ],
 )
 def test_the_wait_covers_the_withdrawal_and_the_ttl(first: Any, later: Any, waited_s: int, staying: list[str]) -> None:
-    visitors, now_s = LeavingVisitors("a", 0), 0
-    while visitors.wait_for(later if later and now_s > 10 else first, ["a"], now_s) and now_s < 100:
+    visitors, now_s = LeavingVisitors(), 0
+    visitors.note_drained(["a"], now_s)
+    while (found := visitors.judge("a", later if later and now_s > 10 else first, now_s)).waiting and now_s < 100:
         now_s += 1
-    assert (now_s, visitors.staying) == (waited_s, staying)
+    assert (now_s, list(found.staying)) == (waited_s, staying)
+
+
+def test_a_new_leader_does_not_repeat_the_wait_but_a_new_drain_does() -> None:
+    visitors = LeavingVisitors()
+    visitors.note_drained(["a"], 0)
+    assert visitors.judge("a", dns("b"), 0).waiting
+    assert visitors.judge("a", dns("", is_read=False), 30).waiting
+    assert not visitors.judge("a", dns("", is_read=False), 65).waiting
+    visitors.note_drained([], 70)
+    visitors.note_drained(["a"], 80)
+    assert visitors.judge("a", dns("b"), 100).waiting

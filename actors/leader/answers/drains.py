@@ -1,0 +1,80 @@
+"""The leader's facts about drained nodes, from which the front door decides whether their machines can be rebooted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+
+from ...messages import Question
+from ...rollouts.drain_facts import (
+    MAX_NEIGHBOURS,
+    DisplacedService,
+    DrainProgress,
+    DrainsFacts,
+    ServiceOnNode,
+)
+from ...state.machine import ClusterState
+from ...state.values.records import NodeRecord
+from ...state.views import service_status
+from .kinds import QuestionKind, Source
+from .standbys import drained_members
+
+
+def _describe_drains(source: Source, question: Question) -> DrainsFacts:
+    """Without `names`, describe all draining nodes."""
+    state, table = source.state, source.state.node_table()
+    draining = state.draining()
+    records = {name: state.node(name) for name in question.names or draining}
+    return {
+        "nodes": {name: None if node is None else _gather_facts(source, node) for name, node in records.items()},
+        "draining": list(draining),
+        "silent": [
+            node.name
+            for node in table.among(table.is_present & ~table.ready)
+            if node.status == "down" and node.health != "broken"
+        ],
+    }
+
+
+def _gather_facts(source: Source, node: NodeRecord) -> DrainProgress:
+    state, table = source.state, source.state.node_table()
+    engine = table.engine_of(node.number)
+    moves = state.volume_table().moving.moves.values()
+    neighbours = (other.name for other in table.with_engine(engine) if other != node and state.load_of(other.name))
+    return {
+        "is_draining": node.availability == "drain",
+        "is_down": node.status == "down",
+        "is_broken": node.health == "broken",
+        "moves_volumes": node.moves_volumes,
+        "services": list(_list_services_on(state, node)),
+        "displaced": list(_list_displaced(source, node)),
+        "stays": list(state.volumes.staying_on(node.name)),
+        "members": drained_members(state, source.loop, node.name),
+        "failed_moves": [(one.named_volumes[0], one.problem) for one in moves if one.problem and one.source == engine],
+        "neighbours": list(islice(neighbours, MAX_NEIGHBOURS)),
+    }
+
+
+def _list_services_on(state: ClusterState, node: NodeRecord) -> Iterator[ServiceOnNode]:
+    tasks = state.tasks_on(node.name)
+    desired = tasks.desired().per_service()
+    for number, count in tasks.per_service().items():
+        service, staying = state.service_table().all[number], desired.get(number, 0)
+        yield {"name": service.name, "tasks": count, "desired": staying, "is_global": service.spec.is_global}
+
+
+def _list_displaced(source: Source, node: NodeRecord) -> Iterator[DisplacedService]:
+    for name, ran_before in node.displaced:
+        if (record := source.state.service(name)) is not None:
+            status = service_status(source.state, record, source.cluster, source.now_ms)
+            yield {
+                "name": name,
+                "ran_before": ran_before,
+                "running": status["running"],
+                "completed": record.completed,
+                "replicas": record.replicas,
+                "reason": status.get("reason", ""),
+            }
+
+
+DRAINS = QuestionKind("drains", _describe_drains)

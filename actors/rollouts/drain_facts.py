@@ -1,0 +1,60 @@
+"""What the verdict on a drain follows from. Hosts exchange these, so fields are only added."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ..responses import DrainedMember
+
+MAX_NEIGHBOURS = 100
+"""A single process can simulate thousands of nodes."""
+
+
+class ServiceOnNode(TypedDict):
+    """A service that has tasks on the node. `desired` counts those that have not been told to stop."""
+
+    name: str
+    tasks: int
+    desired: int
+    is_global: bool
+
+
+class DisplacedService(TypedDict):
+    """A replicated service that was on the node when its drain began. The numbers cover all nodes."""
+
+    name: str
+    ran_before: int
+    running: int
+    completed: int
+    replicas: int
+    reason: str
+    """Why replicas wait."""
+
+
+class DrainProgress(TypedDict):
+    """The facts about one node."""
+
+    is_draining: bool
+    is_down: bool
+    is_broken: bool
+    moves_volumes: bool
+    services: list[ServiceOnNode]
+    displaced: list[DisplacedService]
+    stays: list[str]
+    """The services whose data no other node has, including the databases of `members`."""
+    members: list[DrainedMember]
+    failed_moves: list[tuple[str, str]]
+    """Volumes that could not leave, each with the reason."""
+    neighbours: list[str]
+    """The other nodes of its machine that have replicas."""
+
+
+class DrainsFacts(TypedDict):
+    """The leader's answer about several nodes."""
+
+    nodes: dict[str, DrainProgress | None]
+    """None for those that do not exist."""
+    draining: list[str]
+    """All nodes that are drained, or being drained."""
+    silent: list[str]
+    """All nodes that cannot vote."""
