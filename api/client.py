@@ -79,6 +79,16 @@ class Client(HttpClient):
         changed = [self.ask("POST", f"services/{name}/restart") for name in _listed(services)]
         return self._until_there("restart", changed, within)
 
+    def stop_service(self, services: str | Iterable[str], *, within: Within = None) -> list[Answer]:
+        """Stop all replicas of services, and keep their specs and data. With `within`, wait until they have ended."""
+        changed = [self.ask("POST", f"services/{name}/stop") for name in _listed(services)]
+        return self._until_there("stop", changed, within)
+
+    def start_service(self, services: str | Iterable[str], *, within: Within = None) -> list[Answer]:
+        """Start stopped services."""
+        changed = [self.ask("POST", f"services/{name}/start") for name in _listed(services)]
+        return self._until_there("start", changed, within)
+
     def pause_update(self, services: str | Iterable[str]) -> list[Answer]:
         """Pause the updates of services."""
         return [self.ask("POST", f"services/{name}/pause") for name in _listed(services)]
@@ -107,6 +117,11 @@ class Client(HttpClient):
     def undeploy(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Remove stacks with all their services. With `within`, wait until their replicas have ended."""
         return self._remove("undeploy", [f"stacks/{name}" for name in _listed(stacks)], within)
+
+    def rollback_stack(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Answer]:
+        """Return stacks to their previous deployment, or undo their removal."""
+        changed = [self.ask("POST", f"stacks/{name}/rollback") for name in _listed(stacks)]
+        return self._until_there("rollback", changed, within)
 
     def wait(self, changed: Answer | list[Answer], *, within: str | float) -> None:
         """Wait until a change of services or of a stack has succeeded. `changed` is what its verb has returned."""
@@ -165,15 +180,19 @@ class Client(HttpClient):
             answers.append(self.ask("PATCH", f"nodes/{name}", {"labels": wanted}))
         return answers
 
-    def add(self, name: str | None = None, *, capacity: int | None = None) -> str:
+    def add(self, name: str | None = None, *, capacity: int | None = None, within: Within = None) -> str:
         """Add a node, and return its name."""
         given = {"id": name, "capacity": capacity}
-        added = self.ask("POST", "nodes", {key: value for key, value in given.items() if value is not None})
-        return str(added["id"])
+        added = str(self.ask("POST", "nodes", {key: value for key, value in given.items() if value is not None})["id"])
+        self._wait_for("add", within, lambda: any(node["id"] == added and node["accessible"] for node in self.nodes()))
+        return added
 
-    def remove(self, nodes: str | Iterable[str]) -> list[Answer]:
+    def remove(self, nodes: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Remove nodes after moving their replicas."""
-        return [self.ask("DELETE", f"nodes/{name}") for name in _listed(nodes)]
+        names = _listed(nodes)
+        answers = [self.ask("DELETE", f"nodes/{name}") for name in names]
+        self._wait_until_nodes_leave(names, within)
+        return answers
 
     def transfer(self, node: str | None = None) -> Answer:
         """Transfer leadership to a node, or to the most up-to-date one."""
@@ -185,10 +204,16 @@ class Client(HttpClient):
         """Change cluster-wide settings, for example `preemption=True`, and return all of them."""
         return self.ask("PATCH", "settings", changes) if changes else self.ask("GET", "settings")
 
-    def rebalance(self, max_moves: int = 100, *, max_parallel: int = 1, dry_run: bool = False) -> Answer:
-        """Move at most this many replicas to even out the load, and return the plan."""
+    def rebalance(
+        self, max_moves: int = 100, *, max_parallel: int = 1, dry_run: bool = False, within: Within = None
+    ) -> Answer:
+        """Move at most this many replicas to even out the load. Returns the plan or, with `within`, its result."""
         order = {"max_moves": max_moves, "max_parallel": max_parallel, "dry_run": dry_run}
-        return self.ask("POST", "rebalance", order)
+        plan = self.ask("POST", "rebalance", order)
+        if dry_run or within is None or plan["state"] == "even":
+            return plan
+        self._wait_for("rebalance", within, lambda: self.ask("GET", "rebalance")["state"] != "running")
+        return self.ask("GET", "rebalance")
 
     # -- internals
 
@@ -236,6 +261,12 @@ class Client(HttpClient):
         if verdict["state"] != "succeeded":
             raise TimedOut(f"{verb}: not done within {within_s:g} s: {verdict['message']}", hint="it continues")
         return verdict
+
+    def _wait_until_nodes_leave(self, names: list[str], within: Within) -> None:
+        def have_left() -> bool:
+            return all(node["id"] not in names and node["address"] not in names for node in self.nodes())
+
+        self._wait_for("remove", within, have_left)
 
     def _wait_for(self, verb: str, within: Within, is_done: Callable[[], bool]) -> None:
         if within is None:

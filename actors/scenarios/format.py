@@ -466,6 +466,9 @@ VERBS: dict[str, Verb] = {
     "submit": Verb(Submission, ("within",), "submit a service call; `within` waits until it is executed"),
     "deploy": Verb(Deployment, ("within",), "deploy a stack; `within` waits until all replicas run"),
     "undeploy": Verb(Stacks, ("within",), "remove stacks; `within` waits until their services are gone"),
+    "rollback_stack": Verb(
+        Stacks, ("within",), "return stacks to their previous deployment; `within` waits until that is complete"
+    ),
     "scale": Verb(
         Replicas,
         ("within",),
@@ -480,6 +483,10 @@ VERBS: dict[str, Verb] = {
     "restart_service": Verb(
         Names, ("within",), "replace all replicas of services, as in an update; `within` waits until that is complete"
     ),
+    "stop_service": Verb(
+        Names, ("within",), "stop services, which keep their specs and data; `within` waits until their replicas end"
+    ),
+    "start_service": Verb(Names, ("within",), "start stopped services; `within` waits until they run"),
     "pause_update": Verb(Names, (), "pause the updates of services"),
     "resume_update": Verb(Names, (), "resume the paused updates of services"),
     "run_now": Verb(Names, (), "start a run of cron services immediately"),

@@ -18,7 +18,7 @@ from ..client.short_names import full_service_name
 from ..errors import Failed, Invalid
 from ..output.deployment_notes import finish
 from ..output.printing import Answer, Rows
-from ..output.rollout import follow_services, with_wait
+from ..output.rollout import follow_removal, follow_services, with_removal_wait, with_wait
 from ..output.service_settings import settings_of
 from ..output.standbys import describe_upgrade, standbys_of
 from ..output.tables import SERVICES, TASKS
@@ -201,6 +201,19 @@ def _restart(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s
         raise click.exceptions.Exit(follow_services(client, restarted, timeout_s))
 
 
+@service.command("remove")
+@name_of("services", "names", nargs=-1, required=True)
+@with_removal_wait
+@with_client
+def _remove(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s: float) -> None:
+    """Stop and remove services."""
+    for name in names:
+        client.delete(name)
+        click.echo(f"{name} removed")
+    if is_waiting:
+        raise click.exceptions.Exit(follow_removal(client, [f"services/{name}" for name in names], timeout_s))
+
+
 service.add_command(switchover)
 service.add_command(rebuild_standby)
 service.add_command(upgrade)
@@ -211,5 +224,4 @@ add_actions(
     ("pause", Client.pause_update, "update of {} paused", "Pause the updates of services."),
     ("resume", Client.resume_update, "update of {} resumed", "Resume the paused updates of services."),
     ("run", Client.run_now, "{} started", "Run cron services now, regardless of their schedules."),
-    ("remove", Client.delete, "{} removed", "Stop and remove services."),
 )

@@ -12,7 +12,7 @@ from raftyard.api.client import Client
 from ..client.declaring import Commands, as_json, name_of, shown_as, with_client
 from ..client.replica_names import replicas_of
 from ..output.printing import Answer, Rows
-from ..output.rollout import with_wait
+from ..output.rollout import follow_removal, with_removal_wait, with_wait
 from ..output.tables import SERVICES, STACKS, TASKS
 from ..stacks.deployment import Deployment, deploy_stack
 from ..stacks.deployment_options import with_deployment_options
@@ -85,11 +85,14 @@ def _ps(client: Client, name: str) -> Answer:
 @stack.command("remove")
 @name_of("stacks")
 @click.option("--version", type=click.IntRange(min=0), help="Fail unless the stack has this version.")
+@with_removal_wait
 @with_client
-def _remove(client: Client, name: str, version: int | None) -> None:
+def _remove(client: Client, name: str, version: int | None, is_waiting: bool, timeout_s: float) -> None:
     """Remove a stack with all its services.
 
     Its named volumes stay. For seven days, `stack rollback` brings it back, including its anonymous volumes.
     """
     client.ask("DELETE", f"stacks/{name}", version=version)
     click.echo(f"stack {name} removed")
+    if is_waiting:
+        raise click.exceptions.Exit(follow_removal(client, [f"stacks/{name}"], timeout_s))

@@ -15,7 +15,7 @@ import msgspec
 
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.rollouts.waiting import poll_rollout, versions_in
-from raftyard.api.calling.rollouts import RolloutReader
+from raftyard.api.calling.rollouts import RolloutReader, read_removal
 from raftyard.api.client import Client
 
 from .health import described
@@ -39,6 +39,11 @@ class Standing(msgspec.Struct, frozen=True, kw_only=True):
 def with_wait(command: _Command) -> _Command:
     """Adds the options that determine whether and how long to wait for a deployment."""
     return wait_options("Show progress until all replicas run, or fail.")(command)
+
+
+def with_removal_wait(command: _Command) -> _Command:
+    """Adds the options that determine whether and how long to wait for a removal."""
+    return wait_options("Wait until the replicas have ended.")(command)
 
 
 def wait_options(summary: str) -> Callable[[_Command], _Command]:
@@ -95,6 +100,18 @@ def _follow(
         click.echo(f"raftyard: not ready after {timeout_s:g} s: {late}; the deployment continues", err=True)
     _report_problems(rollout["problems"])
     return LATE if late else 0
+
+
+@interruptible("no longer waiting; the removal continues")
+def follow_removal(client: Client, paths: Sequence[str], timeout_s: float) -> int:
+    """Print the progress until the replicas of `services/NAME` or `stacks/NAME` have ended. Returns the exit code."""
+    screen = Screen()
+    for removal in poll_rollout(lambda _: read_removal(client, paths), time.monotonic, time.sleep, timeout_s):
+        screen.show(tuple([Standing(service=one["name"], text=one["progress"]) for one in removal["services"]]))
+    _report_problems([service["problem"] for service in removal["services"] if "problem" in service])
+    if removal["state"] == "in-progress":
+        click.echo(f"raftyard: replicas still run after {timeout_s:g} s; the removal continues", err=True)
+    return {"succeeded": 0, "failed": FAILED}.get(removal["state"], LATE)
 
 
 def _report_problems(problems: Sequence[Mapping[str, Any]]) -> None:

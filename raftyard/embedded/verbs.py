@@ -156,16 +156,6 @@ class Verbs(Client, ABC):
         self._until_there("deploy", [deployed], within)
         return deployed
 
-    def rebalance(
-        self, max_moves: int = 100, *, max_parallel: int = 1, dry_run: bool = False, within: Within = None
-    ) -> Answer:
-        """Move at most this many replicas to even out the load. Returns the plan or, with `within`, its result."""
-        plan = super().rebalance(max_moves, max_parallel=max_parallel, dry_run=dry_run)
-        if dry_run or within is None or plan["state"] == "even":
-            return plan
-        self._wait_for("rebalance", within, lambda: self.ask("GET", "rebalance")["state"] != "running")
-        return self.ask("GET", "rebalance")
-
     # -- nodes, which may also be selected with words such as `leader`
 
     def drain(  # type: ignore[override]
@@ -204,19 +194,13 @@ class Verbs(Client, ABC):
             answers += super().label(dict.fromkeys(self._select_nodes(target), changes))
         return answers
 
-    def add(self, name: str | None = None, *, capacity: int | None = None, within: Within = None) -> str:
-        """Add a node, and return its name."""
-        added = super().add(name, capacity=capacity)
-        self._wait_for("add", within, lambda: any(node["id"] == added and node["accessible"] for node in self.nodes()))
-        return added
-
     def remove(self, nodes: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Remove nodes after moving their replicas."""
         names = self._select_nodes(nodes)
         answers = super().remove(names)
         for name in names:
             self._on_stage(methodcaller("forget", name))
-        self._wait_for("remove", within, lambda: all(node["id"] not in names for node in self.nodes()))
+        self._wait_until_nodes_leave(names, within)
         return answers
 
     def transfer(self, node: str | None = None, *, within: Within = None) -> Answer:

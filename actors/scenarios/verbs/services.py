@@ -27,7 +27,10 @@ from ...requests import (
     RestartService,
     ResumeUpdate,
     RollBackService,
+    RollBackStack,
     RunService,
+    StartService,
+    StopService,
     SubmitServiceCall,
 )
 from ...responses import RolloutView
@@ -46,6 +49,7 @@ WRITE_S = 5.0
 READ_S = 2.0
 ASK_AGAIN_S = 1.0
 LOOK_S = 0.1
+_OF_STACKS = ("deploy", "rollback_stack")
 
 
 class ServiceVerbs(Stage):
@@ -93,6 +97,17 @@ class ServiceVerbs(Stage):
         changed = [self.ask(RestartService(service=name), f"restart_service {name}") for name in _listed(services)]
         self._wait_for_rollout("restart_service", changed, within)
 
+    def stop_service(self, services: str | list[str], *, within: str | float | None = None) -> None:
+        """Stop all replicas of services, and keep their specs and data. With `within`, wait until they have ended, or
+        raise StepFailed."""
+        changed = [self.ask(StopService(service=name), f"stop_service {name}") for name in _listed(services)]
+        self._wait_for_rollout("stop_service", changed, within)
+
+    def start_service(self, services: str | list[str], *, within: str | float | None = None) -> None:
+        """Start stopped services. With `within`, wait until they run, or raise StepFailed."""
+        changed = [self.ask(StartService(service=name), f"start_service {name}") for name in _listed(services)]
+        self._wait_for_rollout("start_service", changed, within)
+
     def _wait_for_rollout(self, verb: str, changed: list[dict[str, Any]], within: str | float | None) -> None:
         """Wait for the cluster's verdict on these changes. Raises StepFailed unless they succeed in time."""
         if within is None or not changed:
@@ -109,7 +124,7 @@ class ServiceVerbs(Stage):
         def is_visible() -> bool:
             """Check that the next step sees the change, and that the current runs of cron services have ended."""
             views = [(self.view.service(service["name"]), service["version"]) for service in services]
-            has_run = verb != "deploy" and any(_is_cron_run(view) for view, _ in views)
+            has_run = verb not in _OF_STACKS and any(_is_cron_run(view) for view, _ in views)
             return not has_run and all(view.version >= version for view, version in views)
 
         with suppress(Unavailable):
@@ -187,6 +202,12 @@ class ServiceVerbs(Stage):
         for note in project.notes:
             self.emit("scenario-log", text=note)
         return self.deploy(project.document, within=within)
+
+    def rollback_stack(self, stacks: str | list[str], *, within: str | float | None = None) -> None:
+        """Return stacks to their previous deployment, or undo their removal. With `within`, wait until all replicas
+        run, or raise StepFailed."""
+        changed = [self.ask(RollBackStack(stack=name), f"rollback_stack {name}") for name in _listed(stacks)]
+        self._wait_for_rollout("rollback_stack", changed, within)
 
     def undeploy(self, stacks: str | list[str], *, within: str | float | None = None) -> None:
         """Stop and remove stacks. With `within`, wait until their services no longer exist, or raise StepFailed."""
