@@ -6,6 +6,7 @@ installation and the folder of its replicas.
 
 from __future__ import annotations
 
+import math
 import os
 import signal
 import time
@@ -36,6 +37,7 @@ class Leftover(msgspec.Struct, frozen=True, kw_only=True):
     name: str
     state: str
     ids: tuple[str, ...]
+    grace_s: float = GRACE_S
 
 
 def left_processes() -> tuple[Leftover, ...]:
@@ -98,6 +100,7 @@ def left_containers(api: EngineApi) -> tuple[Leftover, ...]:
             name=f"{row['Labels'][f'{LABEL}service']}.{row['Labels'][f'{LABEL}slot']}",
             state=row["State"],
             ids=(row["Id"],),
+            grace_s=float(row["Labels"].get(f"{LABEL}grace", GRACE_S)),
         )
         for row in rows
     ]
@@ -112,7 +115,7 @@ def remove_containers(api: EngineApi, leftovers: Iterable[Leftover], *, keep_vol
         for id in one.ids:
             with api.client() as client:
                 try:
-                    client.stop(id, timeout=int(GRACE_S))
+                    client.stop(id, timeout=math.ceil(one.grace_s))
                 finally:
                     client.remove_container(id, v=True, force=True)
 

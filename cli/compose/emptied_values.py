@@ -36,6 +36,17 @@ def variables_with_values(pattern: str, text: str) -> set[int]:
     return with_values
 
 
+def variables_that_explain(pattern: str, text: str) -> set[int]:
+    """Return the numbers of all markers in `pattern` if other values in their places turn it into `text`."""
+    parts = _MARKER.split(f"{_START}{pattern}{_END}")
+    text, position = f"{_START}{text}{_END}", 0
+    for literal in parts[::2]:
+        if (start := text.find(literal, position)) < 0:
+            return set()
+        position = start + len(literal)
+    return {int(number) for number in parts[1::2]}
+
+
 def has_only_lost_words(before: str, after: str) -> bool:
     """Check whether `after` is `before` with some of its words left out."""
     old, new = _WORD.findall(before), _WORD.findall(after)

@@ -106,7 +106,7 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
             included = _values(command, msgspec.structs.replace(sources, env_files=env_files), stack, missing)
             add_included_contents(document, defined, included)
     add_contents(document, values)
-    add_profiles(document, project_folder(sources))
+    add_profiles(document, project_folder(sources), sources.environment())
     written = _with_written_paths(command, sources, stack) if binds_in(document) else None
     relative = relative_sources(document, written, project_folder(sources))
     return Loaded(document=document, warnings=warnings, relative=relative, unset=unset)
@@ -270,7 +270,7 @@ def _load_plain(sources: Sources, stack: str) -> Loaded:
         environ=environ,
     )
     add_contents(document, variables_of(folder, env_files, environ))
-    add_profiles(document, folder)
+    add_profiles(document, folder, environ)
     return Loaded(document=document, relative=relative, unset=unset)
 
 

@@ -20,6 +20,7 @@ from .binds import relative_sources
 from .docker_compose import installation_advice
 from .dotenv_file import parse_variables
 from .file import WrongFile, read_yaml, with_variables
+from .home import expand_home
 
 _NEEDS_COMPOSE = ("extends", "env_file", "label_file")
 
@@ -59,7 +60,7 @@ def read_plain(
     for kind in ("secrets", "configs"):
         for one in (document.get(kind) or {}).values():
             if isinstance(one, dict) and isinstance(one.get("file"), str):
-                one["file"] = _absolute(one["file"], folder)
+                one["file"] = _absolute(one["file"], folder, environ)
     return document, tuple(unset), relative_sources(document, written, folder)
 
 
@@ -98,7 +99,7 @@ def _resolve(service: dict[str, Any], folder: Path, environ: Mapping[str, str], 
     if service.get("environment"):
         service["environment"] = _environment(service["environment"], environ)
     if isinstance(service.get("volumes"), list):
-        service["volumes"] = [_volume(volume, folder) for volume in service["volumes"]]
+        service["volumes"] = [_volume(volume, folder, environ) for volume in service["volumes"]]
 
 
 def _environment(given: Any, environ: Mapping[str, str]) -> Any:
@@ -126,19 +127,19 @@ def _as_go_writes(value: Any) -> Any:
     return f"{mantissa}e{int(exponent):+03d}"
 
 
-def _volume(volume: Any, folder: Path) -> Any:
+def _volume(volume: Any, folder: Path, environ: Mapping[str, str]) -> Any:
     if isinstance(volume, str) and volume.startswith((".", "~")):
         source, colon, rest = volume.partition(":")
-        return f"{_absolute(source, folder)}{colon}{rest}"
+        return f"{_absolute(source, folder, environ)}{colon}{rest}"
     if isinstance(volume, dict) and volume.get("type") == "bind" and isinstance(volume.get("source"), str):
-        return volume | {"source": _absolute(volume["source"], folder)}
+        return volume | {"source": _absolute(volume["source"], folder, environ)}
     return volume
 
 
-def _absolute(source: str, folder: Path) -> str:
+def _absolute(source: str, folder: Path, environ: Mapping[str, str]) -> str:
     if source.startswith("/"):  # A path of the server, which gets no drive on Windows.
         return posixpath.normpath(source)
-    return os.path.normpath(folder / Path(source).expanduser())
+    return os.path.normpath(folder / expand_home(source, environ))
 
 
 def _beyond(path: Path, key: str) -> WrongFile:

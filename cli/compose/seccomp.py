@@ -4,27 +4,29 @@ user."""
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from .file import WrongFile
+from .home import expand_home
 
 
-def add_profiles(document: dict[str, Any], folder: Path) -> None:
+def add_profiles(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) -> None:
     """Replace the names of files in `security_opt`, which are relative to this folder. Raises WrongFile."""
     for name, service in document["services"].items():
         options = service.get("security_opt") if isinstance(service, dict) else None
         if isinstance(options, list):
-            service["security_opt"] = [_with_profile(option, folder, str(name)) for option in options]
+            service["security_opt"] = [_with_profile(option, folder, environ, str(name)) for option in options]
 
 
-def _with_profile(option: Any, folder: Path, service: str) -> Any:
+def _with_profile(option: Any, folder: Path, environ: Mapping[str, str], service: str) -> Any:
     from raftyard.actors.state.specs.containers import security_option  # Slow to import, and rarely needed.
 
     name, value = security_option(str(option))
     if name != "seccomp" or value in ("", "unconfined", "builtin") or value.startswith("{"):
         return option
-    path = folder / Path(value).expanduser()
+    path = folder / expand_home(value, environ)
     try:
         profile = json.loads(path.read_bytes())
     except OSError as error:

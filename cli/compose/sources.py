@@ -23,6 +23,7 @@ from ..client.server_folder import is_server_folder
 from .dotenv_file import parse_variables
 from .file import WrongFile
 from .file_names import NAMES
+from .home import find_sudo_home, home_variables
 
 CONNECTION = ("DEFAULT_HOST", "PORT", "TOKEN")
 """The settings with which a client finds the server."""
@@ -41,6 +42,8 @@ class Sources(msgspec.Struct, frozen=True, kw_only=True):
     """The server's URL, if it was given in another way than by the variables in CONNECTION."""
     variables: tuple[tuple[str, str], ...] = ()
     """Names and values that are added to the environment."""
+    home: str = ""
+    """What `~` means. By default, the home directory of the user, also under sudo."""
 
     @property
     def label(self) -> str:
@@ -62,7 +65,10 @@ class Sources(msgspec.Struct, frozen=True, kw_only=True):
     def environment(self) -> dict[str, str]:
         """The environment without the variables that are for this client only."""
         withheld = withheld_variables(os.environ, self.url)
-        return {name: value for name, value in os.environ.items() if name not in withheld} | dict(self.variables)
+        environment = {name: value for name, value in os.environ.items() if name not in withheld}
+        if home := self.home or find_sudo_home():
+            environment |= home_variables(home, (*compose_files(self), *variable_files(self)))
+        return environment | dict(self.variables)
 
 
 def project_name(stack: str) -> str:

@@ -109,7 +109,8 @@ def uninstall(delete_data: bool, is_sure: bool) -> None:
     """Uninstall the server and remove its replicas.
 
     Data and settings are kept for the next installation, unless you add --delete-data. Named volumes of containers
-    are always kept. If this machine is one of several hosts, run `raftyard leave` first.
+    are always kept, and `docker compose up -d` continues with a project's data, as after `raftyard down`. If this
+    machine is one of several hosts, run `raftyard leave` first.
     """
     check_machine("uninstall")
     if not UNIT.exists() and not (delete_data and HOME.exists()):
@@ -121,7 +122,7 @@ def uninstall(delete_data: bool, is_sure: bool) -> None:
             raise Failed(warning)
         click.echo(f"raftyard: {warning}", err=True)
     if not is_sure:
-        lost = f", and delete all data in {HOME}" if delete_data else ""
+        lost = f", and delete their own anonymous volumes and all data in {HOME}" if delete_data else ""
         click.confirm(f"Stop the server and all of its replicas on this machine{lost}?", abort=True)
     remove_installation(delete_data=delete_data)
     click.echo("Raftyard is no longer installed")

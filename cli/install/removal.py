@@ -29,6 +29,7 @@ from ..installed_paths import (
     USER,
 )
 from ..system_command import run, succeeds
+from .hand_back import hand_back_stacks, list_installed_stacks
 from .settings_file import KEPT
 
 ANSWER_S = 10.0
@@ -46,10 +47,12 @@ def other_hosts() -> int:
 
 def remove_installation(*, delete_data: bool) -> None:
     """Raises Failed."""
+    stacks = list_installed_stacks()
     if succeeds("systemctl", "cat", UNIT.name):
         run("systemctl", "disable", "--quiet", "--now", UNIT.name)
     if DATA.exists():
-        end_replicas(DATA, keep_volumes=not delete_data)
+        are_handed_back = hand_back_stacks(stacks, deletes_data=delete_data)
+        end_replicas(DATA, keep_volumes=not (delete_data and are_handed_back))
     if delete_data:
         shutil.rmtree(HOME, ignore_errors=True)
     elif SETTINGS.exists():

@@ -17,8 +17,9 @@ from ..errors import Invalid
 from .direct_ports import publish_directly
 from .host_access import AccessOptions, prepare_access
 from .older_servers import adapt_to_server
+from .project_home import load_with_project_home
 from .server_port import free_server_port
-from .service_choice import ALL_SERVICES, ServiceChoice, load_chosen
+from .service_choice import ALL_SERVICES, ServiceChoice
 from .unset_variables import check_unset_variables
 
 
@@ -36,7 +37,7 @@ def compose_document(
     if not sources.url and (context := click.get_current_context(silent=True)):  # A Yard has none.
         sources = msgspec.structs.replace(sources, url=context.params.get("url") or "")
     try:
-        loaded = load_chosen(sources, name, choice)
+        sources, loaded = load_with_project_home(client, sources, name, choice, access.tell)
     except WrongFile as error:
         raise Invalid(str(error)) from None
     for warning in loaded.warnings:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import socket
 from collections.abc import Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import cached_property
 from http.client import HTTPConnection, HTTPException
 from typing import TYPE_CHECKING, Any
@@ -57,6 +57,12 @@ class LocalEngine:
     def list_containers(self, filters: Mapping[str, list[str]]) -> list[Mapping[str, Any]]:
         """List running and stopped containers."""
         return list(self._get("/containers/json?" + urlencode({"all": 1, "filters": json.dumps(filters)})))
+
+    def find_image(self, image: str) -> Mapping[str, Any]:
+        """Return the details of an image, or none if the engine does not have it."""
+        with suppress(Failed), self.docker() as docker:
+            return dict(docker.inspect_image(image))
+        return {}
 
     def list_volume_names(self) -> list[str]:
         return [volume["Name"] for volume in self._get("/volumes")["Volumes"] or ()]

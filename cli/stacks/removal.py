@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -34,7 +34,7 @@ def remove_stack(
     with suppress(NotFound, Rejected):  # Older servers cannot stop services, but removing them does, too.
         unconfirmed = stop_services(client, stack["services"], is_quiet=is_quiet)
     if engine is not None and hands_over:
-        leave_placeholders(engine, name, _list_slot_volumes(engine, stack))
+        hand_back_volumes(engine, name, [service["name"] for service in stack["services"]])
     client.ask("DELETE", f"stacks/{name}")
     if engine is not None:
         if not wait_until(lambda: not list_stack_containers(engine, name), MAX_OVERTIME_S):
@@ -44,8 +44,14 @@ def remove_stack(
         raise still_running(unconfirmed)
 
 
-def list_stack_containers(engine: LocalEngine, stack: str) -> list[Mapping[str, Any]]:
-    return _select_own(engine, engine.list_containers({"label": [f"raftyard.stack={stack}"]}))
+def list_stack_containers(engine: LocalEngine, stack: str = "") -> list[Mapping[str, Any]]:
+    """List the containers of a stack, or those of all services."""
+    return _select_own(engine, engine.list_containers({"label": ["raftyard.stack" + (f"={stack}" if stack else "")]}))
+
+
+def hand_back_volumes(engine: LocalEngine, stack: str, services: Collection[str], *, if_adopted: bool = False) -> None:
+    """Leave the anonymous volumes of these services to the next `up` of either program, or only the adopted ones."""
+    leave_placeholders(engine, stack, _list_slot_volumes(engine, stack, services, if_adopted=if_adopted))
 
 
 def leave_placeholders(engine: LocalEngine, project: str, slots: SlotVolumes) -> None:
@@ -85,17 +91,16 @@ def _create_placeholder(docker: Any, project: str, service: str, slot: int, volu
     docker.create_container_from_config(body, f"{project}-{service}-{slot}{OFFER}")
 
 
-def _list_slot_volumes(engine: LocalEngine, stack: Answer) -> SlotVolumes:
-    """List the anonymous volumes of a stack."""
-    services = {service["name"] for service in stack["services"]}
+def _list_slot_volumes(engine: LocalEngine, stack: str, services: Collection[str], *, if_adopted: bool) -> SlotVolumes:
+    """List the anonymous volumes of the services of a stack."""
     with engine.docker() as docker:
         volumes = _select_own(engine, docker.volumes(filters={"label": "raftyard.slot-volume"})["Volumes"] or [])
     slots: SlotVolumes = {}
     # A newer service of the same name wins, and a pointer wins over the volume that it has replaced.
     for volume in sorted(volumes, key=lambda volume: (int(volume["Labels"]["raftyard.number"]), volume["Name"])):
         labels = volume["Labels"]
-        if labels["raftyard.service"] in services:
-            slot = labels["raftyard.service"].removeprefix(f"{stack['name']}_"), int(labels["raftyard.slot"])
+        if labels["raftyard.service"] in services and (ADOPTS in labels or not if_adopted):
+            slot = labels["raftyard.service"].removeprefix(f"{stack}_"), int(labels["raftyard.slot"])
             path = posixpath.normpath(labels["raftyard.slot-volume"])
             slots.setdefault(slot, {})[path] = labels.get(ADOPTS, volume["Name"])
     return slots

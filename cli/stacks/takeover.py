@@ -27,6 +27,7 @@ from ..errors import Failed
 from ..output.health import described
 from ..output.printing import Answer
 from ..stop_signals import signals_raise
+from .comparison import compare_with_compose
 from .compose_project import ComposeProject
 from .host_ties import constrain_service
 from .local_engine import LocalEngine
@@ -70,7 +71,11 @@ class Takeover:
         return document
 
     def prepare(self, plan: Answer, *, is_agreed: bool) -> None:
-        """Do all that is possible while Compose still serves: check the plan, ask, and pull. Raises Failed."""
+        """Do all that is possible while Compose still serves: compare, check the plan, ask, pull. Raises Failed."""
+        # An offer was compared before its takeover was interrupted.
+        compared = [container for container in self.containers if not container.is_offer]
+        if lines := compare_with_compose(self._engine, self._sources, self._name, self._document, compared):
+            _echo("\n  ".join(("the files differ from the containers of Docker Compose:", *lines)))
         if not self._running:
             return
         obstacles = [line for note in plan.get("notes", ()) if note["severity"] == "error" for line in described(note)]
@@ -170,8 +175,8 @@ class Takeover:
 
     def _pull_missing_images(self) -> None:
         """Pull with Compose, which has the user's logins."""
-        services = self._services
-        missing = [name for name in services if (image := services[name].get("image")) and not self._has_image(image)]
+        services, find_image = self._services, self._engine.find_image
+        missing = [name for name in services if (image := services[name].get("image")) and not find_image(image)]
         command = reference_loader()
         if not missing or command is None:
             return
@@ -179,13 +184,8 @@ class Takeover:
         with readable(self._sources) as sources:
             words = [*command, *sources.options(self._name), "pull", *missing]
             subprocess.run(words, env=environment, stdout=2, check=False)
-        if failed := [services[name]["image"] for name in missing if not self._has_image(services[name]["image"])]:
+        if failed := [services[name]["image"] for name in missing if not find_image(services[name]["image"])]:
             raise Failed(f"{', '.join(failed)} cannot be pulled, so {_UNCHANGED}\n  check the name, or `docker login`")
-
-    def _has_image(self, image: str) -> bool:
-        with suppress(Failed), self._engine.docker() as docker:
-            return bool(docker.inspect_image(image))
-        return False
 
 
 def _names_of(containers: Sequence[ComposeContainer]) -> str:

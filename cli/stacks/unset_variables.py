@@ -14,12 +14,18 @@ from typing import Any
 import msgspec
 
 from raftyard.actors.errors import InvalidRequest, NotFound
+from raftyard.actors.parsing.compose.text import active_services
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.parsing.printable import printable
 from raftyard.api.client import Client
 
 from ..compose.build import name_images
-from ..compose.emptied_values import has_only_lost_words, make_marker, variables_with_values
+from ..compose.emptied_values import (
+    has_only_lost_words,
+    make_marker,
+    variables_that_explain,
+    variables_with_values,
+)
 from ..compose.file import WrongFile
 from ..compose.loader import Loaded
 from ..compose.plain import variables_of
@@ -31,6 +37,10 @@ MAX_SHOWN = 20
 _OPTIONAL = re.compile(r"\$\{([A-Za-z_]\w{0,200}):?(?:-\}|\+)")
 """`${NAME:-}` and `${NAME:+text}`, which are empty without a warning."""
 
+_REFERENCE = re.compile(r"\$\$|\$\{?([A-Za-z_]\w{0,200})")
+
+Text = tuple[str, str, str]
+"""A service, a field such as `env.MODE`, and its value."""
 Place = tuple[str, ...]
 """A service, and the path of a value in its spec."""
 
@@ -66,6 +76,45 @@ def check_unset_variables(client: Client, sources: Sources, stack: str, loaded: 
             if lost := _find_lost(pattern, before.get(place, ""), after.get(place, ""), is_changed=field in changes):
                 emptied[field] = [names[number] for number in lost]
     _refuse_emptied(sources, {field: names for field, names in emptied.items() if names})
+
+
+def find_lost_variables(
+    sources: Sources, stack: str, document: dict[str, Any], texts: Sequence[Text]
+) -> dict[Text, list[str]]:
+    """For texts that differ in the document, find the variables that had a value in them, but have none now. This
+    includes those with a default, such as `${PASSWORD:-example}`."""
+    empty = _find_empty(sources, stack) if texts else []
+    if not empty:
+        return {}
+    choice = ServiceChoice(tuple(active_services(document)), with_dependencies=False)
+    after = _by_field(_read_texts(stack, document) or {})
+    lost: dict[Text, list[str]] = {}
+    for names, marked in _mark_variables(sources, stack, choice, empty):
+        patterns = _by_field(marked or {})
+        for text in texts:
+            before, now, pattern = text[2], after.get(text[:2], ""), patterns.get(text[:2], "")
+            numbers = variables_that_explain(pattern, before) or set(_find_lost(pattern, before, now, is_changed=True))
+            if marked is None and has_only_lost_words(before, now):
+                numbers = set(range(len(names)))
+            lost.setdefault(text, []).extend(names[number] for number in sorted(numbers))
+    return lost
+
+
+def _by_field(texts: Mapping[Place, str]) -> dict[tuple[str, str], str]:
+    return {(place[0], ".".join(place[1:])): text for place, text in texts.items()}
+
+
+def _find_empty(sources: Sources, stack: str) -> list[str]:
+    """List the variables that the files use, and that have no value."""
+    names: set[str] = set()
+    with suppress(OSError, WrongFile):
+        env_files = tuple(variable_files(sources))
+        for file in (*compose_files(sources), *env_files):
+            names.update(filter(None, _REFERENCE.findall(file.read_text("utf-8", "replace"))))
+        known = variables_of(project_folder(sources), env_files, sources.environment())
+        names = {name for name in names if not known.get(name) and not name.startswith("COMPOSE_")}
+        names.update(load_chosen(sources, stack, ServiceChoice()).unset)
+    return sorted(names)
 
 
 def _find_silently_unset(sources: Sources, document: dict[str, Any]) -> set[str]:

@@ -29,6 +29,24 @@ services:
     depends_on: [db]
   tool: {image: busybox:1, command: sleep 600, stop_signal: SIGKILL, profiles: [tools]}
 """
+EVERYTHING = """
+services:
+  db:
+    image: redis:7
+    command: redis-server --requirepass ${PASSWORD:-example}
+    environment: [EMPTY=, MISSING, "PRICE=5$$"]
+    ports: ["127.0.0.1:16390-16399:6379", "6379"]
+    volumes: [./files:/files/, named:/named, bound:/bound, /cache, "./settings.conf:/etc/settings.conf:ro"]
+    secrets: [settings]
+    tmpfs: [/scratch]
+  app: {image: busybox:1, entrypoint: [sleep], command: "600", user: nobody, stop_signal: SIGKILL}
+  idle: {image: busybox:1, entrypoint: "", command: sleep 600, stop_signal: SIGKILL}
+volumes:
+  named:
+  bound: {driver_opts: {type: none, o: bind, device: "${BOUND}"}}
+secrets:
+  settings: {file: ./settings.conf}
+"""
 COUNT = "docker exec notes-db redis-cli incr visits"
 on_docker = pytest.mark.parametrize("raftyard", ["docker"], indirect=True)
 """On Podman, Compose does not inherit the anonymous volumes of a placeholder."""
@@ -47,8 +65,10 @@ def test_a_failed_takeover_starts_the_same_containers_again(notes: MovingProject
     assert notes.run(COUNT) == "1"
     notes.write(COMPOSE.replace("sleep 600", "'false'", 1))
 
-    assert "running again" in notes.run("raftyard up --yes", code=1)
+    output = notes.run("raftyard up --yes", code=1)
 
+    assert "running again" in output
+    assert "Compose:\n  app: the command would change\nraftyard: " in output, "the only difference"
     assert notes.compose_containers() == before
     assert notes.run(COUNT) == "2"
     notes.run("docker compose exec app ping -c 1 db")
@@ -97,6 +117,25 @@ def test_refusals_leave_compose_running_and_their_advice_helps(notes: MovingProj
 
     notes.run(f"{up} --yes")
     assert notes.run(COUNT) == "2"
+
+
+@only_in_full
+def test_a_takeover_without_an_exported_variable_is_refused_until_it_is_in_the_dotenv(notes: MovingProject) -> None:
+    notes.write(EVERYTHING)
+    notes.write("MODE=fast", "settings.conf")
+    (notes.folder / "bound").mkdir()
+    (notes.folder / "bound/order").touch()
+    notes.write(f"BOUND={notes.folder}/bound\n", ".env")
+    MovingProject(notes.folder, notes.environment | {"PASSWORD": "s3cret"}).run("docker compose up -d")
+    before = notes.compose_containers()
+
+    refusal = notes.run("raftyard up --yes", code=1)
+    assert "db: the command would change, because PASSWORD has no value here" in refusal and "s3cret" not in refusal
+    assert notes.compose_containers() == before
+
+    notes.write(f"BOUND={notes.folder}/bound\nPASSWORD=s3cret\n", ".env")
+    assert "differ" not in notes.run("raftyard up --yes")
+    assert notes.run("raftyard exec db redis-cli --no-auth-warning -a s3cret ping") == "PONG"
 
 
 @only_in_full

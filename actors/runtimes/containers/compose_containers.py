@@ -42,6 +42,11 @@ class ComposeContainer(msgspec.Struct, frozen=True, kw_only=True):
         return self.name.endswith(OFFER)
 
 
+def is_anonymous_name(volume: str) -> bool:
+    """Check whether an engine has named this volume, or it belongs to a slot."""
+    return _ANONYMOUS.fullmatch(volume) is not None
+
+
 def project_filter(project: str = "") -> dict[str, list[str]]:
     """Return the engine's filter for what belongs to a project, or to any project."""
     return {"label": [f"{COMPOSE}project" + (f"={project}" if project else "")]}
@@ -78,6 +83,6 @@ def _read_container(row: Mapping[str, Any]) -> ComposeContainer:
         anonymous_volumes={
             posixpath.normpath(mount["Destination"]): mount["Name"]
             for mount in row.get("Mounts") or ()
-            if _ANONYMOUS.fullmatch(mount.get("Name") or "")
+            if is_anonymous_name(mount.get("Name") or "")
         },
     )

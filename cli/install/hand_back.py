@@ -1,0 +1,79 @@
+"""Leaves the projects of an installed server so that Docker Compose continues with their data, as `down` does."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+
+import click
+
+from raftyard.actors.errors import RaftyardError
+from raftyard.server.setting_values import SettingError
+
+from ..client.installed_server import installed_client
+from ..errors import Failed
+from ..installed_paths import DATA
+from ..stacks.local_engine import LocalEngine
+from ..stacks.removal import hand_back_volumes, list_stack_containers
+from ..stacks.server_host import ServerHost
+
+ANSWER_S = 10.0
+Stacks = Mapping[str, list[str]]
+"""The full names of services, by stack."""
+
+
+def list_installed_stacks() -> Stacks | None:
+    """Ask the server, which also knows the services without containers. None if it does not answer."""
+    try:
+        services = installed_client(ANSWER_S).all("services")["results"]
+    except (RaftyardError, SettingError):
+        return None
+    return _group_by_stack([(service.get("stack", ""), service["name"]) for service in services])
+
+
+def hand_back_stacks(stacks: Stacks | None, *, deletes_data: bool) -> bool:
+    """Leave placeholders with the anonymous volumes of these stacks, or else of those that have containers. Data that
+    came from Compose is never deleted. Returns False if that has failed."""
+    try:
+        if (engine := _find_engine()) is None:
+            return True
+        if stacks is None:
+            labels = [row["Labels"] for row in list_stack_containers(engine)]
+            stacks = _group_by_stack([(label["raftyard.stack"], label["raftyard.service"]) for label in labels])
+        for stack, services in stacks.items():
+            hand_back_volumes(engine, stack, services, if_adopted=deletes_data)
+        names = [one.name for one in engine.list_compose_containers() if one.is_placeholder and one.project in stacks]
+        is_podman = bool(names) and engine.is_podman()
+    except Failed as error:
+        lost = "anonymous volumes are kept, but Docker Compose would start without them"
+        click.echo(f"raftyard: {error.message}\n  {lost}; install Raftyard again, and run `raftyard down`", err=True)
+        return False
+    if names:
+        click.echo(f"anonymous volumes are kept for the next `up` by these stopped containers: {', '.join(names)}")
+    if is_podman:
+        click.echo("raftyard: on Podman, only `raftyard up` finds them; Docker Compose would start empty", err=True)
+    return True
+
+
+def _group_by_stack(services: list[tuple[str, str]]) -> Stacks:
+    stacks: dict[str, list[str]] = {}
+    for stack, name in services:
+        if stack:
+            stacks.setdefault(stack, []).append(name)
+    return stacks
+
+
+def _find_engine() -> LocalEngine | None:
+    """Find the engine without the server, which may be broken. Raises Failed."""
+    from raftyard.actors.runtimes.interface import EngineRefused
+    from raftyard.server.installation_id import stored_id
+    from raftyard.server.runtimes import FOLDER
+    from raftyard.server.user_engine import user_engine
+
+    try:
+        engine, home = user_engine(), stored_id(DATA / FOLDER)
+    except EngineRefused as error:
+        raise Failed(str(error)) from None
+    if not home or engine.is_remote or not os.path.exists(engine.socket):
+        return None
+    return LocalEngine(ServerHost(installation=home, socket=engine.socket))

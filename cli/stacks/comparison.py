@@ -1,0 +1,93 @@
+"""Refuses a takeover that would leave data behind or lose a value, and lists what else would change."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+from raftyard.actors.parsing.compose.text import active_services
+from raftyard.actors.parsing.printable import printable
+from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
+
+from ..compose.sources import Sources
+from ..errors import Failed
+from .container_differences import Comparison, Difference, Inspected
+from .host_access import read_specs
+from .local_engine import LocalEngine
+from .unset_variables import MAX_SHOWN, find_lost_variables
+
+Differences = list[tuple[ComposeContainer, Difference]]
+
+
+def compare_with_compose(
+    engine: LocalEngine, sources: Sources, stack: str, document: dict[str, Any], containers: Sequence[ComposeContainer]
+) -> list[str]:
+    """Return a line for each difference between the containers and the document. Raises Failed if one is a loss."""
+    differences = _blame_variables(_list_differences(engine, stack, document, containers), sources, stack, document)
+    losses = [(container, difference) for container, difference in differences if difference.is_loss]
+    if not losses:
+        return _describe_differences(differences)
+    names = " ".join(dict.fromkeys(container.name for container, _ in losses))
+    raise Failed(
+        "\n  ".join(
+            (
+                f"{stack} would lose data or values, so the containers of Docker Compose were not touched:",
+                *[f"  {line}" for line in _describe_differences(losses)],
+                "to keep them, write these paths and volumes into the file, and the variables into .env "
+                "(sudo drops exported ones)",
+                "if you intend these changes, apply them first with `docker compose up -d`",
+                f"to do without these containers and their anonymous volumes, run: docker rm -f {names}",
+            )
+        )
+    )
+
+
+def _list_differences(
+    engine: LocalEngine, stack: str, document: dict[str, Any], containers: Sequence[ComposeContainer]
+) -> Differences:
+    specs, services = read_specs(stack, document), active_services(document)
+    differences: Differences = []
+    for container in [container for container in containers if container.service in specs]:
+        spec, details = specs[container.service], _inspect_container(engine, container.id)
+        comparison = Comparison(
+            stack=stack,
+            spec=spec,
+            slot=container.number,
+            container=details,
+            image=engine.find_image(details["Image"]),
+            next_image=engine.find_image(spec.image),
+            is_built=bool(services[container.service].get("build")),
+            is_podman=engine.is_podman(),
+        )
+        differences += [(container, difference) for difference in comparison.list_differences()]
+    return differences
+
+
+def _inspect_container(engine: LocalEngine, id: str) -> Inspected:
+    """The mount of a volume that stands for a directory of the host also gets that `Device`."""
+    with engine.docker() as docker:
+        details: Inspected = docker.inspect_container(id)
+    for mount in details.get("Mounts") or ():
+        if mount.get("Type") == "volume":
+            with suppress(Failed), engine.docker() as docker:
+                mount["Device"] = (docker.inspect_volume(mount["Name"]).get("Options") or {}).get("device")
+    return details
+
+
+def _blame_variables(differences: Differences, sources: Sources, stack: str, document: dict[str, Any]) -> Differences:
+    """A text that differs is an edit, unless the reason is a variable that had a value for Compose."""
+    texts = [(f"{stack}_{container.service}", found.field, found.before) for container, found in differences]
+    lost = find_lost_variables(sources, stack, document, [text for text in texts if all(text)])
+    blamed: Differences = []
+    for (container, difference), text in zip(differences, texts, strict=True):
+        if names := lost.get(text):
+            verb = "has" if len(names) == 1 else "have"
+            difference = Difference(f"{difference.text}, because {', '.join(names)} {verb} no value here", is_loss=True)
+        blamed.append((container, difference))
+    return blamed
+
+
+def _describe_differences(differences: Differences) -> list[str]:
+    lines = [*dict.fromkeys(printable(f"{container.service}: {found.text}") for container, found in differences)]
+    return lines if len(lines) <= MAX_SHOWN else [*lines[:MAX_SHOWN], f"and {len(lines) - MAX_SHOWN} more"]
