@@ -18,6 +18,7 @@ from .domains.certificates import Certificates
 from .domains.domain_list import DomainLists
 from .domains.domains import Domains
 from .domains.sites import Sites
+from .domains.web_ports import WebPorts
 from .history.lists import HistoryLists
 from .history.problem_watch import ProblemWatch
 from .history.recorder import HistoryRecorder
@@ -74,7 +75,7 @@ class Parts:
         health = Health(shared, replicas, domains, dns, storage, without_nodes, plain_http=settings.plain_http)
         metrics, removal_checks = Metrics(shared, engines, offer.cluster), RemovalChecks(shared)
         certificates = Certificates(shared) if is_first else None
-        others = OtherClusters(shared, offer.own_ports)
+        others, web_ports = OtherClusters(shared, offer.own_ports), WebPorts(shared, offer)
         releases = ReleaseChecks(shared, offer.cluster)
         events, recorder = Events(shared, home, metrics.happened, releases.happened), HistoryRecorder(shared)
         neighbours = Neighbours(shared)
@@ -89,9 +90,9 @@ class Parts:
             *(rollouts, drains, neighbours, AwaitedVerdicts(shared, rollouts, drains)),
             WaitingServices(shared),
             PastUsage(shared, home),
-            Stacks(shared, others, notes, kept),
+            Stacks(shared, others, notes, kept, web_ports),
             MountChecks(shared, offer),
-            PlanPreviews(shared, others, notes, kept),
+            PlanPreviews(shared, others, notes, kept, web_ports),
             Rebalancing(shared),
             Standbys(shared),
             Channels(shared, replicas, offer.cluster),

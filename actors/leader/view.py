@@ -60,6 +60,7 @@ class ViewPublisher(Controller):
         draining = leader.state.draining()
         drained = tuple([name for name in draining if not leader.state.tasks_on(name)])
         down = tuple([record.name for record in nodes if record.status == "down"]) if leader.is_nested else ()
+        claims = leader.state.domains.port_claims() if table.has_real else ()
         basis = (
             table.roster,
             membership,
@@ -77,6 +78,7 @@ class ViewPublisher(Controller):
             leader.state.access.logins(),
             bool(leader.state.notifying().receivers),
             leader.state.cluster_backups(),
+            claims,
         )
         if self._view is not None and basis == self._view_basis:
             return
@@ -109,6 +111,7 @@ class ViewPublisher(Controller):
             backup_pause_ms=pause_between_backups(leader.state.cluster_backups()),
             logins=tuple([one.index for one in leader.state.access.logins()]),
             hostnames={record.host_id: record.machine.hostname for record in nodes if record.machine.hostname},
+            port_claims=claims,
         )
         if view != self._view:
             self._view = view

@@ -6,7 +6,7 @@ from typing import Any
 
 from ..scheduling.preview.plan_requests import PlanRequest
 from ..state.nodes.hosts import Hosts
-from ..state.specs.domains import Site
+from ..state.specs.domains import PortClaim, Site
 from ..state.values.commands import CreateCluster, RemoveCluster, ReplaceCluster
 from ..state.values.dns import DnsState
 from ..state.values.records import Happening, TokenRecord
@@ -98,6 +98,7 @@ class LeaderView(Message, frozen=True, kw_only=True, gc=False):
     """In cluster 0: a backup of the state is due outside of these two times, in ms since 1970."""
     dns: DnsState = DnsState()
     """In cluster 0, without credentials."""
+    port_claims: tuple[PortClaim, ...] = ()
 
 
 class ServicesWait(Message, frozen=True, kw_only=True, gc=False):

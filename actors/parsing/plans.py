@@ -91,8 +91,9 @@ class PatchedService(msgspec.Struct, frozen=True, kw_only=True):
     version: int | None = None
 
 
-def read_plan_request(body: object, resolve: Resolve) -> PlanRequest | PatchedService:
-    """The plan request for a decoded JSON body. Raises InvalidCall, and whatever `resolve` raises."""
+def read_plan_request(body: object, resolve: Resolve, *, leaves_labels: bool = False) -> PlanRequest | PatchedService:
+    """The plan request for a decoded JSON body. `leaves_labels`: see `read_stack`. Raises InvalidCall, and whatever
+    `resolve` raises."""
     given = _object(body, "$", PlannedChange, EXAMPLE)
     if len(given) != 1:
         message = "the request contains no plan" if not given else f"{', '.join(given)} are given at once"
@@ -106,7 +107,7 @@ def read_plan_request(body: object, resolve: Resolve) -> PlanRequest | PatchedSe
             with within("$.call"):
                 return CallPlanRequest(services=service_requests(asked))
         case "stack":
-            return _stack(asked)
+            return _stack(asked, leaves_labels)
         case "drain":
             return _drain(asked, resolve)
         case _:
@@ -131,13 +132,13 @@ def _service(asked: object) -> ServicePlanRequest | PatchedService:
     return ServicePlanRequest(name=name, spec=spec, version=version, keeps_replicas="replicas" not in given["spec"])
 
 
-def _stack(asked: object) -> StackPlanRequest:
+def _stack(asked: object, leaves_labels: bool) -> StackPlanRequest:
     path = "$.stack"
     given = _object(asked, path, PlannedStack, '{"stack": {"name": "shop", "document": {…}}}')
     name = service_name(_text(given.get("name"), f"{path}.name"), f"{path}.name")
     variables = read_variables(given.get("variables"), f"{path}.variables")
     with within(f"{path}.document"):
-        read = read_stack(name, given.get("document"), variables)
+        read = read_stack(name, given.get("document"), variables, leaves_labels=leaves_labels)
     return StackPlanRequest(
         name=name,
         services=read.services,

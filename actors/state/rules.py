@@ -146,3 +146,6 @@ class Rules(IntEnum):
     (`specs/kept_settings.py`)."""
     DRAINS_ARE_RECORDED = 16
     """A drain records which services it displaces, and leaders know the questions about drains and removals."""
+    MACHINE_MOUNTS_NEED_ADMIN = 16
+    """A token for single stacks cannot change a service whose mounts give control of the machine
+    (`access/machine_mounts.py`)."""

@@ -330,6 +330,17 @@ class TestDeploying:
         assert self.put(server, web, volumes={"data": None}).status_code == 403
 
 
+def test_a_deploy_token_cannot_change_a_service_whose_mounts_control_the_machine(server: Server) -> None:
+    def deploy(token: str, image: str) -> int:
+        document = {"services": {"app": {"image": image, "volumes": ["/etc/cron.d:/host"]}}}
+        return server.ask(token, "PUT", "/clusters/0/stacks/shop", document).status_code
+
+    token = server.token("ci", "deploy:shop")
+    deploy("secret", "app:1")
+
+    assert (deploy(token, "app:1"), deploy(token, "app:2")) == (200, 403)
+
+
 @pytest.mark.parametrize(("inner", "status"), [("/srv/other:/b", 200), ("/srv/a/b:/a/b", 200), ("/srv/a/b:/b", 403)])
 def test_a_deploy_token_cannot_change_a_service_that_could_turn_a_mount_into_a_link(
     server: Server, inner: str, status: int

@@ -34,7 +34,10 @@ class Sites(Part):
             context.send(DOMAIN_PUBLISHER, HostLeft())
             return
         drained = None if self._certificates is None else self._list_drained_hosts(view)
-        context.send(DOMAIN_PUBLISHER, ClusterSites(cluster=self._cluster, sites=view.sites, drained_hosts=drained))
+        sites = ClusterSites(
+            cluster=self._cluster, sites=view.sites, drained_hosts=drained, port_claims=view.port_claims
+        )
+        context.send(DOMAIN_PUBLISHER, sites)
         if self._certificates is not None:
             self._certificates.publish(view, is_again=is_again)
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any
+from functools import partial
+from typing import Any, cast
 
 import msgspec
 
 from ...errors import Conflict, NotPermitted, Unavailable, UnknownService, command_line
+from ...ingress.domains.taken_ports import PortOwner
 from ...leader import check_schedule, check_schedules
 from ...leader.answers.cluster import PLAN
 from ...leader.answers.services import SERVICE
@@ -27,6 +29,7 @@ from ..base.addresses import resolve
 from ..base.deployers import check_specs
 from ..base.part import Part, PartContext, handles
 from ..base.refusals import HOW_TO_PERMIT, refusal
+from ..domains.web_ports import WebPorts
 from .deployment_notes import DeploymentNotes
 from .kept_settings import KeptSettings
 from .stacks import warnings
@@ -39,15 +42,32 @@ class PlanPreviews(Part):
     """The plans of one cluster, for clients."""
 
     def __init__(
-        self, shared: PartContext, others: OtherClusters, notes: DeploymentNotes, settings: KeptSettings
+        self,
+        shared: PartContext,
+        others: OtherClusters,
+        notes: DeploymentNotes,
+        settings: KeptSettings,
+        web_ports: WebPorts,
     ) -> None:
         super().__init__(shared)
-        self._others, self._notes, self._settings = others, notes, settings
+        self._others, self._notes, self._settings, self._web_ports = others, notes, settings, web_ports
 
     @handles(DescribePlan)
     def describe(self, request: DescribePlan) -> Promise:
         """Predict the effect of the plan request in the body."""
-        plan_request = read_plan_request(request.body, lambda node: resolve(self._directory, node))
+        read = partial(read_plan_request, request.body, partial(resolve, self._directory))
+        if not isinstance(asked := read(), StackPlanRequest):
+            return self._describe(asked, request)
+
+        def describe_settled(found: tuple[StackPlanRequest, PortOwner | None]) -> Promise:
+            return self._describe(found[0], request).then(lambda plan: self._web_ports.add_to_plan(plan, *found))
+
+        def read_without_labels() -> StackPlanRequest:
+            return cast(StackPlanRequest, read(leaves_labels=True))
+
+        return self._web_ports.settle(asked.name, asked, read_without_labels, request.by).then(describe_settled)
+
+    def _describe(self, plan_request: PlanRequest | PatchedService, request: DescribePlan) -> Promise:
         if not request.by.reads_all:
             return self._ask_for_stack(plan_request, request.by)
         if not isinstance(plan_request, PatchedService):

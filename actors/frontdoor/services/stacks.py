@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -30,6 +31,7 @@ from ...system import Promise
 from ..access.other_clusters import OtherClusters
 from ..base.part import Part, PartContext, handles, kept
 from ..base.refusals import refusal, unknown_stack
+from ..domains.web_ports import WebPorts
 from .deployment_notes import DeploymentNotes
 from .kept_settings import KeptSettings
 
@@ -46,10 +48,15 @@ class Stacks(Part):
     """The stacks of one cluster, for clients."""
 
     def __init__(
-        self, shared: PartContext, others: OtherClusters, notes: DeploymentNotes, settings: KeptSettings
+        self,
+        shared: PartContext,
+        others: OtherClusters,
+        notes: DeploymentNotes,
+        settings: KeptSettings,
+        web_ports: WebPorts,
     ) -> None:
         super().__init__(shared)
-        self._others, self._notes, self._settings = others, notes, settings
+        self._others, self._notes, self._settings, self._web_ports = others, notes, settings, web_ports
 
     @handles(DescribeStacks)
     def list(self, question: DescribeStacks) -> Promise:
@@ -78,7 +85,11 @@ class Stacks(Part):
     def change(self, request: ChangeStack) -> Promise:
         """Deploy the document. The answer is the stack, including the parts of the document that have no effect."""
         document, variables = text_and_variables(request.body)
-        read = read_stack(request.stack, document, variables)
+        read = partial(read_stack, request.stack, document, variables)
+        settled = self._web_ports.settle(request.stack, read(), partial(read, leaves_labels=True), request.by)
+        return settled.then(lambda found: self._change(request, found[0], document, variables))
+
+    def _change(self, request: ChangeStack, read: StackSpec, document: object, variables: Mapping[str, str]) -> Promise:
         shown = hidden_values(variables)
         text = self._kept(request.stack, document, read, shown)
         check_schedules(request.stack, read.services)
@@ -154,4 +165,4 @@ class Stacks(Part):
         # Imported here, because it loads YAML.
         from ...parsing.compose.credentials import without_credentials
 
-        return without_credentials(body, stack, dict(read.services), variables)
+        return without_credentials(body, stack, dict(read.services), variables, leaves_labels=read.leaves_labels)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ...messages import Message
-from ...state.specs.domains import Site
+from ...state.specs.domains import PortClaim, Site
 from ...state.values.certificates import CertificateRecord
 
 
@@ -14,6 +14,20 @@ class ClusterSites(Message, frozen=True, kw_only=True, gc=False):
     sites: tuple[Site, ...]
     drained_hosts: tuple[str, ...] | None = None
     """From cluster 0: the hosts whose nodes are all drained."""
+    port_claims: tuple[PortClaim, ...] = ()
+
+
+class FindPortOwner(Message, frozen=True, kw_only=True, gc=False):
+    """From a front door of this host: who will have the web ports once a stack has these `claims` instead of its
+    present ones, except for those of the services that it `keeps`? The value of the `NodeAnswer` is a `PortOwner`, or
+    None if the web server may have them."""
+
+    ref: int
+    reply_to: str
+    cluster: str
+    stack: str
+    claims: tuple[PortClaim, ...]
+    keeps: tuple[str, ...]
 
 
 class KnownCertificates(Message, frozen=True, kw_only=True, gc=False):

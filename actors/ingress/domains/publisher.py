@@ -19,7 +19,7 @@ from ...messages import DOMAIN_PUBLISHER, HOST, DescribeDomains, Message, NodeAn
 from ...problems.domains import PENDING, ClosedDomain, DomainReport, expiring
 from ...problems.words import some
 from ...rollouts.guards import guard_digests
-from ...state.specs.domains import Site
+from ...state.specs.domains import PortClaim, Site
 from ...state.specs.service import HostPort
 from ...state.values.certificates import CertificateRecord, best_for, without_key
 from ...storage.disk_space import is_disk_full, is_disk_unwritable
@@ -34,6 +34,7 @@ from .inherited_guards import inherited_sites
 from .issuer import Issuer
 from .messages import (
     ClusterSites,
+    FindPortOwner,
     HostLeft,
     KnownCertificates,
     NewCertificates,
@@ -43,7 +44,7 @@ from .messages import (
 from .readiness_watch import AskLostHosts, ReadinessWatch
 from .selection import Selection
 from .strict_routes import beside_guards, with_strictness
-from .taken_ports import TakenPorts
+from .taken_ports import Claims, PortOwner, TakenPorts, find_claimant
 from .web_server import Route, WebServer, WebServerAway, WebServerBroken
 
 __all__ = ["DOMAIN_PUBLISHER", "DomainPublisher", "Websites"]
@@ -60,6 +61,8 @@ _STORED_S = 5.0
 few for the same domain per week."""
 _RECORDS_S = 15.0
 """How long an authority is not asked for a domain whose DNS records are being created."""
+_WATCH_S = 10.0
+"""How often a host without domains looks whether another program has the web ports."""
 _LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
@@ -100,7 +103,9 @@ class DomainPublisher(Actor):
         super().__init__()
         self._server = settings.server
         self._readiness = ReadinessWatch(settings.server, hosts or HostTable(), settings.ask_lost_hosts)
-        self._taken_ports = settings.taken_ports
+        self._settings, self._taken_ports = settings, settings.taken_ports
+        self._claims: dict[str, tuple[PortClaim, ...]] = {}
+        self._watch_at_s = 0.0
         self._issuer = settings.issuer
         self._selection = Selection(uses_acme=bool(settings.issuer.port))
         self._http_port = settings.http_port
@@ -156,6 +161,10 @@ class DomainPublisher(Actor):
         match message:
             case ClusterSites():
                 self._note_sites(message)
+                self._note_claims(message)
+            case FindPortOwner():
+                answer = NodeAnswer(ref=message.ref, node=DOMAIN_PUBLISHER, value=self._find_next_owner(message))
+                self.context.send(message.reply_to, answer)
             case KnownCertificates():
                 self._certificates = message
                 self._poll_after(0)
@@ -165,6 +174,7 @@ class DomainPublisher(Actor):
                 self._certificates, self._sites, self._served = None, {}, ()
                 with suppress(OSError):  # It has ended, and only its files remain.
                     self._server.serve((), {})
+                    self._note_serving(())
                 self._report_fault("")
                 self._report_routes("")
             case PortsOpen():
@@ -238,6 +248,7 @@ class DomainPublisher(Actor):
             proof = self._proof(known.issuer) if routes else ()
             self._serve_with_certificates((*proof, *routes), domains, known.certificates)
             self._served, self._served_sites, self._backoff = routes, dict(self._sites), _BACKOFF
+            self._note_serving(routes)
             authority = next((one for one in known.certificates if one.source == "authority"), None)
             if authority is not None:
                 self._server.publish_authority(without_key(authority.pem))
@@ -252,15 +263,6 @@ class DomainPublisher(Actor):
         earlier = {route.domain for route in self._served}
         current = {route for route in self._server.served() if route.domain in earlier}
         return tuple(dict.fromkeys([route.domain for route in routes if route not in current]))
-
-    def _check_ports(self, routes: tuple[Route, ...]) -> None:
-        """Raise WebServerAway if the web server would take the ports of another program."""
-        if self._taken_ports is None or self._served:
-            return
-        if not routes:
-            self._taken_ports.forget_owner()
-        elif not self._server.served():
-            self._taken_ports.check_free(self.context.now(), self._ports.values())
 
     def _routes(self) -> tuple[Route, ...]:
         """If two clusters have the same domain, the first of them gets it."""
@@ -282,6 +284,55 @@ class DomainPublisher(Actor):
                 route = self._before.get(key, route)
                 found.setdefault(key, msgspec.structs.replace(route, settings=site.settings, is_strict=False))
         return tuple(sorted(with_strictness((self._before | found).values(), strict)))
+
+    # -- who has the web ports
+
+    def _note_claims(self, message: ClusterSites) -> None:
+        """Views are repeated, which is also the time to look for an owner that no domain has met yet."""
+        has_changed = message.port_claims != self._claims.get(message.cluster)
+        self._claims[message.cluster] = message.port_claims
+        if has_changed and self._away:
+            self._backoff = _BACKOFF
+            self._poll_after(0)
+        if has_changed or self.context.now() >= self._watch_at_s:
+            self._watch_at_s = self.context.now() + _WATCH_S
+            with suppress(OSError):  # A domain would report it.
+                self._find_owner(is_idle=True)
+
+    def _check_ports(self, routes: tuple[Route, ...]) -> None:
+        """Raise WebServerAway if the web server would take the ports of a service or another program."""
+        if routes and (owner := self._find_owner()) is not None:
+            raise WebServerAway(owner.problem)
+
+    def _note_serving(self, routes: tuple[Route, ...]) -> None:
+        if self._taken_ports is not None:
+            with suppress(OSError):  # The routes are served all the same.
+                self._taken_ports.note_serving(bool(routes))
+
+    def _find_owner(self, *, is_idle: bool = False) -> PortOwner | None:
+        """None if the web server has the ports, or may take them. Raises OSError."""
+        if self._served or self._server.served():
+            return None
+        claimant = self._find_claimant(self._claims)
+        if self._taken_ports is None:
+            return claimant
+        now_s, proxy_ports = self.context.now(), self._ports.values()
+        return self._taken_ports.find_owner(now_s, claimant, self._sites, proxy_ports, is_idle=is_idle)
+
+    def _find_next_owner(self, asked: FindPortOwner) -> PortOwner | None:
+        if self._served:
+            return None
+        present = self._claims.get(asked.cluster, ())
+        staying = [claim for claim in present if claim.stack != asked.stack or claim.service in asked.keeps]
+        claimant, owner = self._find_claimant(self._claims | {asked.cluster: (*staying, *asked.claims)}), None
+        with suppress(OSError):
+            owner = self._find_owner()
+        is_replaced = owner is not None and (owner.cluster, owner.stack) == (asked.cluster, asked.stack)
+        return claimant or (None if is_replaced else owner)
+
+    def _find_claimant(self, claims: Claims) -> PortOwner | None:
+        settings = self._settings
+        return find_claimant(claims, (settings.http_port, settings.https_port), settings.address, settings.host)
 
     # -- certificates
 

@@ -1,70 +1,134 @@
-"""Leaves the ports for HTTP and HTTPS to another proxy that has them, also while that proxy restarts."""
+"""Leaves the ports for HTTP and HTTPS to another proxy that has them, also while that proxy is not running.
+
+Services are known from the log, so their claim ends soon after it has left their spec. Of another program, only its
+listener is ever seen, so its claim lasts until an administrator ends it.
+"""
 
 from __future__ import annotations
 
 import errno
 import socket
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from shlex import quote
 
+import msgspec
+
+from ...state.specs.domains import PortClaim, Site
 from ...storage.durable_files import replace_file
 from .haproxy_config import WebAddresses
-from .web_server import WebServerAway
 
 FREE_S = 120.0
-"""The ports have to be free for this long before their previous owner counts as gone."""
-_HELD_S, _HELD_BY_REPLICA_S = 0.9, 60.0
-"""A program owns a port once it has kept it for this long. The deployment that adds a domain may be stopping the
-replica that has the port."""
-_ADVICE = (
-    "stop the program that listens there, or set WEB_PORTS. If that proxy is to serve this domain, give the service "
-    "`x-raftyard: {domains: []}`"
-)
+"""For how long a stack keeps the ports after it was removed, as between `down` and `up`."""
+_HELD_S = 9.0
+"""After this time, a listener is the owner even if no domain needs the ports."""
+Claims = Mapping[str, tuple[PortClaim, ...]]
+Sites = Mapping[str, tuple[Site, ...]]
+"""Both by cluster."""
+_ALL_ADDRESSES = ("", "0.0.0.0", "::")
+
+
+class PortOwner(msgspec.Struct, frozen=True, kw_only=True):
+    """Who has a port of the web server. `problem` is why domains are not served, and what to do after a semicolon."""
+
+    port: int
+    problem: str
+    cluster: str = ""
+    stack: str = ""
+    """Those of the service, or its name if it has no stack. Both are empty for another program."""
+    is_away: bool = False
+    """Whether it is only remembered, and nothing listens now."""
+
+
+def find_claimant(claims: Claims, ports: Collection[int], address: str, published_at: str) -> PortOwner | None:
+    """Find a service that publishes one of these ports at this address, whether or not it runs."""
+    for cluster, claimed in sorted(claims.items()):
+        for claim in claimed:
+            host = claim.host_ip or published_at
+            is_same_address = host == address or host in _ALL_ADDRESSES or address in _ALL_ADDRESSES
+            for port in [port for port in ports if is_same_address and port in claim.ports]:
+                advice = "have that service route the domain instead, remove the port from it, or set WEB_PORTS"
+                problem = f"port {port} is published by {claim.service}; {advice}"
+                return PortOwner(port=port, problem=problem, cluster=cluster, stack=claim.stack or claim.service)
+    return None
 
 
 class TakenPorts:
-    """The file `marker` exists while another program owns the ports, because this one may start first after a reboot.
-    `replica_ports` returns the ports that the engine publishes for replicas."""
+    """Remembers the owner across reboots, after which the web server may be the first to start. The file `marker`
+    exists while the ports belong to others: it names a cluster and a stack, or is empty for another program.
+    `replica_ports` returns the ports that the engine publishes for replicas. Methods raise OSError."""
 
     def __init__(self, marker: Path, addresses: WebAddresses, replica_ports: Callable[[], Collection[int]]) -> None:
-        self._marker = marker
+        self._marker, self._own_marker = marker, marker.with_name("web-ports-used")
+        self._release = f"`sudo rm {quote(str(marker))}`"
         self._addresses = addresses
         self._replica_ports = replica_ports
         self._taken_since_s: float | None = None
-        self._free_since_s: float | None = None
+        self._unclaimed_since_s: float | None = None
 
-    def check_free(self, now_s: float, proxy_ports: Collection[int]) -> None:
-        """Raise WebServerAway unless the web server may open its ports. `proxy_ports` are those of the proxy for
-        published ports, which only closes a port that is no longer needed."""
-        ports = self._addresses.http_port, self._addresses.https_port
-        hosts = self._addresses.hosts
-        taken = next((port for port in ports for host in hosts if _bind_error(host, port) == errno.EADDRINUSE), None)
-        if taken is not None:
-            self._record_owner(taken, now_s, proxy_ports)
-            raise WebServerAway(f"port {taken} is in use; {_ADVICE}")
+    def note_serving(self, is_serving: bool) -> None:
+        """Record whether the web server has the ports, so that a later claim does not win them at a reboot."""
         self._taken_since_s = None
-        if self._free_since_s is None:
-            self._free_since_s = now_s
-        if self._marker.exists() and now_s < self._free_since_s + FREE_S:
-            raise WebServerAway(
-                f"the program that used port {ports[0]} or {ports[1]} may be restarting; Raftyard takes these ports "
-                f"once they have been free for {FREE_S / 60:g} minutes, or after `sudo rm {quote(str(self._marker))}`"
-            )
-        self.forget_owner()
+        if not is_serving:
+            self._own_marker.unlink(missing_ok=True)
+        elif not self._own_marker.exists():
+            replace_file(self._own_marker, b"")
 
-    def forget_owner(self) -> None:
-        """Let the next domain have the ports as soon as they are free."""
-        self._taken_since_s = self._free_since_s = None
-        self._marker.unlink(missing_ok=True)
+    def find_owner(
+        self, now_s: float, claimant: PortOwner | None, sites: Sites, proxy_ports: Collection[int], *, is_idle: bool
+    ) -> PortOwner | None:
+        """Find and record who has the ports, while the web server does not run. `claimant` is the service that
+        publishes one. While `is_idle`, nothing depends on the answer."""
+        taken, taken_since_s, self._taken_since_s = self._find_taken(), self._taken_since_s, None
+        was_ours = self._own_marker.exists()
+        if taken is None and was_ours:
+            return None
+        if claimant is not None:
+            self._record_owner(f"{claimant.cluster} {claimant.stack}")
+            return claimant
+        if taken is None or taken in proxy_ports or taken in self._replica_ports():  # Ours are about to close it.
+            return self._recall_owner(now_s, sites)
+        self._taken_since_s = now_s if taken_since_s is None else taken_since_s
+        # If the ports were ours, the listener may be a web server that has lost its control socket, and is ending.
+        if not (is_idle or was_ours) or now_s >= self._taken_since_s + _HELD_S:
+            self._record_owner("")
+        advice = f"have it route the domain instead, set WEB_PORTS, or stop it and run {self._release}"
+        return PortOwner(port=taken, problem=f"port {taken} is in use by another program; {advice}")
 
-    def _record_owner(self, port: int, now_s: float, proxy_ports: Collection[int]) -> None:
-        self._free_since_s = None
-        if self._taken_since_s is None or port in proxy_ports:
-            self._taken_since_s = now_s
-        held_s = _HELD_BY_REPLICA_S if port in self._replica_ports() else _HELD_S
-        if now_s >= self._taken_since_s + held_s and not self._marker.exists():
-            replace_file(self._marker, b"")
+    def _recall_owner(self, now_s: float, sites: Sites) -> PortOwner | None:
+        recorded, port = self._read_marker(), self._addresses.http_port
+        if recorded is None:
+            return None
+        cluster, _, stack = recorded.partition(" ")
+        what = f"used port {port} or {self._addresses.https_port}"
+        if not cluster:
+            problem = f"the program that {what} may be restarting; if it is gone permanently, run {self._release}"
+            return PortOwner(port=port, problem=problem, is_away=True)
+        if self._unclaimed_since_s is None:
+            self._unclaimed_since_s = now_s
+        has_domains_instead = any(f"{site.service}_".startswith(f"{stack}_") for site in sites.get(cluster, ()))
+        if has_domains_instead or now_s >= self._unclaimed_since_s + FREE_S:
+            self._marker.unlink(missing_ok=True)
+            return None
+        advice = f"Raftyard takes these ports after {FREE_S / 60:g} minutes, or after {self._release}"
+        problem = f"{stack}, which {what}, may be about to return; {advice}"
+        return PortOwner(port=port, problem=problem, cluster=cluster, stack=stack, is_away=True)
+
+    def _find_taken(self) -> int | None:
+        ports, hosts = (self._addresses.http_port, self._addresses.https_port), self._addresses.hosts
+        return next((port for port in ports for host in hosts if _bind_error(host, port) == errno.EADDRINUSE), None)
+
+    def _read_marker(self) -> str | None:
+        try:
+            return self._marker.read_text(encoding="utf-8", errors="replace").strip()
+        except FileNotFoundError:
+            return None
+
+    def _record_owner(self, owner: str) -> None:
+        self._unclaimed_since_s = None
+        if self._read_marker() != owner:
+            replace_file(self._marker, owner.encode())
+        self._own_marker.unlink(missing_ok=True)
 
 
 def closed_addresses(addresses: WebAddresses) -> list[str]:

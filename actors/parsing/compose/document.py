@@ -79,24 +79,28 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     """Services that are left out because their profile is not enabled."""
     is_partial: bool = False
     """Whether the user has named the services to deploy. The others are `inactive`, too."""
+    leaves_labels: bool = False
+    """As given to `read_stack`."""
 
 
-def read_stack(stack: str, document: object, variables: Mapping[str, str] | None = None) -> StackSpec:
+def read_stack(
+    stack: str, document: object, variables: Mapping[str, str] | None = None, *, leaves_labels: bool = False
+) -> StackSpec:
     """The services of a document: the text of a Compose file, in which `variables` have these values, or its decoded
-    value. Raises InvalidCall."""
+    value. With `leaves_labels`, Traefik labels are for another proxy, and become no domains. Raises InvalidCall."""
     if isinstance(document, str):
         text = ComposeText(document, variables or {})
         try:
-            return _read(stack, text.document)
+            return _read(stack, text.document, leaves_labels)
         except InvalidCall as error:
             raise text.located(error) from None
-    return _read(stack, document)
+    return _read(stack, document, leaves_labels)
 
 
-def _read(stack: str, document: object) -> StackSpec:
+def _read(stack: str, document: object, leaves_labels: bool) -> StackSpec:
     service_name(stack, "$.name")
     reader = _Reader(stack, document)
-    drafts = dict(reader.drafts())
+    drafts = dict(reader.drafts(leaves_labels))
     size = SizeLimit()
     for draft in drafts.values():
         size.add(draft.fields, draft.path)
@@ -110,6 +114,7 @@ def _read(stack: str, document: object) -> StackSpec:
         built=reader.built(),
         inactive=inactive,
         is_partial=not drafts.keys().isdisjoint(inactive),
+        leaves_labels=leaves_labels,
     )
 
 
@@ -136,7 +141,7 @@ class _Reader:
             hint = f"use at most {MOST_SERVICES} per stack"
             raise InvalidCall("$.services", f"{len(self._services)} services", hint)
 
-    def drafts(self) -> Iterator[tuple[str, Draft]]:
+    def drafts(self, leaves_labels: bool) -> Iterator[tuple[str, Draft]]:
         """The specs by the full names of the services, as far as the document specifies them."""
         known = {}
         for name, given in self._services.items():
@@ -160,7 +165,7 @@ class _Reader:
             _add_ours(service.get(OURS), drafts[name])
             if self._copies > 1 and not drafts[name].get("standbys"):
                 drafts[name].fields["copies"] = self._copies
-        if not compose_domains.has_traefik(self._services):
+        if not leaves_labels and not compose_domains.has_traefik(self._services):
             compose_domains.read_labels(drafts, self.notes)
         for name, service in known.items():
             use_exposed_port(service.get("expose"), drafts[name])

@@ -14,6 +14,7 @@ from ..tables.services import Service
 from ..values.records import Refused
 from . import domain_guards
 from .admin_parts import AdminPart, admin_parts
+from .machine_mounts import find_controlling_path
 
 Specs = Mapping[str, ServiceSpec]
 
@@ -36,6 +37,18 @@ def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> 
     _check_guards(deployed, after.values())
     if rules >= Rules.NESTED_MOUNTS_NEED_ADMIN:
         _check_nested_mounts(before, after)
+    if rules >= Rules.MACHINE_MOUNTS_NEED_ADMIN:
+        _check_machine_mounts(before, after)
+
+
+def _check_machine_mounts(before: Specs, after: Specs) -> None:
+    for name, spec in before.items():
+        path = next(filter(None, map(find_controlling_path, spec.volumes)), "")
+        if path and name in after and not _runs_the_same(spec, after[name]):
+            raise _refused(
+                f"{name} mounts {path}, which gives control of the machine, so changing its replicas needs the right "
+                "admin; this token lacks it"
+            )
 
 
 def _check_nested_mounts(before: Specs, after: Specs) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..specs.domains import Site
+from ..specs.domains import PortClaim, Site
 from ..tables.cluster_tables import ClusterTables
 from ..values.certificates import CertificateRecord
 from ..values.dns import DnsState
@@ -17,6 +17,10 @@ class DomainQueries:
     def sites(self) -> tuple[Site, ...]:
         """The domains of all services."""
         return self._tables.services.sites()
+
+    def port_claims(self) -> tuple[PortClaim, ...]:
+        """The ports that the web server for domains must leave to services."""
+        return self._tables.services.port_claims()
 
     def certificates(self) -> tuple[CertificateRecord, ...]:
         """The certificates of domains, with their keys."""

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import msgspec
 
 from .credentials import HIDDEN
-from .service import Domain, HostPort, ServiceSpec
+from .service import Domain, HostPort, ServiceSpec, wanted_runtime
 
 DEFAULT_PORT = HostPort(published=0, target=80, mode="ingress", host_ip="127.0.0.1")
 """What a domain leads to if neither it nor its service names a port."""
@@ -22,6 +22,30 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     port: HostPort
     settings: Domain | None = None
     """None for a plain domain."""
+
+
+class PortClaim(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+    """The TCP ports that a service publishes at an address, which the web server for domains must leave to it."""
+
+    service: str
+    stack: str
+    host_ip: str
+    ports: tuple[int, ...]
+
+
+def claims_of(services: Iterable[tuple[str, str, ServiceSpec]]) -> tuple[PortClaim, ...]:
+    """List the fixed ports of services, each given with its name and stack. Simulated replicas open none."""
+    numbers: dict[tuple[str, str, str], list[int]] = {}
+    for name, stack, spec in services:
+        for port in spec.ports if wanted_runtime(spec) != "simulated" else ():
+            if port.published and port.protocol == "tcp":
+                numbers.setdefault((name, stack, port.host_ip), []).append(port.published)
+    return tuple(
+        [
+            PortClaim(service=name, stack=stack, host_ip=host_ip, ports=tuple(ports))
+            for (name, stack, host_ip), ports in numbers.items()
+        ]
+    )
 
 
 def port_of(spec: ServiceSpec, domain: Domain) -> HostPort | None:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from ..specs.domains import Site, sites_of
+from ..specs.domains import PortClaim, Site, claims_of, sites_of
 from ..specs.service import ServiceSpec, is_same_template, is_temporary, template_of
 from ..specs.volumes import Owner, located, volumes_of
 from ..values.needs import Needs, needs_of
@@ -404,7 +404,9 @@ class ServiceTable:
         self._everywhere: dict[int, None] = {}
         self._nested: dict[int, None] = {}
         self._watched: dict[int, None] = {}
-        self._publishing: dict[int, None] = {}
+        self._publishing: dict[int, ServiceSpec] = {}
+        self._claims: tuple[PortClaim, ...] | None = ()
+        """None after one of these specs has changed."""
         self._with_domains: dict[int, ServiceSpec] = {}
         """Services that have domains, with the spec that was the last to be considered."""
         self._sites: tuple[Site, ...] | None = ()
@@ -451,13 +453,14 @@ class ServiceTable:
             self._unsettled,
             self._everywhere,
             self._watched,
-            self._publishing,
             self._limited,
             self._restarting,
         )
         for numbers in listed:
             numbers.pop(service.number, None)
         self.returning = None
+        if self._publishing.pop(service.number, None) is not None:
+            self._claims = None
         if self._with_domains.pop(service.number, None) is not None:
             self._sites = None
 
@@ -485,6 +488,12 @@ class ServiceTable:
     def publishing(self) -> list[Service]:
         """Services that publish ports, in the order of creation."""
         return [self.all[number] for number in sorted(self._publishing)]
+
+    def port_claims(self) -> tuple[PortClaim, ...]:
+        """The fixed TCP ports of all services."""
+        if self._claims is None:
+            self._claims = claims_of([(service.name, service.stack, service.spec) for service in self.publishing()])
+        return self._claims
 
     def with_domains(self) -> list[Service]:
         """Services that have domains, in the order of creation."""
@@ -566,9 +575,10 @@ class ServiceTable:
         elif self._restarting:
             self._restarting.pop(service.number, None)
         if spec.ports and not service.is_removed:
-            self._publishing[service.number] = None
-        elif self._publishing:
-            self._publishing.pop(service.number, None)
+            if self._publishing.get(service.number) is not spec:
+                self._publishing[service.number], self._claims = spec, None
+        elif self._publishing and self._publishing.pop(service.number, None) is not None:
+            self._claims = None
         if spec.domains and not service.is_removed:
             if self._with_domains.get(service.number) is not spec:
                 self._with_domains[service.number], self._sites = spec, None

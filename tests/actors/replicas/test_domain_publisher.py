@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import errno
-import socket
 from collections.abc import Collection, Mapping, Sequence
-from pathlib import Path
 
 import msgspec
 import pytest
 
-from raftyard.actors.ingress.domains.haproxy_config import WebAddresses
 from raftyard.actors.ingress.domains.issuer import Obtained, due
 from raftyard.actors.ingress.domains.messages import (
     ClusterSites,
@@ -19,7 +16,6 @@ from raftyard.actors.ingress.domains.messages import (
     NewCertificates,
 )
 from raftyard.actors.ingress.domains.publisher import DOMAIN_PUBLISHER, DomainPublisher, Websites
-from raftyard.actors.ingress.domains.taken_ports import FREE_S, TakenPorts
 from raftyard.actors.ingress.domains.web_server import Route, SimulatedWebServer, WebServerAway
 from raftyard.actors.ingress.ports.proxy_interface import PortsOpen, PortStatus
 from raftyard.actors.messages import DescribeDomains, NodeAnswer
@@ -114,33 +110,6 @@ def test_domains_that_were_served_before_a_restart_stay_until_all_are_known() ->
         assert server.routes == (OLD, ROUTE), "the port of the service is not known yet, and has not changed"
         door.send(DOMAIN_PUBLISHER, OPEN)
         assert system.run_until(lambda: server.routes == (ROUTE,), 10.0)
-
-
-@pytest.mark.parametrize(("owner", "waits"), [("another program", True), ("a replica that is stopping", False)])
-def test_a_proxy_that_restarts_keeps_its_ports(tmp_path: Path, owner: str, waits: bool) -> None:
-    server, marker = RefusingWebServer(), tmp_path / "taken"
-    with Virtual(seed=1) as system, socket.create_server(("127.0.0.1", 0)) as proxy:
-        port = proxy.getsockname()[1]
-        addresses = WebAddresses(hosts=("127.0.0.1",), http_port=0, https_port=port)
-        taken = TakenPorts(marker, addresses, lambda: [port] if "replica" in owner else [])
-        websites = Websites(server=server, issuer=SimulatedIssuer(), taken_ports=taken)
-        system.spawn(DomainPublisher, DOMAIN_PUBLISHER, websites)
-        for message in (KnownCertificates(certificates=(certificate("shop.test"),)), SITES):
-            system.send(DOMAIN_PUBLISHER, message)
-        system.run(10.0)
-        proxy.close()
-        system.run(FREE_S - 1)
-        assert (not server.routes, marker.exists()) == (waits, waits)
-        assert system.run_until(lambda: bool(server.routes), 35.0) and not marker.exists()
-
-
-def test_the_wait_for_another_proxy_survives_a_reboot_and_can_be_skipped(tmp_path: Path) -> None:
-    (tmp_path / "taken").touch()
-    taken = TakenPorts(tmp_path / "taken", WebAddresses(http_port=0, https_port=0), set)
-    with pytest.raises(WebServerAway, match="may be restarting") as waiting:
-        taken.check_free(0.0, ())
-    Path(str(waiting.value).partition("sudo rm ")[2].removesuffix("`")).unlink()
-    taken.check_free(1.0, ())
 
 
 def test_a_port_keeps_its_number_while_the_proxy_restarts() -> None:

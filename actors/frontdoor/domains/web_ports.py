@@ -1,0 +1,79 @@
+"""Reads a deployment in view of who has the web ports: Traefik labels are left to another proxy that has them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
+
+from msgspec.structs import replace
+
+from ...errors import NotPermitted
+from ...ingress.domains.messages import FindPortOwner
+from ...ingress.domains.taken_ports import PortOwner
+from ...messages import DOMAIN_PUBLISHER, Author
+from ...parsing.compose.document import StackSpec
+from ...problems.domains import ClosedDomain, domain_problems
+from ...problems.kinds import in_cluster
+from ...replicas.desired_replicas import RuntimeOffer
+from ...scheduling.preview.plan_requests import StackPlanRequest
+from ...state.specs.domains import Site, claims_of, sites_of
+from ...state.specs.service import ServiceSpec
+from ...system import Promise
+from ..base.part import Part, PartContext, kept
+from ..base.questions import Answers
+
+ANSWER_S = 2.0
+"""The DomainPublisher only waits for longer while its own web server has the ports."""
+Read = TypeVar("Read", StackSpec, StackPlanRequest)
+
+
+class WebPorts(Part):
+    """Asks the DomainPublisher of this host."""
+
+    def __init__(self, shared: PartContext, offer: RuntimeOffer) -> None:
+        super().__init__(shared)
+        self._offer = offer
+
+    def settle(self, stack: str, read: Read, read_without_labels: Callable[[], Read], by: Author) -> Promise:
+        """The deployment as it applies here, and the PortOwner or None. Fails with NotPermitted if a token for single
+        stacks adds a domain that would need the ports of their owner."""
+        if not self._offer.https_port or not any(spec.domains for _, spec in read.services):
+            return kept((read, None))
+        me, keeps = self._door.context.name, read.inactive if isinstance(read, StackSpec) else read.keeps
+        claims = claims_of([(name, stack, spec) for name, spec in read.services])
+
+        def message(ref: int, _: str) -> FindPortOwner:
+            cluster = self._offer.cluster
+            return FindPortOwner(ref=ref, reply_to=me, cluster=cluster, stack=stack, claims=claims, keeps=keeps)
+
+        def answered(answers: Answers) -> tuple[Read, PortOwner | None]:
+            owner = answers[DOMAIN_PUBLISHER].value if answers else None
+            if owner is None:
+                return read, None
+            settled = read_without_labels()
+            if stack in (by.stacks or ()):
+                self._refuse_new_domains(settled.services, owner)
+            if owner.is_away and settled.services != read.services:
+                why = f"Traefik labels do not become domains, because {owner.problem}"
+                settled = replace(settled, ignored=(*settled.ignored, ("$.services", why)))
+            return settled, owner
+
+        return self._questions.ask_actors({DOMAIN_PUBLISHER: DOMAIN_PUBLISHER}, message, ANSWER_S).then(answered)
+
+    def add_to_plan(self, plan: dict[str, Any], read: StackPlanRequest, owner: PortOwner | None) -> dict[str, Any]:
+        """Say that the domains will not be served, instead of where they answer."""
+        if owner is None or not (sites := sites_of(read.services)):
+            return plan
+        closed = [ClosedDomain(service=site.service, domain=_name_of(site), problem=owner.problem) for site in sites]
+        notes = [note for note in plan.get("notes", ()) if note["kind"] not in ("answers-here", "answers-others")]
+        return plan | {"notes": notes + [in_cluster(note, self._door.id) for note in domain_problems(closed)]}
+
+    def _refuse_new_domains(self, services: Sequence[tuple[str, ServiceSpec]], owner: PortOwner) -> None:
+        known = {_name_of(site) for site in (self._door.view.sites if self._door.view else ())}
+        if new := [name for name in map(_name_of, sites_of(services)) if name not in known]:
+            why = f"this token may not add the domain {new[0]}, because another proxy owns port {owner.port}"
+            raise NotPermitted(why, hint="have that proxy route the domain, or ask an administrator")
+
+
+def _name_of(site: Site) -> str:
+    return f"{site.domain}{site.path}"

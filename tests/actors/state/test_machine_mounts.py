@@ -1,0 +1,42 @@
+"""Which mounts give control of the machine, and since when tokens for single stacks cannot use that."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+from raftyard.actors.state.access.admin_changes import check_deployment
+from raftyard.actors.state.rules import Rules
+from raftyard.actors.state.specs.containers import Mount
+from raftyard.actors.state.specs.service import ServiceSpec
+from raftyard.actors.state.values.records import Refused
+
+CONTROLLING = """
+    /etc/cron.d /etc/systemd /etc/sudoers.d/ci /srv/../etc/profile.d /usr/local /var/spool /opt /root /root/.bashrc
+    /home /home/ann/.config
+    /:ro /var/lib:ro /var/lib/raftyard/data:ro /etc/ssh:ro /root:ro /home:ro /home/ann/.ssh/id_rsa:ro
+""".split()
+HARMLESS = """
+    /srv/data /opt/shop /var/lib/postgresql /var/www /root/shop/data /home/ann/shop /home/ann/.config/jellyfin
+    /usr/share/nginx/html /usr/local/shop /etc/letsencrypt:ro /etc/localtime:ro /var/log:ro /opt:ro /rootless
+""".split()
+
+
+def is_refused(mount: str, rules: int) -> bool:
+    """Check whether a token is refused a new image for a service with this mount."""
+    source, _, flag = mount.partition(":")
+    volumes = (Mount(type="bind", source=source, target="/host", read_only=bool(flag)),)
+    deployed = SimpleNamespace(name="shop_app", spec=ServiceSpec(image="app:1", volumes=volumes), token_guards=())
+    try:
+        check_deployment([deployed], {"shop_app": ServiceSpec(image="app:2", volumes=volumes)}, rules)
+    except Refused:
+        return True
+    return False
+
+
+def test_only_mounts_that_control_the_machine_need_an_administrator() -> None:
+    refused = [mount for mount in (*CONTROLLING, *HARMLESS) if is_refused(mount, Rules.MACHINE_MOUNTS_NEED_ADMIN)]
+    assert refused == CONTROLLING
+
+
+def test_entries_of_earlier_rules_keep_their_effect() -> None:
+    assert not is_refused("/etc/cron.d", Rules.STACKS_HAVE_COPIES)
