@@ -18,8 +18,8 @@ from ..client.declaring import as_json, name_of, with_client, with_node_names
 from ..compose.sources import Sources
 from ..output.deployment_notes import finish
 from ..output.printing import echo_json
+from ..stacks.commands.deployment_options import with_send
 from ..stacks.dangers import echo_dangers
-from ..stacks.deployment_options import with_send
 from ..stacks.document import compose_document
 from ..stacks.file_messages import echo_warnings, naming
 from ..stacks.host_access import AccessOptions

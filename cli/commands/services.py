@@ -22,7 +22,7 @@ from ..output.rollout import follow_removal, follow_services, with_removal_wait,
 from ..output.service_settings import settings_of
 from ..output.standbys import describe_upgrade, standbys_of
 from ..output.tables import SERVICES, TASKS
-from ..stacks.logs import logs
+from ..stacks.commands.logs import logs
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
 from .standbys import rebuild_standby, revert_upgrade, switchover, upgrade
 

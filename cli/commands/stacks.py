@@ -14,10 +14,10 @@ from ..client.replica_names import replicas_of
 from ..output.printing import Answer, Rows
 from ..output.rollout import follow_removal, with_removal_wait, with_wait
 from ..output.tables import SERVICES, STACKS, TASKS
+from ..stacks.commands.deployment_options import with_deployment_options
+from ..stacks.commands.rollback import roll_back_stack
 from ..stacks.deployment import Deployment, deploy_stack
-from ..stacks.deployment_options import with_deployment_options
 from ..stacks.options import with_sources
-from ..stacks.rollback import roll_back_stack
 
 
 @click.group("stack", cls=Commands)

@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 import click
 
-from ..client.volume_import import IMAGE
+from ...client.volume_import import IMAGE
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 with_send = click.option(

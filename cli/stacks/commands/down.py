@@ -12,18 +12,18 @@ from raftyard.actors.state.specs.directories import is_directory
 from raftyard.actors.state.specs.volumes import is_anonymous, slot_with
 from raftyard.api.client import Client
 
-from ..client.declaring import with_client
-from ..client.polling import wait_until
-from ..client.volume_list import list_volumes
-from ..compose.sources import Sources
-from ..errors import Failed
-from ..output.printing import Answer
-from .lifecycle import MAX_OVERTIME_S
-from .local_engine import LocalEngine, find_local_engine
-from .options import with_project
-from .questions import require_consent
-from .removal import leave_placeholders, remove_stack
-from .server_host import ServerHost
+from ...client.declaring import with_client
+from ...client.polling import wait_until
+from ...client.volume_list import list_volumes
+from ...compose.sources import Sources
+from ...errors import Failed
+from ...output.printing import Answer
+from ..lifecycle import MAX_OVERTIME_S
+from ..local_engine import LocalEngine, find_local_engine
+from ..options import with_project
+from ..questions import require_consent
+from ..removal import leave_placeholders, remove_stack
+from ..server_host import ServerHost
 
 
 @click.command("down")

@@ -9,11 +9,11 @@ import click
 
 from raftyard.api.client import Client
 
-from ..client.declaring import as_json, with_client
-from .deployment import UP_MONITOR_S, Deployment, deploy_stack
+from ...client.declaring import as_json, with_client
+from ..deployment import UP_MONITOR_S, Deployment, deploy_stack
+from ..options import with_project
+from ..service_choice import ServiceChoice
 from .deployment_options import with_deployment_options
-from .options import with_project
-from .service_choice import ServiceChoice
 
 
 @click.command("up")

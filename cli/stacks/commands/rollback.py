@@ -6,10 +6,10 @@ import click
 
 from raftyard.api.client import Client
 
-from ..client.declaring import name_of, with_client
-from ..output.printing import Answer
-from ..output.rollout import follow, with_wait
-from .dangers import echo_dangers
+from ...client.declaring import name_of, with_client
+from ...output.printing import Answer
+from ...output.rollout import follow, with_wait
+from ..dangers import echo_dangers
 
 
 @click.command("rollback")

@@ -10,11 +10,11 @@ import msgspec
 from raftyard.actors.problems.words import counted
 from raftyard.api.client import Client
 
-from ..client.declaring import Commands, name_of, shown_as, with_client
-from ..errors import Failed
-from ..output.printing import Answer, Column, Table
-from .questions import require_consent
-from .server_host import ServerHost, describe_host
+from ...client.declaring import Commands, name_of, shown_as, with_client
+from ...errors import Failed
+from ...output.printing import Answer, Column, Table
+from ..questions import require_consent
+from ..server_host import ServerHost, describe_host
 
 _PERMISSIONS = Table(
     Column("Permission", "name"),
@@ -52,7 +52,7 @@ def _grant(client: Client, name: str, is_agreed: bool) -> None:
     """
     from raftyard.actors.state.specs.service import ServiceSpec
 
-    from .needs import echo_needs, find_needs, missing_needs
+    from ..needs import echo_needs, find_needs, missing_needs
 
     host = _require_this_host(client)
     services = {service["name"]: service for service in client.ask("GET", f"stacks/{name}")["services"]}

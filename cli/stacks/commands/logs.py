@@ -14,12 +14,12 @@ import click
 
 from raftyard.api.client import Client
 
-from ..client.declaring import as_json, with_client
-from ..output.log_lines import for_terminal
-from ..output.printing import Answer, echo_json
-from ..output.screen import interruptible
-from .options import with_selection
-from .selection import Selection
+from ...client.declaring import as_json, with_client
+from ...output.log_lines import for_terminal
+from ...output.printing import Answer, echo_json
+from ...output.screen import interruptible
+from ..options import with_selection
+from ..selection import Selection
 
 MAX_UNPRINTED_LINES = 1000
 

@@ -1,0 +1,1 @@
+"""The commands for projects and stacks that have a file of their own."""
