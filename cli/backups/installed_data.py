@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from raftyard.actors.portable.machine import user_id
 from raftyard.server.settings import Settings, load
 
-from ..client.server_folder import is_server_folder
 from ..installed_paths import DATA, SETTINGS
+from ..server_folder import is_server_folder
 
 
 def is_installed_data(folder: Path) -> bool:

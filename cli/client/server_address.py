@@ -18,7 +18,7 @@ from raftyard.server.setting_values import (
     whole_number,
 )
 
-from .server_folder import is_server_folder, read_dotenv
+from ..server_folder import is_server_folder, read_dotenv
 
 
 def load_for_client(

@@ -19,7 +19,7 @@ import msgspec
 
 from raftyard.actors.storage.text_files import decoded, read_text
 
-from ..client.server_folder import is_server_folder
+from ..server_folder import is_server_folder
 from .dotenv_file import parse_variables
 from .file import WrongFile
 from .file_names import NAMES
