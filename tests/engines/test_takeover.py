@@ -39,7 +39,7 @@ services:
     volumes: [./files:/files/, named:/named, bound:/bound, /cache, "./settings.conf:/etc/settings.conf:ro"]
     secrets: [settings]
     tmpfs: [/scratch]
-  app: {image: busybox:1, entrypoint: [sleep], command: "600", user: nobody, stop_signal: SIGKILL}
+  app: {image: busybox:1, entrypoint: [sleep], command: "600", user: "1000", stop_signal: SIGKILL}
   idle: {image: busybox:1, entrypoint: "", command: sleep 600, stop_signal: SIGKILL}
 volumes:
   named:
