@@ -55,6 +55,7 @@ FORMATS: dict[type[Cause], tuple[str, ...]] = {
     ),
     kinds.DiskFull: ("the disk of {path} is full",),
     kinds.ChaosFault: ("chaos {number}: {fault}",),
+    kinds.MemberNeeded: ("{member} cannot be replaced now: {why}",),
     kinds.StorageFull: ("{error}; free some space{more}",),
     kinds.ImageNotPulled: ("{context}image {image} cannot be pulled: {answer}",),
 }
@@ -117,6 +118,17 @@ def split_last_advice(text: str) -> tuple[str, str]:
     """Divide a text whose description can have semicolons, too."""
     what, _, advice = text.rpartition("; ")
     return (what, advice) if what else (advice, "")
+
+
+def without_advice_mark(quote: str) -> str:
+    """Keep a semicolon in the message of another program from being taken for the beginning of advice."""
+    return quote.replace("; ", ", ")
+
+
+def split_details(error: str) -> tuple[str, str]:
+    """Divide an error into what has failed and the details, which follow the first colon."""
+    what, _, details = error.partition(": ")
+    return what, details
 
 
 def without_pending_count(reason: str) -> str:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import msgspec
 
+from ..causes.stored import without_advice_mark
 from ..ingress.domains.host_probes import MAX_PROBES, ask_health_url
 from ..portable.ip_addresses import is_own, is_private, lasting_addresses
 from ..state.values.dns import DnsZone, WebHost
@@ -80,7 +81,7 @@ class LiveDns:
             return Exchange(problem=f"octoDNS cannot be started: {error.strerror}")
         except msgspec.DecodeError:
             return Exchange(problem=f"octoDNS has failed with exit code {ended.returncode}")
-        problem = " ".join(hide_credentials(answer.problem, zone).split()).replace("; ", ", ")
+        problem = without_advice_mark(" ".join(hide_credentials(answer.problem, zone).split()))
         return msgspec.structs.replace(answer, problem=problem[:MAX_PROBLEM].rstrip("."))
 
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from tempfile import mkdtemp
 from threading import Lock
 
+from ..causes.stored import without_advice_mark
 from ..portable.files import sync_folder
 from .providers import OCTODNS, PROVIDERS
 
@@ -44,7 +45,7 @@ class ProviderPackages:
         with self._locks[provider]:
             if not target.exists() and (problem := _install(requirements, target)):
                 advice = "let the host reach PyPI, or name a mirror in /etc/pip.conf"
-                raise NotInstalled(f"pip cannot install {module} ({problem.replace('; ', ', ')}); {advice}")
+                raise NotInstalled(f"pip cannot install {module} ({without_advice_mark(problem)}); {advice}")
         return [str(target)]
 
 

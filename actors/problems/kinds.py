@@ -840,7 +840,7 @@ def problem(
 
 def in_cluster(problem: ProblemView, cluster: str) -> ProblemView:
     """The problem with a command that works for this cluster. Commands use cluster 0 by default."""
-    if cluster == "0" or not problem["command"].startswith("raftyard ") or "cluster" in problem:
+    if cluster == "0" or problem["command"].partition(" ")[0] != "raftyard" or "cluster" in problem:
         return problem
     return problem | {"command": f"{problem['command']} --cluster {quote(cluster)}"}
 

@@ -22,7 +22,7 @@ from ..causes.kinds import (
     Wait,
     WriterIsEnding,
 )
-from ..causes.stored import decode, decode_any, decode_failure, describe, split_advice
+from ..causes.stored import decode, decode_any, decode_failure, describe, split_advice, split_details
 from ..responses import ProblemView
 from ..state.machine import ClusterState
 from ..state.queries.waiting_reasons import Obstacle, obstacle
@@ -136,7 +136,7 @@ def _start(service: ServiceFacts) -> Found:
         return refused(service.name, refusal, service.exit_age_s)
     what, answer = without_answer(decode_any(service.exit.reason.strip()))
     what, _, more = what.partition("\n")
-    what, _, advice = what.partition(": ") if len(what) > LONG else (what, "", "")
+    what, advice = split_details(what) if len(what) > LONG else (what, "")
     reason = "\n".join(filter(None, (sentence(advice), sentence(answer), more)))
     return problem(
         "cannot-start",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, Literal, NamedTuple
 
 import msgspec
 
@@ -16,7 +16,13 @@ from .words import counted, some
 
 KIND = "stops-with-host"
 MOST_NAMED = 8
-_ALONE, _COPIED = "one replica", "volume with copies"
+
+
+class _Dependence(NamedTuple):
+    """Why a service needs one host: it has data there, which may be copied, or it has a single replica."""
+
+    kind: Literal["data", "copied", "alone"]
+    words: str
 
 
 def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | None:
@@ -25,14 +31,14 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
     causes = [(one["name"], why) for one in services if (why := _why(one))]
     if not causes:
         return None
-    causes.sort(key=lambda cause: (cause[1] == _ALONE, cause[1] == _COPIED))
-    named = [f"{name} ({why})" for name, why in causes[:MOST_NAMED]]
+    causes.sort(key=lambda cause: ("data", "copied", "alone").index(cause[1].kind))
+    named = [f"{name} ({why.words})" for name, why in causes[:MOST_NAMED]]
     if len(causes) > MOST_NAMED:
         named.append(counted(len(causes) - MOST_NAMED, "more service"))
     listed = " and ".join(filter(None, (", ".join(named[:-1]), named[-1])))
-    has_copies = any(why == _COPIED for _, why in causes)
+    has_copies = any(why.kind == "copied" for _, why in causes)
     data = "data that is not copied" if has_copies else "data"
-    reason = "" if causes[0][1] in (_ALONE, _COPIED) else f"Services with {data} wait until their host returns."
+    reason = f"Services with {data} wait until their host returns." if causes[0][1].kind == "data" else ""
     if reason and (databases := [one["name"] for one in services if one["spec"].get("standbys")]):
         reason += f" The standbys of {some(databases, 'database')} do not cover other volumes."
     stop = "interrupt" if has_copies and not reason else "stop"
@@ -41,22 +47,22 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
     return problem(KIND, stop=stop, services=listed, reason=reason)
 
 
-def _why(service: Mapping[str, Any]) -> str:
-    """Empty if other replicas would continue, or the service is not meant to run all the time."""
+def _why(service: Mapping[str, Any]) -> _Dependence | None:
+    """None if other replicas would continue, or the service is not meant to run all the time."""
     replicas = service["replicas"]
     if service["mode"] != "replicated" or not replicas or service.get("runtime") == "simulated":
-        return ""
+        return None
     spec = msgspec.convert(service["spec"], ServiceSpec)
     if spec.standbys:
-        return ""
+        return None
     of_image = service.get("image_has_volumes", False)
     volumes = volumes_of(spec, Owner(service["name"], service.get("stack", ""), of_image))
     # Replicas that each have their own data can be on different hosts.
     binding = of_slot(tuple([name for name in volumes if replicas == 1 or SLOT not in name]), 1)
     if not binding:
-        return _ALONE if replicas == 1 else ""
+        return _Dependence("alone", "one replica") if replicas == 1 else None
     if spec.copies > 1 and not of_image:
-        return _COPIED
+        return _Dependence("copied", "volume with copies")
     if spec.copies > 1 or is_anonymous(binding[0]):
-        return "anonymous volume of its image" if of_image else "anonymous volume"
-    return f"{'directory' if is_directory(binding[0]) else 'volume'} {binding[0]}"
+        return _Dependence("data", "anonymous volume of its image" if of_image else "anonymous volume")
+    return _Dependence("data", f"{'directory' if is_directory(binding[0]) else 'volume'} {binding[0]}")

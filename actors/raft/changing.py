@@ -1,7 +1,7 @@
 """Membership changes: adding or removing one voter (§4.1, §4.2), any other change (§4.3), and leadership transfer
 (§3.10)."""
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from . import read_index, replication, roles
 from .events import (
@@ -173,6 +173,11 @@ def on_membership_committed(raft: "Raft") -> None:
 
 # --- Leadership transfer ---
 
+TransferRefusal = Literal[
+    "", "no leader", "not leader", "transferring", "already the leader", "not a voter", "no other voter"
+]
+"""These are codes that other hosts read, not messages."""
+
 
 def on_transfer(raft: "Raft", event: TransferLeadership) -> None:
     reason = _objection_to_transfer(raft, event.target)
@@ -195,7 +200,7 @@ def hand_over(raft: "Raft", target: str, ref: int) -> None:
     hand_over_if_ready(raft)
 
 
-def _objection_to_transfer(raft: "Raft", target: str | None) -> str:
+def _objection_to_transfer(raft: "Raft", target: str | None) -> TransferRefusal:
     if not raft.is_leader:
         return "no leader" if raft.leader is None else "not leader"
     if raft.transfer_target is not None:

@@ -6,7 +6,7 @@ retry. What is stored and forgotten only depends on the log, so it is the same o
 
 from collections import OrderedDict
 from collections.abc import Callable, Generator
-from typing import Any, Protocol
+from typing import Any, Literal, Protocol
 from zlib import crc32
 
 import msgspec
@@ -44,7 +44,7 @@ class Applied(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The result of the state machine, encoded on request, because only one member needs it."""
     duplicate: bool = False
     """The command had already been applied, and this is the original answer."""
-    refused: str = ""
+    refused: Literal["", "no envelope", "session expired", "another command", "result forgotten"] = ""
     """Why it was not applied: `session expired`, `result forgotten`, `another command`, `no envelope`."""
     decode: Callable[[bytes], Any] = _DECODE
 

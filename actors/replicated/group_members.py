@@ -11,6 +11,8 @@ from typing import Any, Protocol
 
 import msgspec
 
+from ..causes.kinds import MemberNeeded
+from ..causes.stored import decode
 from ..errors import Conflict, InvalidRequest, NoLeader, RaftyardError, TimedOut
 from ..frontdoor.base.claims import Claims
 from ..host.home import Home
@@ -372,7 +374,9 @@ class GroupMembers:
 
         def not_yet(within_s: float) -> RaftyardError:
             del self._removing[caller]
-            reason = self._refusal.replace("replaced", "removed") or "the leader has not confirmed that it left"
+            reason = self._refusal or "the leader has not confirmed that it left"
+            if needed := decode(reason, MemberNeeded):
+                reason = f"{needed.member} cannot be removed now: {needed.why}"
             return TimedOut(
                 f"{member} may still have a vote after {within_s:g} s: {reason}",
                 hint="it leaves as soon as that is possible; start other members that do not run",

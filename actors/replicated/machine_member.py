@@ -7,6 +7,8 @@ from typing import Any
 
 import msgspec
 
+from ..causes.kinds import MemberNeeded
+from ..causes.stored import encode as encode_cause
 from ..errors import NoLeader
 from ..member.member import Observer
 from ..member.reliable_send import send_reliably
@@ -113,9 +115,8 @@ def _answer_to(question: QueryMachine, answer: bytes) -> MachineAnswer:
 
 def cannot_go(member: str, here: int, rest: int) -> str:
     """Why a member cannot be replaced: too few of the other voters are available."""
-    if not rest:
-        return f"{member} cannot be replaced now: it is the only voter"
-    return f"{member} cannot be replaced now: {here} of the other {rest} voters participate, which is not a majority"
+    why = f"{here} of the other {rest} voters participate, which is not a majority" if rest else "it is the only voter"
+    return encode_cause(MemberNeeded(member=member, why=why))
 
 
 class MachineMember(MemberWithRunner):

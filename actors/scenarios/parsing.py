@@ -10,7 +10,7 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 import msgspec
 
-from ..errors import InvalidRequest
+from ..errors import InvalidRequest, nearest_word
 from ..leader import check_schedule, check_schedules
 from ..messages.event_kinds import EVENT_KINDS
 from ..parsing.calls import service_requests
@@ -288,7 +288,7 @@ class _Reader:
         self.knows_nodes = here == "0"
         if here not in self.clusters:
             hint = nearest(here, self.clusters)
-            if "did you mean" not in hint:
+            if not nearest_word(here, self.clusters):
                 hint += "; an earlier step makes one by a service with `cluster: {}`"
             self._wrong((*path, "in"), f"no cluster {here!r}{hint}")
         elif here != "0" and "hosts" in self.simulated:

@@ -17,10 +17,10 @@ _PLAIN: tuple[type, ...] = (str, int, float, bool, bytes, NoneType)
 
 def check_field_types(message: Message) -> None:
     """Raise InvalidRequest for a wrong number, text, flag, tuple or inner message. Bodies have their own parsers."""
-    for name, hint, plain_types in _list_fields(type(message)):
+    for name, wanted, plain_types in _list_fields(type(message)):
         value = getattr(message, name)
-        if type(value) not in plain_types and not _has_type(value, hint):
-            expected = hint.__name__ if isinstance(hint, type) else str(hint).replace("typing.", "")
+        if type(value) not in plain_types and not _has_type(value, wanted):
+            expected = wanted.__name__ if isinstance(wanted, type) else str(wanted).replace("typing.", "")
             text = f"{type(message).__name__}.{name} must be {expected}, not {type(value).__name__}"
             raise InvalidRequest(text, path=f"$.{name}")
 

@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from ...causes.stored import without_advice_mark
 from ...storage.text_files import read_pem
 
 _SETTINGS = """\
@@ -166,4 +167,4 @@ def _explained(output: str) -> NotObtained:
 
 
 def _one_clause(text: str) -> str:
-    return " ".join(text.split())[:300].replace(";", ",")
+    return without_advice_mark(" ".join(text.split())[:300])

@@ -57,7 +57,7 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
         "stable_s": max(0, now_ms - stable_since_ms) / 1_000,
         "has_crashed": has_crashed,
         "member_ages_s": [(task.id, (now_ms - task.updated_ms) / 1_000) for task in members],
-        "delays": _describe_delays(record, source),
+        "delays": _describe_delays(view, record, source),
     }
     if record.is_stopped:
         facts["ending"] = count_ending(state, [record.number])
@@ -70,11 +70,13 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
     return facts
 
 
-def _describe_delays(record: ServiceRecord, source: Source) -> Delays:
-    own, of_update = source.state.delay_of(record.name, source.now_ms), delay_of_update(record, source)
+def _describe_delays(view: ServiceDetail, record: ServiceRecord, source: Source) -> Delays:
+    reason, waiting = view.get("reason", ""), view["update"]["waiting"] if record.update else ""
+    own = source.state.delay_of(record.name, source.now_ms) if reason and not record.is_stopped else None
+    of_update = delay_of_update(record, source) if waiting else None
     return {
-        "service": "stopped" if record.is_stopped else str(own.without_times()) if own else "",
-        "update": str(of_update.without_times()) if of_update else "",
+        "service": str(own.without_times()) if own else reason,
+        "update": str(of_update.without_times()) if of_update else waiting,
     }
 
 

@@ -79,8 +79,8 @@ function progress(app, {name, stack, update}, {replicas = 0, update: found, vers
 }
 
 /** Why replicas that are about to start do not run yet. */
-function delay({word}, {reason}) {
-  return word === 'starting' && reason ? h('div', {key: 'delay', class: 'progress', role: 'status'}, h('span', null, reason)) : null;
+function delay({kind}, {reason}) {
+  return kind === 'starting' && reason ? h('div', {key: 'delay', class: 'progress', role: 'status'}, h('span', null, reason)) : null;
 }
 
 function usage({cpu_milli: cpu, memory_mib: memory} = {}, samples, day) {
@@ -110,7 +110,7 @@ function facts(found, isSimulated) {
     h('dt', null, name), h('dd', {title: typeof value === 'string' ? value : null}, value)]));
 }
 
-function replicas(tasks, {wanted, usage: measured}, version, nodeOf, {word}) {
+function replicas(tasks, {wanted, usage: measured}, version, nodeOf, {kind}) {
   const isMixed = tasks.some(task => task.version !== version), isReal = tasks.some(task => task.runtime);
   const health = task => (task.is_unknown ? h('span', {class: 'bad', title: 'Its node does not respond.'}, 'unknown')
     : task.health === 'unhealthy' ? h('span', {class: 'bad', title: task.health_problem}, 'unhealthy') : task.state.toLowerCase());
@@ -119,14 +119,14 @@ function replicas(tasks, {wanted, usage: measured}, version, nodeOf, {word}) {
     isMixed && ['version', task => `v${task.version}`], isReal && ['restarts', task => task.restarts ?? 0],
     isReal && measured && ['CPU', task => cores(task.usage?.cpu_milli)], isReal && measured && ['memory', task => bytes(task.usage?.memory_mib)],
   ].filter(Boolean);
-  const areMissing = wanted > tasks.length && word !== 'finished' && tasks.length < SHOWN;
+  const areMissing = wanted > tasks.length && kind !== 'finished' && tasks.length < SHOWN;
   return h('section', {key: 'replicas', class: 'replicas', 'aria-label': 'replicas'},
     h('h2', null, areMissing ? `Replicas: ${number(tasks.length)} of ${number(wanted)}` : 'Replicas'),
     tasks.length > 0 && h('div', {class: 'scroll', tabindex: 0, role: 'region', 'aria-label': 'replica table'}, h('table', null,
       h('thead', null, h('tr', null, columns.map(([title]) => h('th', {scope: 'col'}, title)))),
       h('tbody', null, tasks.map(task => h('tr', {key: task.id, title: task.last_exit && `Before that: ${task.last_exit.reason}`},
         columns.map(([, show]) => h('td', null, show(task)))))))),
-    !tasks.length && h('p', {class: 'empty'}, word === 'finished' ? 'All have finished.' : 'None at the moment.'),
+    !tasks.length && h('p', {class: 'empty'}, kind === 'finished' ? 'All have finished.' : 'None at the moment.'),
     tasks.length === SHOWN && h('p', {class: 'empty'}, `The first ${SHOWN} replicas.`));
 }
 

@@ -53,7 +53,7 @@ function group(app, stack, i) {
 function contentOf(app, service, problem) {
   const {name, stack, look, completed, runs, starting, wanted, version, restarts, usage} = service, state = stateOf(service, problem);
   return {
-    ...state, name, stack, look, wanted, version, restarts, command: problem?.command, running: (state.word === 'finished' && completed) || runs - starting,
+    ...state, name, stack, look, wanted, version, restarts, command: problem?.command, running: (state.kind === 'finished' && completed) || runs - starting,
     cpu: usage?.cpu_milli?.total, memory: usage?.memory_mib?.total, samples: app.usage.of(name), spec: app.specs.of(name), domains: app.specs.domainsOf(name), age: app.specs.ageOf(name),
     cluster: app.cluster, isSimulated: app.isSimulated, isSilent: Boolean(app.ui.silent), limits: app.rights.label,
   };
@@ -70,7 +70,7 @@ function row(app, shown) {
   return tree;
 }
 
-function drawRow(app, {name, stack, look, word, level, note, command, running, wanted, version, age, restarts, cpu, memory, samples, spec, domains, isSimulated}) {
+function drawRow(app, {name, stack, look, word, kind, level, note, command, running, wanted, version, age, restarts, cpu, memory, samples, spec, domains, isSimulated}) {
   const href = `#${app.cluster}/services/${encodeURIComponent(name)}`, what = runsWhat(spec), isShort = running < wanted && level !== 'done';
   const open = event => { if (!event.target.closest('a, button') && !getSelection().toString()) location.hash = href; };
   return h('div', {key: name, role: 'row', class: `row ${level}`, onclick: open},
@@ -82,5 +82,5 @@ function drawRow(app, {name, stack, look, word, level, note, command, running, w
     cell('restarts', number(restarts ?? 0)),
     cell('cpu', cores(cpu), cpu != null && graph(samples.cpu, 20)),
     cell('memory', bytes(memory), memory != null && graph(samples.memory, 16)),
-    cell('ports', domainLinks(domains, !isSimulated), portLinks(spec, !isSimulated && word !== 'port closed')));
+    cell('ports', domainLinks(domains, !isSimulated), portLinks(spec, !isSimulated && kind !== 'port-closed')));
 }

@@ -13,6 +13,7 @@ from threading import Event, Thread
 
 import msgspec
 
+from ....causes.stored import split_details
 from ....state.specs.containers import EngineOptions, StartCommand
 from ...interface import EngineAway, EngineRefused
 from ..client.api import EngineApi
@@ -83,14 +84,13 @@ class ContainerHooks:
 
         def run_commands() -> None:
             nonlocal problem
-            problem = self._first_problem(container, _decoded(labels[PRE_STOP]))
+            problem = self._first_problem(container, _decoded(labels[PRE_STOP]), shows_output=False)
 
         commands = Thread(target=run_commands, name="raftyard-pre-stop", daemon=True)
         commands.start()
         commands.join(MAX_PRE_STOP_S)
         if problem:
-            reason = ": ".join(problem.split(": ")[:2])  # The output may contain secrets.
-            _logger.warning("pre_stop failed service=%s reason=%r", labels[f"{LABEL}service"], reason)
+            _logger.warning("pre_stop failed service=%s reason=%r", labels[f"{LABEL}service"], problem)
         with suppress(EngineAway, EngineRefused):  # The Engine kills what is left after `time_to_stop_s`.
             send(signal)
             if not removed.wait(_grace_s(labels)):
@@ -102,17 +102,19 @@ class ContainerHooks:
             removed.set()
 
     def _run(self, container: str, commands: tuple[StartCommand, ...]) -> None:
-        if problem := self._first_problem(container, commands):
+        if problem := self._first_problem(container, commands, shows_output=True):
             self._problems[container] = problem
 
-    def _first_problem(self, container: str, commands: tuple[StartCommand, ...]) -> str:
-        """Run the commands until one fails, and return why it has."""
+    def _first_problem(self, container: str, commands: tuple[StartCommand, ...], *, shows_output: bool) -> str:
+        """Run the commands until one fails, and return why it has. The output may contain secrets."""
         for hook in commands:
-            if problem := self._problem_of(container, hook):
-                return f"{hook.command[0]}: {problem}"
+            problem, output = self._problem_of(container, hook)
+            if problem:
+                return f"{hook.command[0]}: {problem}" + (f": {output}" if output and shows_output else "")
         return ""
 
-    def _problem_of(self, container: str, one: StartCommand) -> str:
+    def _problem_of(self, container: str, one: StartCommand) -> tuple[str, str]:
+        """Run a command. Return why it has failed, if it has, and its output or the answer of the engine."""
         try:
             with self._api.client() as client:
                 id: str = client.exec_create(
@@ -126,5 +128,5 @@ class ContainerHooks:
                 output = bytes(client.exec_start(id)).decode(errors="replace").strip()
                 code = client.exec_inspect(id)["ExitCode"]
         except Exception as error:  # Whatever it is, nobody else reports it.
-            return str(error)
-        return f"exit code {code}{f': {output[-MOST_OUTPUT:]}' if output else ''}" if code else ""
+            return split_details(str(error))
+        return f"exit code {code}" if code else "", output[-MOST_OUTPUT:]

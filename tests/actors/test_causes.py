@@ -1,0 +1,185 @@
+"""The texts of all releases stand for their causes, however the sentences are worded today."""
+
+import msgspec
+import pytest
+from problem_examples import EXIT, service
+
+from raftyard.actors.causes import delays, kinds as k, older_texts
+from raftyard.actors.causes.stored import FORMATS, decode, decode_any, describe, encode
+from raftyard.actors.problems.networks import network_problems
+from raftyard.actors.problems.storage import without_repeated_disks
+from raftyard.actors.rollouts.verdicts import Rollout
+
+FAILED = k.ReplicasFailed(failed=1, total=3)
+NO_IMAGE = k.ImageNotPulled(image="app:9", answer="manifest unknown")
+BLOCKED = k.PacketsBlocked(hosts=("10.0.0.2", "fd00::3"), port=7999, commands="`iptables -I INPUT`")
+STORED = {
+    "paused by request; resume it, or change the service": k.PausedByRequest(),
+    "1 of 3 replicas failed; paused until the service is changed": k.UpdatePaused(FAILED),
+    "n1 cannot get the new image: image app:9 cannot be pulled: manifest unknown; rolled back": k.UpdateRolledBack(
+        msgspec.structs.replace(NO_IMAGE, context="n1 cannot get the new image: ")
+    ),
+    "most requests fail; the update continues": k.UpdateContinues(k.Quote("most requests fail")),
+    "1 of 3 replicas failed": FAILED,
+    "it could not be started: no such file\nin /app": k.NotStarted("no such file\nin /app"),
+    "image app:9 cannot be pulled: manifest unknown": NO_IMAGE,
+    "the check cannot run: no such file": k.CheckCannotRun("no such file"),
+    "the check ended with -9": k.CheckFailed(code=-9),
+    "its health check does not work, and is ignored: the check ended with 127: sh: curl: not found": k.BrokenCheck(
+        k.CheckFailed(code=127, output="sh: curl: not found")
+    ),
+    "the check ended with 1: it could not be started: x": k.CheckFailed(code=1, output="it could not be started: x"),
+    "its data has vanished: shop_data on node_1": k.VolumeVanished(volume="shop_data", node="node_1"),
+    "its data is in use: the container db-1 writes to /srv/my data; stop it; if both are meant to use it, mount it "
+    "read-only, or set shared: true in its x-raftyard": k.OtherWriter(
+        runtime="container", writer="db-1", volume="/srv/my data", remedy="stop it"
+    ),
+    "starting once db-1 has ended, which still writes to data": k.WriterIsEnding(writer="db-1", volume="data"),
+    "waiting for the disk of its host, which is full or read-only": k.WaitsForDisk(),
+    "waiting for its image: image app:9 cannot be pulled: manifest unknown": k.WaitsForImage(NO_IMAGE),
+    "waiting until its predecessor has ended, which writes to the same data": k.WaitsForPredecessor(),
+    "waiting until the engine lists its volumes: timed out": k.WaitsForVolumeList("timed out"),
+    "waiting until the engine says who uses its volumes: timed out": k.WaitsForWriterList("timed out"),
+    "waiting for db-1, which still writes to data; if db is not being replaced, deploy again": k.WaitsForWriter(
+        writer="db-1", volume="data", service="db"
+    ),
+    "waiting for the pool of shop: it is being opened": k.WaitsForPool(stack="shop", problem="it is being opened"),
+    "waiting until it is certain that no other host has taken over shop": k.WaitsForLease("shop"),
+    "its certificate is being requested": k.CertificatePending(),
+    "no packets arrive from 10.0.0.2, fd00::3. Open UDP port 7999 between the hosts, here with `iptables -I INPUT`": (
+        BLOCKED
+    ),
+    "all networks are in use. Set STACK_ADDRESSES to a free range on all hosts, then remove all stacks and deploy them "
+    "again": k.NoFreeAddresses("all networks are in use"),
+    "the disk of /var/lib/raftyard is full": k.DiskFull("/var/lib/raftyard"),
+    "a.db could not be written: full; free some space on the disk": k.StorageFull(
+        error="a.db could not be written: full", more=" on the disk"
+    ),
+    "b cannot be replaced now: it is the only voter": k.MemberNeeded(member="b", why="it is the only voter"),
+    "chaos 3: cut for 1.000s": k.ChaosFault(number=3, fault="cut for 1.000s"),
+}
+"""Stored data and other hosts have these texts. Only add to them."""
+REFUSALS = {
+    "privileged is not allowed. Restart the server with ALLOW_PRIVILEGED=1 to allow this.": k.NotAllowed(
+        refusal="privileged is not allowed", needed=k.Allowance(privileged=True)
+    ),
+    "x. Restart the server with ALLOW_MOUNTS='/srv/what to allow here:/b' to allow this. With several hosts, do so on "
+    "the one that has the files: replicas stay with the directories that they write to.": k.NotAllowed(
+        refusal="x", needed=k.Allowance(mounts=("/srv/what to allow here", "/b")), has_data=True
+    ),
+    "x. To allow this for the stack, run `sudo raftyard permission grant shop` on its host. Restart the server with "
+    "ALLOW_MOUNTS=/a to allow it for all stacks instead.": k.NotAllowed(
+        refusal="x", needed=k.Allowance(mounts=("/a",)), command="raftyard permission grant shop"
+    ),
+}
+
+
+@pytest.fixture
+def reworded(monkeypatch):
+    """Gives every stored kind a sentence that has nothing in common with its own."""
+    for kind in (*FORMATS, k.NotAllowed):
+        monkeypatch.setattr(kind, "__str__", lambda cause: f"<{type(cause).__name__}>")
+
+
+def judge(facts=None, **view):
+    view = {"name": "web", "mode": "replicated", "replicas": 1, "placed": 0, "running": 0, "completed": 0} | view
+    usual = {"fate": "current", "began_update": True, "age_s": 0, "pulling": 0, "stable_s": 0, "has_crashed": False}
+    return Rollout(0).judge({"web": usual | {"service": {"given_up": 0} | view} | (facts or {})}, [], 0)["services"][0]
+
+
+def test_every_stored_kind_has_an_example():
+    assert {type(cause) for cause in STORED.values()} == set(FORMATS)
+
+
+def test_a_rewording_changes_nothing_that_is_written_or_recognized(reworded):
+    assert {text: decode_any(text) for text in STORED} == STORED
+    assert {text: decode(text, k.NotAllowed) for text in REFUSALS} == REFUSALS
+    assert {encode(cause): cause for cause in (STORED | REFUSALS).values()} == STORED | REFUSALS
+    assert describe("its certificate is being requested") == "<CertificatePending>"
+
+
+def test_every_cause_has_a_sentence():
+    assert all(str(cause) and "{" not in str(cause) for cause in (STORED | REFUSALS).values())
+
+
+def test_a_rewording_changes_no_verdict_and_no_problem(reworded):
+    paused, failed = encode(k.PausedByRequest()), encode(k.UpdatePaused(FAILED))
+    blocked = [("10.0.0.1", {"shop": encode(BLOCKED)}), ("10.0.0.4", {"shop": ""}), ("10.0.0.2", {}), ("[fd00::3]", {})]
+
+    assert judge(update={"state": "paused", "message": paused})["cause"] == "paused"
+    assert judge(update={"state": "paused", "message": failed})["cause"] == "update-failed"
+    assert service(update="paused", update_message=paused) is None
+    assert service(update="paused", update_message=failed, exit=EXIT)["reason"].startswith(
+        "<ReplicasFailed> with exit code 1."
+    )
+    assert list(network_problems(blocked)) == []
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "mounting /a is not allowed: add it, or a directory above it, to ALLOW_MOUNTS",
+        "a device is not allowed: start Raftyard with ALLOW_PRIVILEGED=1 to allow it",
+        "x. Restart the server with ALLOW_MOUNTS='/srv/what to allow here, cut o",
+        "x. Restart the server with ALLOW_MOUNTS=/srv/cut/o",
+    ],
+)
+def test_a_refusal_without_a_whole_setting_stays_as_it_is(text):
+    assert decode(text, k.NotAllowed) == k.NotAllowed(refusal=text)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "",
+        "something that a newer version says",
+        "many of all replicas failed",
+        f"{'9' * 5_000} of 3 replicas failed",
+        "exec: ALLOW_ORIGIN=1: not found",
+        "its data has vanished: {volume}",
+    ],
+    ids=lambda text: text[:30],
+)
+def test_other_texts_are_quoted(text):
+    assert (decode_any(text), decode(text, k.NotAllowed), describe(text)) == (k.Quote(text), None, text)
+
+
+def test_a_text_cannot_nest_causes_without_end():
+    text = "waiting for its image: " * 5_000
+    assert str(decode_any(text)) == text
+
+
+@pytest.mark.parametrize(
+    ("reason", "state"),
+    [("exit code 1\nthe cache could not be started", "succeeded"), (encode(k.NotStarted("no shell")), "in-progress")],
+)
+def test_the_output_of_a_one_off_service_does_not_decide_whether_it_has_run(reason, state):
+    history = [{"exit_code": 1, "reason": reason}]
+    assert judge(given_up=1, spec={"restart": {"condition": "none"}}, history=history)["state"] == state
+
+
+def test_progress_has_no_times_whatever_version_leads():
+    pending = delays.Pending(count=1, replicas=1)
+    restarting = delays.Restarting(pending=pending, retry_s=2.5, attempts=1, was_rejected=False, last="")
+    delay = delays.Preempted(by="db", delay=restarting)
+    steady = "preempted by db; restarting: 1 of 1 replicas is waiting; exited once"
+    released = "preempted by db; restarting: 1 of 1 replicas is waiting; next attempt in 2.5 s; exited once"
+
+    current = judge({"delays": {"service": str(delay.without_times()), "update": ""}}, reason="2.5 s to go")
+
+    assert current["progress"] == judge(reason=released)["progress"] == f"0 of 1 running; {steady}"
+    assert delay.next_attempt_s == 2.5
+
+
+def test_a_full_disk_is_reported_once_whatever_version_leads():
+    full, failing = {"kind": "disk-full", "about": "/var"}, {"kind": "disk-failing"}
+    read_only = failing | {"sentence": "Its name is full.", "is_full": False}
+    current = failing | {"sentence": "No room.", "is_full": True}
+    released = failing | {"sentence": "Raftyard cannot write: the disk of /var is full."}
+
+    assert without_repeated_disks([full, read_only, current, released]) == [full, read_only]
+
+
+def test_the_addresses_in_a_released_note_are_read():
+    sentence = "web answers at https://a.test and localhost:80, db answers at [::2]:53/udp, also from other machines."
+    assert older_texts.read_addresses(sentence) == {"web": ["https://a.test", "localhost:80"], "db": ["[::2]:53/udp"]}
