@@ -12,8 +12,8 @@ request or does not answer.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
 
 from raftyard.actors.errors import InvalidRequest, RolloutFailed, TimedOut, UnknownService
 from raftyard.actors.rollouts.waiting import Verdict, drain_error, poll_rollout, rollout_error, versions_in
@@ -22,6 +22,9 @@ from raftyard.actors.units import NS_PER_S, duration_ns
 from .calling.drains import DrainReader
 from .calling.http_client import Answer, HttpClient
 from .calling.rollouts import RolloutReader, read_removal
+
+if TYPE_CHECKING:
+    from raftyard.actors.messages.stack_bodies import StrPath
 
 Within = str | float | None
 """Seconds, or a duration such as `30s`."""
@@ -105,14 +108,44 @@ class Client(HttpClient):
         """Stop and remove services. With `within`, wait until their replicas have ended."""
         return self._remove("delete", [f"services/{name}" for name in _listed(services)], within)
 
-    def deploy(self, document: Mapping[str, Any], *, within: Within = None) -> Answer:
-        """Deploy a Compose document, which also contains the name of the `stack`."""
-        if not isinstance(document.get("stack"), str):
-            raise InvalidRequest("'stack' is missing: the name of the stack", path="$.stack")
-        body = {key: value for key, value in document.items() if key != "stack"}
-        shown = self.ask("PUT", f"stacks/{document['stack']}", body)
-        self._until_there("deploy", [shown], within)
-        return shown
+    def deploy(
+        self,
+        document: Mapping[str, Any] | StrPath | Sequence[StrPath] = ".",
+        *,
+        name: str | None = None,
+        variables: Mapping[str, object] | None = None,
+        profiles: str | Iterable[str] = (),
+        env_files: StrPath | Sequence[StrPath] = (),
+        within: Within = None,
+    ) -> Answer:
+        """Deploy a project's directory, a Compose file, several that are merged, or a decoded document. By default, the
+        stack has the name that Compose gives the project, or the `stack` of the document.
+
+        `variables` take precedence over the environment and `.env`. A decoded document only gets these, and without
+        them, its dollar signs are ordinary text.
+        """
+        from raftyard.actors.messages.stack_bodies import (
+            format_variables,
+            list_paths,
+            make_stack_body,
+            name_stack,
+        )
+
+        env_files, profiles = list_paths(env_files), _listed(profiles)
+        if isinstance(document, Mapping):
+            name, body = name_stack(document, name, env_files), make_stack_body(document, variables, profiles)
+        else:
+            # A project has to mean here what it means to `raftyard up`, so this uses the command line's code.
+            from raftyard.cli.embedded_up import read_for_program
+
+            paths, values = list_paths(document), format_variables(variables)
+            name, body = read_for_program(
+                self, paths, name=name, variables=values, profiles=profiles, env_files=env_files
+            )
+        deployed = self.ask("PUT", f"stacks/{name}", body)
+        self._report_deployment(deployed)
+        self._until_there("deploy", [deployed], within)
+        return deployed
 
     def undeploy(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Remove stacks with all their services. With `within`, wait until their replicas have ended."""
@@ -216,6 +249,9 @@ class Client(HttpClient):
         return self.ask("GET", "rebalance")
 
     # -- internals
+
+    def _report_deployment(self, deployed: Answer) -> None:
+        """Do nothing, because the caller finds the warnings in the answer. A Yard also logs them."""
 
     def _patch(self, name: str, spec: Mapping[str, Any]) -> Answer:
         try:

@@ -15,7 +15,7 @@ from .compose.loader import Loaded, load
 from .compose.path_decisions import PathOptions
 from .compose.project_names import find_project_name
 from .compose.relative_paths import replace_relative_paths
-from .compose.sources import Sources, compose_files, project_folder
+from .compose.sources import Sources, project_folder, select_paths
 from .stacks.host_access import find_tied_services, read_specs
 from .stacks.host_ties import spans_hosts, tie_service
 from .stacks.needs import find_needs
@@ -33,17 +33,11 @@ def read_for_simulation(
 ) -> tuple[dict[str, Any], tuple[str, ...]]:
     """Return the document with the name of its `stack`, and notes for the user. `paths` are files, or one directory.
     Services that use the server's files or permissions are tied to `node`. Raises InvalidRequest."""
-    is_folder = len(paths) == 1 and paths[0].is_dir()
     sources = Sources(
-        files=() if is_folder else tuple([str(path.absolute()) for path in paths]),
-        project_directory=str(paths[0].resolve()) if is_folder else "",
-        env_files=tuple([str(file.absolute()) for file in env_files]),
-        profiles=tuple(profiles),
-        variables=tuple(variables.items()),
+        env_files=tuple(map(str, env_files)), profiles=tuple(profiles), variables=tuple(variables.items())
     )
     try:
-        if not compose_files(sources):
-            raise WrongFile(f"{paths[0]} contains no compose.yaml; write the path of the file")
+        sources = select_paths(sources, paths)
         stack = name or find_project_name(sources)
         loaded = load(sources, stack)
         note, tied = use_paths_in_place(loaded, stack, project_folder(sources))

@@ -8,6 +8,9 @@ from .errors import InvalidCall
 
 MOST_INSERTED = 2 << 20
 """The number of characters that all aliases of a file may stand for, and likewise all of its variables."""
+MAX_DEPTH = 100
+"""How deeply lists and mappings may be nested."""
+TOO_DEEP = "lists and mappings are nested too deeply"
 LARGEST_SPECS = 8 << 20
 """The size of all specs of a stack in bytes, which become one entry of the log."""
 _PER_VALUE = 8

@@ -20,7 +20,7 @@ from ..state.specs.bounds import Count, Seconds
 from ..state.specs.service import ServiceSpec
 from .calls import ServiceCall, refuse_unknown, service_name, service_requests
 from .compose.document import read_stack
-from .compose.text import read_variables
+from .compose.sent_files import read_project
 from .errors import InvalidCall, within
 from .specs import read_spec
 
@@ -39,11 +39,13 @@ class ComposeDocument(msgspec.Struct, kw_only=True):
 
 
 class ComposeFile(msgspec.Struct, kw_only=True):
-    """A Compose file: as JSON, or its text as `document`, with the values of its variables."""
+    """Either a finished document with `services`, or a `document` with its `variables` and `profiles`. That is a
+    Compose file, as text or JSON, or a list of files to merge."""
 
     services: Annotated[dict[str, dict[str, Any]], msgspec.Meta(min_length=1)] | msgspec.UnsetType = msgspec.UNSET
-    document: str | msgspec.UnsetType = msgspec.UNSET
+    document: ComposeDocument | str | list[dict[str, Any] | str] | msgspec.UnsetType = msgspec.UNSET
     variables: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
+    profiles: list[str] | msgspec.UnsetType = msgspec.UNSET
 
 
 class PlannedService(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
@@ -56,11 +58,13 @@ class PlannedService(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
 
 
 class PlannedStack(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
-    """A stack to be deployed. The document can also be the text of a Compose file, and have variables."""
+    """A stack to be deployed. A single document in JSON is taken as it is, unless there are `variables` or
+    `profiles`."""
 
     name: str
-    document: ComposeDocument | str
+    document: ComposeDocument | str | list[dict[str, Any] | str]
     variables: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
+    profiles: list[str] | msgspec.UnsetType = msgspec.UNSET
     version: Annotated[int, msgspec.Meta(ge=0)] | msgspec.UnsetType = msgspec.UNSET
 
 
@@ -136,9 +140,9 @@ def _stack(asked: object, leaves_labels: bool) -> StackPlanRequest:
     path = "$.stack"
     given = _object(asked, path, PlannedStack, '{"stack": {"name": "shop", "document": {…}}}')
     name = service_name(_text(given.get("name"), f"{path}.name"), f"{path}.name")
-    variables = read_variables(given.get("variables"), f"{path}.variables")
+    project = read_project(given, path)
     with within(f"{path}.document"):
-        read = read_stack(name, given.get("document"), variables, leaves_labels=leaves_labels)
+        read = read_stack(name, *project, leaves_labels=leaves_labels)
     return StackPlanRequest(
         name=name,
         services=read.services,

@@ -8,25 +8,24 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from itertools import takewhile
 from typing import Any, NoReturn
 
 import msgspec
 import yaml
 
-from .expansion import MOST_INSERTED
+from .expansion import MAX_DEPTH, TOO_DEEP
 from .json_nodes import json_node
 from .yaml_advice import INVISIBLE, advice, odd_space
+from .yaml_limits import BeyondLimit, YamlLimits
 
 Path = tuple[str | int, ...]
 """The path to a value: keys and positions in lists."""
 
-MAX_REPEATED = 100_000
-"""How many values all aliases together may stand for. A short text could otherwise expand to a huge one."""
-MAX_DEPTH = 100
-"""How deeply lists and mappings may be nested."""
 _SAFE_DEPTH = 1_000
 _CORE = "tag:yaml.org,2002:"
+_RESET, _OVERRIDE = "!reset", "!override"
 _INDEX = re.compile(r"\[(\d+)\]")
 
 
@@ -83,17 +82,13 @@ class Scalar(msgspec.Struct, frozen=True, kw_only=True):
     is_block: bool
 
 
-def _compose(text: str) -> yaml.Node | None:
-    """Raises YAMLError and RecursionError."""
+def _compose(text: str, limits: YamlLimits | None = None) -> yaml.Node | None:
+    """Raises YAMLError, BeyondLimit and RecursionError."""
     if (node := json_node(text)) is not None:
         return node
-    if sum(map(text.count, "[{-?:")) > _SAFE_DEPTH:
-        # Older versions of PyYAML recurse in C until the process crashes.
-        depth = 0
-        for event in yaml.parse(text, Loader=_Loader):
-            depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-            if depth > MAX_DEPTH:
-                raise RecursionError
+    # With deep nesting, older versions of PyYAML recurse in C until the process crashes.
+    if "&" in text or sum(map(text.count, "[{-?:")) > _SAFE_DEPTH:
+        (limits or YamlLimits()).check_text(text)
     found: yaml.Node | None = yaml.compose(text, Loader=_Loader)
     return found
 
@@ -132,24 +127,21 @@ def dump(value: Any) -> str:
 class Document:
     """A YAML text as a plain `value`. `wrong(path, message)` records an error at a position in `mistakes`.
 
-    Aliases and merge keys (`<<`) are only accepted if `with_aliases` is set. Raises InvalidYaml if nothing more can be
-    said about the text.
+    Aliases, merge keys (`<<`) and the tags of Compose are only accepted if `with_aliases` is set. Raises InvalidYaml if
+    nothing more can be said about the text.
     """
 
-    def __init__(self, text: str, file: str, *, with_aliases: bool = False) -> None:
+    def __init__(self, text: str, file: str, *, with_aliases: bool = False, limits: YamlLimits | None = None) -> None:
         self.file = file
         self.mistakes: list[Mistake] = []
+        self.replaced: list[Path] = []
+        """Where `!reset` or `!override` discards the value of earlier files. The value lacks what has `!reset`."""
         self._with_aliases = with_aliases
-        self._repeated = 0
-        """How many values were read again for aliases."""
-        self._repeated_characters = 0
-        self._open: set[yaml.Node] = set()
-        """The nodes around the current one."""
         self._keys: dict[Path, tuple[int, int]] = {}
         self._values: dict[Path, tuple[int, int]] = {}
         self._seen: set[yaml.Node] = set()
         try:
-            node = _compose(text)
+            node = _compose(text, limits)
             self.value = None if node is None else self._build(node, ())
         except yaml.MarkedYAMLError as error:
             mark = error.problem_mark or error.context_mark
@@ -163,8 +155,10 @@ class Document:
             raise InvalidYaml([self._mistake(place, what or f"not YAML: {problem}")]) from None
         except yaml.YAMLError as error:
             raise InvalidYaml([self._mistake((1, 1), f"not YAML: {error}")]) from None
+        except BeyondLimit as error:
+            raise InvalidYaml([self._mistake(error.place, str(error))]) from None
         except RecursionError:
-            raise InvalidYaml([self._mistake((1, 1), "lists and mappings are nested too deeply")]) from None
+            raise InvalidYaml([self._mistake((1, 1), TOO_DEEP)]) from None
 
     def wrong(self, path: Path, message: str, *, key: bool = False) -> None:
         """Record an error at a value, or at its key."""
@@ -189,37 +183,17 @@ class Document:
         place = (node.start_mark.line + 1, node.start_mark.column + 1)
         self._values[path] = place
         if len(path) > MAX_DEPTH:
-            self._give_up(place, "lists and mappings are nested too deeply")
-        if node in self._seen:
-            self._check_alias(node, place)
+            self._give_up(place, TOO_DEEP)
+        if node in self._seen and not self._with_aliases:
+            # The alias could stand for anything, so the file cannot be checked any further.
+            self._give_up(place, "aliases (*name) are not supported; write the value itself")
         self._seen.add(node)
         if isinstance(node, yaml.ScalarNode):
             return self._scalar(node, place)
-        self._open.add(node)
         if isinstance(node, yaml.MappingNode):
-            value: Any = self._mapping(node, path)
-        else:
-            value = [self._build(item, (*path, at)) for at, item in enumerate(node.value)]
-        self._open.discard(node)
-        return value
-
-    def _check_alias(self, node: yaml.Node, place: tuple[int, int]) -> None:
-        """The node was read before, so this is an alias, or a part of one."""
-        self._repeated += 1
-        if not self._with_aliases:
-            # The alias could stand for anything, so the file cannot be checked any further.
-            self._give_up(place, "aliases (*name) are not supported; write the value itself")
-        if node in self._open:
-            self._give_up(place, "an alias (*name) contains itself")
-        if self._repeated > MAX_REPEATED:
-            self._give_up(place, f"aliases (*name) expand to more than {MAX_REPEATED:,} values; write fewer")
-        self._count_characters(node, place)
-
-    def _count_characters(self, node: yaml.Node, place: tuple[int, int]) -> None:
-        self._repeated_characters += len(node.value) if isinstance(node, yaml.ScalarNode) else 0
-        if self._repeated_characters > MOST_INSERTED:
-            most = f"{MOST_INSERTED >> 20} MiB"
-            self._give_up(place, f"aliases (*name) expand to a size of more than {most}; write fewer")
+            return self._mapping(node, path)
+        items = [item for item in node.value if not (self._with_aliases and item.tag == _RESET)]
+        return [self._build(item, (*path, at)) for at, item in enumerate(items)]
 
     def _give_up(self, place: tuple[int, int], message: str) -> NoReturn:
         raise InvalidYaml([*self.mistakes, self._mistake(place, message)])
@@ -233,8 +207,6 @@ class Document:
                 self.mistakes.append(self._mistake(place, "a key is a word, not a list or a mapping"))
                 continue
             key = key_node.value
-            if key_node in self._seen:
-                self._count_characters(key_node, place)
             self._seen.add(key_node)
             if not key_node.style and key[:1] in INVISIBLE:
                 self.mistakes.append(
@@ -250,6 +222,10 @@ class Document:
                 )
                 continue
             self._keys[(*path, key)] = place
+            if self._with_aliases and value_node.tag in (_RESET, _OVERRIDE):
+                self.replaced.append(_without_merge_keys((*path, key)))
+                if value_node.tag == _RESET:
+                    continue
             value = self._build(value_node, (*path, key))
             if self._with_aliases and key_node.tag == f"{_CORE}merge":
                 merged = self._merged(value, place)
@@ -284,7 +260,25 @@ class Document:
                 if number is None:
                     self.mistakes.append(self._mistake(place, f"{text} is not a finite number"))
                 return number
+            case "!override" if self._with_aliases:
+                return text
         return self._give_up(place, f"the tag {node.tag} is not supported; write plain text")
+
+
+def find_place(values: Sequence[Any], path: str) -> tuple[int, Path]:
+    """Find the last of several merged values that has most of a path. Returns its index and that part of the path."""
+    found = [_existing(value, path.removeprefix("$")) for value in values]
+    # Positions in a list change if several files add to it.
+    keys = [tuple(takewhile(lambda part: isinstance(part, str), parts)) for parts in found]
+    longest = max(map(len, keys))
+    numbers = [number for number, parts in enumerate(keys) if len(parts) == longest]
+    return numbers[-1], (found if len(numbers) == 1 else keys)[numbers[-1]]
+
+
+def _without_merge_keys(path: Path) -> Path:
+    """Return where a value is once `<<` has been resolved."""
+    pairs = zip(("", *path), path, strict=False)
+    return tuple([part for before, part in pairs if part != "<<" and not (before == "<<" and isinstance(part, int))])
 
 
 def _existing(value: Any, rest: str) -> Path:

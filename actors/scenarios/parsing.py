@@ -13,8 +13,10 @@ import msgspec
 from ..errors import InvalidRequest, nearest_word
 from ..leader import check_schedule, check_schedules
 from ..messages.event_kinds import EVENT_KINDS
+from ..messages.stack_bodies import make_stack_body
 from ..parsing.calls import service_requests
 from ..parsing.compose.document import read_stack
+from ..parsing.compose.sent_files import read_body
 from ..parsing.errors import InvalidCall
 from ..parsing.nodes import check_words
 from ..parsing.specs import check_types, merge, read_spec
@@ -630,7 +632,7 @@ class _Reader:
         """Raises InvalidCall."""
         stack = document["stack"]
         self._stacks.append(stack)
-        read = read_stack(stack, {key: item for key, item in document.items() if key != "stack"})
+        read = read_stack(stack, *read_body(make_stack_body(document)))
         check_schedules(stack, read.services)
         for service, spec in read.services:
             self._specs.setdefault(service, []).append(spec)

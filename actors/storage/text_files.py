@@ -18,7 +18,7 @@ def decoded(data: bytes, errors: str = "strict") -> str:
 
 def read_text(path: Path) -> str:
     """Read and decode a file, with any kind of line ends. Raises OSError, UnicodeDecodeError."""
-    return _with_newlines(decoded(path.read_bytes()))
+    return with_newlines(decoded(path.read_bytes()))
 
 
 def read_pem(path: Path, label: str = "CERTIFICATE") -> str:
@@ -28,8 +28,9 @@ def read_pem(path: Path, label: str = "CERTIFICATE") -> str:
     if data.startswith(_DER):
         return f"-----BEGIN {label}-----\n{encodebytes(data).decode()}-----END {label}-----\n"
     # Without its zeros, UTF-16 is ASCII. This also works for files in different encodings that were joined.
-    return _with_newlines(data.replace(b"\0", b"").decode("ascii", "ignore"))
+    return with_newlines(data.replace(b"\0", b"").decode("ascii", "ignore"))
 
 
-def _with_newlines(text: str) -> str:
+def with_newlines(text: str) -> str:
+    """Replace the line ends of Windows and old Macs."""
     return text.replace("\r\n", "\n").replace("\r", "\n")

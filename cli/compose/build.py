@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from raftyard.actors.errors import NotPermitted
-from raftyard.actors.parsing.compose.text import active_services
+from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.api.client import Client
 from raftyard.server.user_engine import user_engine
 

@@ -1,8 +1,8 @@
 """Loads Compose files exactly as Compose does, with `docker compose config`.
 
 That command needs no engine. It finds the files, merges them, replaces variables from the environment and `.env`, and
-resolves `include`, `extends`, `profiles` and `env_file`. If Docker Compose is not installed, `file.py` reads
-single files without these features.
+resolves `include`, `extends`, `profiles` and `env_file`. If Docker Compose is not installed, `plain.py` reads
+projects without `include`, `extends` and `env_file`.
 """
 
 from __future__ import annotations
@@ -15,20 +15,24 @@ from typing import Any
 
 import msgspec
 
-from raftyard.actors.parsing.compose.text import note_inactive
+from raftyard.actors.parsing.compose.profiles import INACTIVE, NONE_ENABLED, record_choice
+from raftyard.actors.storage.text_files import decoded
 
 from .binds import binds_in, relative_sources
 from .docker_compose import find_compose, installation_advice
-from .file import NotYaml, WrongFile, parse_yaml, read_yaml
+from .file import NotYaml, WrongFile, read_standard_input, read_yaml
 from .included_variables import check_included_settings, included_variable_files
+from .limits import check_limits
 from .lines import located
 from .plain import read_plain, variables_of
+from .printed_config import parse_config
 from .seccomp import add_profiles
 from .secrets import add_contents, add_included_contents, variables_in
 from .sources import (
     NO_FILE,
     Sources,
     compose_files,
+    notes_on_unread_files,
     notes_on_withheld,
     project_folder,
     project_name,
@@ -37,7 +41,7 @@ from .sources import (
 )
 
 TIMEOUT_S = 60.0
-NOT_ENABLED = "every service belongs to a profile, and none is enabled; enable one with --profile"
+NOT_ENABLED = f"{NONE_ENABLED}; enable one with --profile"
 _VAGUE = ("additional properties", "false schema", "strconv", "decoding failed", "must be a mapping")
 """Error messages that do not say what is valid."""
 _HINTS = {
@@ -51,8 +55,8 @@ _HINTS = {
 """What to do, by the message of Compose."""
 _LOG_LINE = re.compile(r'time="[^"]*" level=(?P<level>\w+) msg="(?P<text>(?:[^"\\]|\\.)*)"')
 _UNSET = re.compile(r'The "(\w+)" variable is not set')
-_HARMLESS = re.compile(r"attribute `version` is obsolete|\bSwarm\b")
-"""Compose 5 warns that it ignores the keys for Swarm, which do apply here."""
+_HARMLESS = re.compile(r"is (obsolete|deprecated)|for boolean is not supported|\bSwarm\b|^Found multiple|^Using ")
+"""Warnings of Compose about notations that work, keys for Swarm, which do apply here, and what we report ourselves."""
 _CHECKED_BY_US = ("depends on undefined service", "has neither an image nor a build context")
 """Errors of Compose that may not apply here: an optional dependency that is missing, and a command without an image."""
 
@@ -73,7 +77,7 @@ def load(sources: Sources, stack: str) -> Loaded:
     if not sources.files and not compose_files(sources):
         raise WrongFile(NO_FILE)
     command = reference_loader()
-    notes = notes_on_withheld(sources)
+    notes = (*notes_on_unread_files(sources), *notes_on_withheld(sources))
     try:
         with readable(sources) as copied:
             loaded = _load_plain(copied, stack) if command is None else _load(command, copied, stack)
@@ -83,6 +87,7 @@ def load(sources: Sources, stack: str) -> Loaded:
 
 
 def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
+    check_limits(sources, stack)
     ran = _config(command, sources, stack)
     if ran.returncode and any(refusal in ran.stderr for refusal in _CHECKED_BY_US):
         ran = _config(command, sources, stack, "--no-consistency")
@@ -91,15 +96,14 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
         if re.search("yaml: |go-yaml|must be a mapping", errors):
             _check_yaml(sources)
         raise WrongFile(f"{sources.label}: {_explained(errors, sources, stack)}")
-    # Compose doubles every dollar sign in its output, so that it can be read again.
-    document = parse_yaml(ran.stdout.replace("$$", "$"), sources.label)
+    document = parse_config(ran.stdout, sources.label)
     if not isinstance(document, dict) or not isinstance(document.get("services"), dict):
         raise WrongFile(f"{sources.label}: it contains no services")
     if not document["services"]:
         raise WrongFile(f"{sources.label}: {NOT_ENABLED}")
     if "x-raftyard" not in document:
         check_included_settings(sources)
-    note_inactive(document, _services_of_all_profiles(command, sources, stack))
+    record_choice(document, _services_of_all_profiles(command, sources, stack))
     values = _values(command, sources, stack, variables_in(document))
     if missing := tuple([name for name, value in values.items() if value is None]):
         for env_files, defined in included_variable_files(sources):
@@ -127,10 +131,8 @@ def _services_of_all_profiles(command: tuple[str, ...], sources: Sources, stack:
 
 def _with_written_paths(command: tuple[str, ...], sources: Sources, stack: str) -> dict[str, Any] | None:
     """The document with its relative paths. None if Compose cannot read it again in this way."""
-    if "-" in sources.files:
-        return None
     ran = _config(command, sources, stack, "--no-consistency", "--no-path-resolution")
-    return None if ran.returncode else parse_yaml(ran.stdout.replace("$$", "$"), sources.label)
+    return None if ran.returncode else parse_config(ran.stdout, sources.label)
 
 
 def reference_loader() -> tuple[str, ...] | None:
@@ -142,11 +144,11 @@ def reference_loader() -> tuple[str, ...] | None:
 def _config(
     command: tuple[str, ...], sources: Sources, stack: str, *more: str
 ) -> subprocess.CompletedProcess[str]:
-    # As YAML, because the JSON output omits extensions of services, including x-raftyard.
     words = [*command, *sources.options(stack), "config", *more]
     try:
         ran = subprocess.run(
             words,
+            input=decoded(read_standard_input(), "replace") if "-" in sources.files else None,
             env=sources.environment(),
             capture_output=True,
             encoding="utf-8",
@@ -256,25 +258,17 @@ def _place_and_hint(sources: Sources, stack: str) -> str:
 
 
 def _load_plain(sources: Sources, stack: str) -> Loaded:
-    file = _only_file(sources)
-    if file is None:
-        raise WrongFile(f"only a single file can be read without Docker Compose; {installation_advice()}")
-    env_files, environ = tuple(Path(file) for file in sources.env_files), sources.environment()
+    if "-" in sources.files:
+        raise WrongFile(f"standard input can only be read with Docker Compose; {installation_advice()}")
     folder = project_folder(sources)
-    document, unset, relative = read_plain(
-        file,
-        folder=folder,
-        project=project_name(stack),
-        env_files=env_files,
-        profiles=sources.profiles,
-        environ=environ,
+    unset: dict[str, None] = {}
+    variables = variables_of(folder, tuple(variable_files(sources)), sources.environment(), unset)
+    variables["COMPOSE_PROJECT_NAME"] = project_name(stack)
+    document, relative = read_plain(
+        compose_files(sources), folder=folder, profiles=sources.profiles, variables=variables, unset=unset
     )
-    add_contents(document, variables_of(folder, env_files, environ))
-    add_profiles(document, folder, environ)
-    return Loaded(document=document, relative=relative, unset=unset)
-
-
-def _only_file(sources: Sources) -> Path | None:
-    """The only file to read: the given one, or that of the current directory. None if there are several or none."""
-    files = compose_files(sources)
-    return files[0] if len(files) == 1 and "-" not in sources.files else None
+    if not document["services"] and INACTIVE in document:
+        raise WrongFile(f"{sources.label}: {NOT_ENABLED}")
+    add_contents(document, variables)
+    add_profiles(document, folder, variables)
+    return Loaded(document=document, relative=relative, unset=tuple(unset))

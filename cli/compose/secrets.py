@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from raftyard.actors.parsing.compose.text import NOT_FOR_FILES
+from raftyard.actors.parsing.compose.values import NOT_FOR_FILES
 
 from .file import WrongFile
 

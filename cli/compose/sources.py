@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -22,7 +22,7 @@ from raftyard.actors.storage.text_files import decoded, read_text
 from ..server_folder import is_server_folder
 from .dotenv_file import parse_variables
 from .file import WrongFile
-from .file_names import NAMES
+from .file_names import NAMES, OVERRIDE_NAMES
 from .home import find_sudo_home, home_variables
 
 CONNECTION = ("DEFAULT_HOST", "PORT", "TOKEN")
@@ -168,15 +168,58 @@ def compose_files(sources: Sources) -> list[Path]:
     one."""
     if sources.files:
         return [Path(file) for file in sources.files if file != "-"]
-    named = os.environ.get("COMPOSE_FILE") or _named_in_dotenv("COMPOSE_FILE", sources)
-    if named:
-        separator = os.environ.get("COMPOSE_PATH_SEPARATOR") or os.pathsep
-        return [Path(file) for file in named.split(separator) if file]
+    return _listed_files(sources) or [files[0] for files in _usual_files(sources)]
+
+
+def notes_on_unread_files(sources: Sources) -> tuple[str, ...]:
+    """Say which files are not read because another one has a name that Compose prefers."""
+    if sources.files or _listed_files(sources):
+        return ()
+    unread = [(first, other) for first, *others in _usual_files(sources) for other in others]
+    return tuple([f"{other.name} is not read, because there is also {first.name}" for first, other in unread])
+
+
+def _listed_files(sources: Sources) -> list[Path]:
+    """Return the files in COMPOSE_FILE."""
+    environment = sources.environment()
+    named = environment.get("COMPOSE_FILE") or _named_in_dotenv("COMPOSE_FILE", sources)
+    separator = environment.get("COMPOSE_PATH_SEPARATOR") or _named_in_dotenv("COMPOSE_PATH_SEPARATOR", sources)
+    return [Path(file) for file in named.split(separator or os.pathsep) if file]
+
+
+def _usual_files(sources: Sources) -> list[list[Path]]:
+    """Return the candidates for the project's file and, if there are any, for its override."""
     here = Path(sources.project_directory).resolve()
-    folder = next((folder for folder in (here, *here.parents) if _has_compose_file(folder)), here)
-    usual = next((folder / name for name in NAMES if (folder / name).is_file()), None)
-    overrides = [folder / name.replace(".y", ".override.y") for name in NAMES]
-    return [usual, *[file for file in overrides if file.is_file()][:1]] if usual else []
+    folder = next((folder for folder in (here, *here.parents) if _has_compose_file(folder)), None)
+    if folder is None:
+        return []
+    candidates = [[folder / name for name in names if (folder / name).is_file()] for names in (NAMES, OVERRIDE_NAMES)]
+    return list(filter(None, candidates))
+
+
+def select_paths(sources: Sources, paths: Sequence[Path]) -> Sources:
+    """Have the sources read these files, or one directory as `up` does when it runs there. Raises WrongFile."""
+    if not paths:
+        raise WrongFile("the list of Compose files is empty; name a file or a directory")
+    paths = [Path(os.path.abspath(path)) for path in paths]
+    env_files = tuple(map(os.path.abspath, sources.env_files))
+    sources = msgspec.structs.replace(sources, env_files=env_files)
+    if len(paths) != 1 or not os.path.isdir(paths[0]):
+        for file in (*paths, *env_files):
+            if not os.path.isfile(file):
+                raise WrongFile(f"{file} {'is not a file' if os.path.exists(file) else 'does not exist'}")
+        return msgspec.structs.replace(sources, files=tuple(map(str, paths)))
+    [folder] = paths
+    in_folder = msgspec.structs.replace(sources, project_directory=str(folder))
+    files = compose_files(in_folder)
+    if not files:
+        raise WrongFile(f"{folder} contains no compose.yaml; write the path of the file")
+    if all(file.parent == folder.resolve() for file in files):
+        return in_folder
+    # The files are in a parent directory, or in COMPOSE_FILE, which Compose would resolve in our working directory.
+    sources = msgspec.structs.replace(sources, files=tuple([str(folder / file) for file in files]))
+    found = dict.fromkeys((*variable_files(sources), *variable_files(in_folder)))
+    return msgspec.structs.replace(sources, env_files=tuple(map(str, found)))
 
 
 def project_folder(sources: Sources) -> Path:
@@ -197,7 +240,7 @@ def _named_in_dotenv(name: str, sources: Sources) -> str:
 
 def variable_files(sources: Sources) -> list[Path]:
     """The files from which Compose reads variables. Later ones take precedence."""
-    named = sources.env_files or tuple(filter(None, os.environ.get("COMPOSE_ENV_FILES", "").split(",")))
+    named = sources.env_files or tuple(filter(None, sources.environment().get("COMPOSE_ENV_FILES", "").split(",")))
     if named:
         return [Path(file) for file in named]
     if sources.project_directory:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
-from raftyard.actors.parsing.compose.text import active_services
+from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
 

@@ -10,7 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from raftyard.actors.errors import InvalidRequest
-from raftyard.actors.parsing.compose.text import active_services
+from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.api.client import Client
 
 from ..client.short_names import find_stack

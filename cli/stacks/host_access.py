@@ -10,6 +10,7 @@ import click
 
 from raftyard.actors.errors import command_line
 from raftyard.actors.parsing.errors import InvalidCall
+from raftyard.actors.parsing.printable import printable
 from raftyard.api.client import Client
 
 from ..compose.build import name_images
@@ -41,6 +42,8 @@ class AccessOptions(NamedTuple):
     is_up: bool = False
     is_agreed: bool = False
     is_preview: bool = False
+    may_ask: bool = True
+    """False inside a program, whose terminal is not ours."""
     import_data: bool = False
     send: tuple[str, ...] = ()
     tell: Callable[[str], None] = lambda note: click.echo(f"raftyard: {note}", err=True)
@@ -123,6 +126,9 @@ def _settle_on_host(
     needs = find_needs(host, stack, specs, relative)
     missing = missing_needs(host, stack, needs)
     if questions := [need for need in missing if not is_in_project(need, paths.folder, host)]:
+        if not options.may_ask:
+            wanted = printable("; ".join(f"{need.text} ({', '.join(need.services)})" for need in questions))
+            raise Invalid(f"stack {stack} needs permission for {wanted}; to allow this, run: {paths.command}")
         echo_needs(stack, questions)
         require_consent(f"Allow this for stack {stack}?", is_agreed=options.is_agreed or options.is_preview)
     if missing and not options.is_preview:
@@ -134,7 +140,7 @@ def _settle_on_host(
             if len(tied) == 1
             else "are tied to this host, because they use"
         )
-        click.echo(f"raftyard: {', '.join(tied)} {text} the host's files or permissions", err=True)
+        options.tell(f"{', '.join(tied)} {text} the host's files or permissions")
     placements = {name: specs[name].placement for need in needs for name in need.services}
     untied = [name for name, placement in placements.items() if placement.constraints and placement.tied_to is None]
     return {name: [] for name in untied} | {name: [*host.nodes] for name in tied}

@@ -42,7 +42,8 @@ def free_server_port(client: Client, document: Mapping[str, Any], options: Acces
     # These follow PORT by default, but nodes and other hosts have to keep theirs.
     kept = {"NODE_PORT": url.port + 1, "PEER_PORT": url.port - 1}
     words = [f"--set=PORT={other}", *[f"--set={name}={port}" for name, port in kept.items() if name not in settings]]
-    if not (options.is_up and host.is_here and is_loopback(settings.get("DEFAULT_HOST", "127.0.0.1"))):
+    may_move = options.is_up and options.may_ask and host.is_here
+    if not (may_move and is_loopback(settings.get("DEFAULT_HOST", "127.0.0.1"))):
         options.tell(f"{conflict}; to move them, run this on each host: sudo raftyard install {' '.join(words)}")
         return
     options.tell(f"{conflict}; they can move to port {other}, while all replicas keep running")

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from raftyard.actors.parsing.compose.text import INACTIVE
+from raftyard.actors.parsing.compose.profiles import INACTIVE
 
 from ..compose.file import WrongFile
 from ..compose.loader import Loaded, load

@@ -15,7 +15,7 @@ from typing import Any
 import click
 
 from raftyard.actors.errors import RaftyardError
-from raftyard.actors.parsing.compose.text import active_services
+from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.problems.words import counted
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
 from raftyard.api.client import Client

@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 
 from raftyard.actors.errors import InvalidRequest, NotFound
-from raftyard.actors.parsing.compose.text import active_services
+from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.parsing.printable import printable
 from raftyard.api.client import Client
@@ -146,7 +146,7 @@ def _mark_variables(
     if can_reread:
         markers = tuple([(name, make_marker(number)) for number, name in enumerate(names)])
         with suppress(WrongFile):
-            loaded = load_chosen(msgspec.structs.replace(sources, variables=markers), stack, choice)
+            loaded = load_chosen(msgspec.structs.replace(sources, variables=sources.variables + markers), stack, choice)
             texts = _read_texts(stack, loaded.document)
     if texts is not None or len(names) == 1 or not can_reread:
         yield names, texts

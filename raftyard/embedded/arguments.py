@@ -9,6 +9,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from raftyard.actors.messages.stack_bodies import StrPath
 from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import FolderInUse
 
@@ -17,7 +18,6 @@ from ..server.errors import CannotStart
 from ..server.setting_values import SettingError
 from ..server.settings import Settings, load
 
-StrPath = str | os.PathLike[str]
 _NAMES = tuple(name for name in Settings.__struct_fields__ if name not in ("data_dir", "log_level", "warnings"))
 _SETTING = re.compile(rf"(?<![\w/\\])({'|'.join(_NAMES).upper()})(?=[= ,]|$)")
 

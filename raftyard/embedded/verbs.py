@@ -5,21 +5,18 @@ Scenarios are imported on first use, because a server needs none of them, and th
 
 from __future__ import annotations
 
-import os
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from functools import wraps
 from operator import methodcaller
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast
 
-from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.units import s_from_ns
 from raftyard.api.calling.http_client import Answer
 from raftyard.api.client import Client, Within
 
 from ..server.notices import log_notice
-from .arguments import StrPath
 
 if TYPE_CHECKING:
     from raftyard.actors.scenarios import Fault, Simulation
@@ -125,36 +122,11 @@ class Verbs(Client, ABC):
 
     # -- services
 
-    def deploy(
-        self,
-        document: Mapping[str, Any] | StrPath | Sequence[StrPath],
-        *,
-        name: str | None = None,
-        env_files: StrPath | Sequence[StrPath] = (),
-        profiles: str | Iterable[str] = (),
-        within: Within = None,
-    ) -> Answer:
-        """Deploy a Compose file, several that are merged, or a decoded document. By default, the stack has the name
-        that Compose gives the project, or the `stack` of the document."""
-        if not isinstance(document, Mapping):
-            from raftyard.cli.compose.sources import Sources
-
-            from .compose_files import read_project
-
-            files, profiles = _paths(document), tuple(_listed(profiles))
-            sources = Sources(files=files, env_files=_paths(env_files), profiles=profiles, url=self.url)
-            document = read_project(self, sources, name)
-        elif env_files or profiles:
-            raise InvalidRequest("env_files and profiles only apply to files", hint="pass the path of a Compose file")
-        elif name is None and "stack" not in document:
-            raise InvalidRequest("the stack has no name", hint='pass one, as in name="shop"')
-        deployed = super().deploy(document if name is None else {**document, "stack": name})
+    def _report_deployment(self, deployed: Answer) -> None:
         for warning in deployed["warnings"]:
             log_notice(f"stack {deployed['name']}: {warning['path']}: {warning['message']}")
         for danger in deployed.get("dangers", ()):
             log_notice(danger["sentence"])
-        self._until_there("deploy", [deployed], within)
-        return deployed
 
     # -- nodes, which may also be selected with words such as `leader`
 
@@ -223,7 +195,3 @@ def _is_group(name: str | None) -> bool:
 
 def _listed(names: str | Iterable[str]) -> list[str]:
     return [names] if isinstance(names, str) else list(names)
-
-
-def _paths(paths: StrPath | Sequence[StrPath]) -> tuple[str, ...]:
-    return (os.fspath(paths),) if isinstance(paths, str | os.PathLike) else tuple(os.fspath(path) for path in paths)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self, cast
 import msgspec
 
 from raftyard.actors.errors import InvalidRequest, NoLeader, Unavailable
+from raftyard.actors.messages.stack_bodies import StrPath
 from raftyard.actors.system import Live, System, SystemClosed
 from raftyard.actors.units import s_from_ns
 from raftyard.api.calling.exchange import HttpRequest
@@ -27,7 +28,7 @@ from ..server.notices import Tell, log_notice
 from ..server.setting_values import ALL_ADDRESSES
 from ..server.settings import Settings
 from ..server.tokens import find_token
-from .arguments import ADVICE, StrPath, name_arguments, read_arguments
+from .arguments import ADVICE, name_arguments, read_arguments
 from .verbs import Verbs
 from .wsgi import DirectResponse, MountedApp
 

@@ -359,8 +359,7 @@ def test_without_compose_the_file_of_the_current_directory_is_found(tmp_path, mo
     monkeypatch.chdir(tmp_path)
     assert read_stack("shop", load(Sources(), "shop").document).services[0][1].image == "a"
     write(tmp_path, "services: {web: {image: b}}", "docker-compose.override.yml")
-    with pytest.raises(WrongFile, match="only a single file"):
-        load(Sources(), "shop")
+    assert read_stack("shop", load(Sources(), "shop").document).services[0][1].image == "b"
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ import yaml
 from click.testing import CliRunner, Result
 from yard_process import until
 
-from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
+from raftyard.actors import InvalidRequest, Live, OrchestratorSettings, start_orchestrator
 from raftyard.actors.runtimes.permissions import HostAccess, read_permissions
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.api import Client, create_server
@@ -307,3 +307,17 @@ def test_a_service_whose_data_is_on_another_host_is_not_tied_to_this_one(project
     for node, expected in (("node_0", set()), ("node_1", {"db"})):
         host = ServerHost(nodes=(node,), is_alone=False)
         assert services_elsewhere(project.client, host, "shop", {"services": {}}, deployed) == expected
+
+
+def test_a_program_deploys_a_directory_like_up_but_asks_nothing(project: Project, tmp_path: Path) -> None:
+    project.write({"data/table": "rows"}, db=["./data:/data"])
+    project.run("permission list")  # This tells the server about its host.
+    project.client.deploy()
+    assert (project.sources("db"), project.spec("db")["placement"]) == (["./data"], TIE)
+
+    project.write(db=["./data:/data", "../media:/media"])
+    with pytest.raises(InvalidRequest, match=f"needs permission for writing to {tmp_path}/media") as refused:
+        project.client.deploy()
+    project.run(str(refused.value).rpartition("raftyard ")[2] + " --yes --no-wait")
+    assert project.granted() == ["./data", f"{tmp_path}/media"]
+    assert project.client.deploy()["services"][0]["spec"] == project.spec("db")

@@ -119,6 +119,8 @@ def breach(path: str, module: str, relative: bool) -> str | None:
     top, *rest = Path(path).parts
     if path == "actors/scenarios/projects.py" and is_in(module, ("raftyard.cli.simulated_up",)):
         return None  # Scenarios read Compose projects with the code of `raftyard up`, so that both agree.
+    if path == "api/client.py" and is_in(module, ("raftyard.cli.embedded_up",)):
+        return None  # So does the client, and only when it is given a path.
     if top in ("actors", "api") and is_in(module, ("raftyard.server", "raftyard.embedded", "raftyard.Yard")):
         return "a server is assembled from these parts, not the other way round"
     if path.startswith("raftyard/server/") and is_in(module, ("raftyard.cli", "raftyard.embedded", "click", "signal")):

@@ -12,7 +12,7 @@ from ...leader import check_schedules
 from ...leader.answers.stacks import DANGERS, STACK, STACK_DOCUMENT, STACK_ROLLBACK, STACKS
 from ...messages import Author
 from ...parsing.compose.document import StackSpec, read_stack
-from ...parsing.compose.text import text_and_variables
+from ...parsing.compose.sent_files import SentProject, read_body
 from ...parsing.copies import check_cluster_has_copies
 from ...requests import (
     ChangeStack,
@@ -84,14 +84,14 @@ class Stacks(Part):
     @handles(ChangeStack)
     def change(self, request: ChangeStack) -> Promise:
         """Deploy the document. The answer is the stack, including the parts of the document that have no effect."""
-        document, variables = text_and_variables(request.body)
-        read = partial(read_stack, request.stack, document, variables)
+        project = read_body(request.body)
+        read = partial(read_stack, request.stack, *project)
         settled = self._web_ports.settle(request.stack, read(), partial(read, leaves_labels=True), request.by)
-        return settled.then(lambda found: self._change(request, found[0], document, variables))
+        return settled.then(lambda found: self._change(request, found[0], project))
 
-    def _change(self, request: ChangeStack, read: StackSpec, document: object, variables: Mapping[str, str]) -> Promise:
-        shown = hidden_values(variables)
-        text = self._kept(request.stack, document, read, shown)
+    def _change(self, request: ChangeStack, read: StackSpec, project: SentProject) -> Promise:
+        shown = hidden_values(project.referenced_variables())
+        text = self._kept(request.stack, project.document, read, shown)
         check_schedules(request.stack, read.services)
         check_cluster_has_copies(self._door.id, read.services)
         can_keep = self._door.view is None or self._sender.has_rules(commands.NEWER["PutStack.keeps"])
@@ -104,7 +104,7 @@ class Stacks(Part):
             pulls=tuple([name for name, _ in read.services if request.pull and name not in read.built]),
             keeps=read.inactive if can_keep or read.is_partial else (),
             document=text,
-            variables={name: value for name, value in shown.items() if name in text},
+            variables=shown if text else {},
         )
         checked = self._others.check(request.stack, read.services, request.by)
         adapted = checked.then(lambda _: self._settings.adapt_to_rules(command))

@@ -12,7 +12,7 @@ in a service contains fields of a spec that Compose does not have.
 from __future__ import annotations
 
 import graphlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -37,8 +37,9 @@ from .exposed_port import use_exposed_port
 from .mounts import Shared
 from .notes import Draft, Notes
 from .places import check_places
+from .profiles import INACTIVE
 from .relations import Relations, replace_container_names
-from .text import INACTIVE, ComposeText
+from .sent_files import SentFiles
 from .typed_values import with_field_types
 from .values import (
     boolean,
@@ -84,17 +85,24 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_stack(
-    stack: str, document: object, variables: Mapping[str, str] | None = None, *, leaves_labels: bool = False
+    stack: str,
+    document: object,
+    variables: Mapping[str, str] | None = None,
+    profiles: Sequence[str] | None = None,
+    *,
+    leaves_labels: bool = False,
 ) -> StackSpec:
-    """The services of a document: the text of a Compose file, in which `variables` have these values, or its decoded
-    value. With `leaves_labels`, Traefik labels are for another proxy, and become no domains. Raises InvalidCall."""
-    if isinstance(document, str):
-        text = ComposeText(document, variables or {})
-        try:
-            return _read(stack, text.document, leaves_labels)
-        except InvalidCall as error:
-            raise text.located(error) from None
-    return _read(stack, document, leaves_labels)
+    """Read the services of a Compose file, as text or decoded, or of a list of files. A decoded document without
+    `variables` and `profiles` is taken as it is, because its sender has applied them. With `leaves_labels`, Traefik
+    labels are for another proxy, and become no domains. Raises InvalidCall."""
+    if not isinstance(document, str | list | tuple) and variables is None and profiles is None:
+        return _read(stack, document, leaves_labels)
+    variables = {"COMPOSE_PROJECT_NAME": stack, **(variables or {})}
+    files = SentFiles(document if isinstance(document, list | tuple) else [document], variables, profiles or ())
+    try:
+        return _read(stack, files.document, leaves_labels)
+    except InvalidCall as error:
+        raise files.locate_error(error) from None
 
 
 def _read(stack: str, document: object, leaves_labels: bool) -> StackSpec:
@@ -302,6 +310,8 @@ def _devices(given: object, draft: Draft, notes: Notes) -> None:
 def _platform(given: object, draft: Draft, notes: Notes) -> None:
     """`linux/amd64`. Variants such as `linux/arm/v7` are not distinguished."""
     platform = text(given, f"{draft.path}.platform")
+    if not platform:
+        return
     os, _, rest = platform.partition("/")
     arch = rest.partition("/")[0]
     draft.put("placement.platforms", "platform", [{"os": os, "arch": _PLATFORMS.get(arch, arch)}])
@@ -422,7 +432,8 @@ _IGNORED = dict.fromkeys(
     "cpu_shares isolation mac_address mem_swappiness "
     "memswap_limit oom_kill_disable oom_score_adj storage_opt use_api_socket".split(),
     _NO_TUNING,
-) | dict.fromkeys(("attach", "develop", "profiles"), "")
+) | dict.fromkeys(("attach", "develop"), "")
+_IGNORED |= {"profiles": 'the service starts anyway; to apply profiles, send {"document": …, "profiles": […]}'}
 _IGNORED |= {"annotations": "containers have no annotations here"}
 _IGNORED |= dict.fromkeys(("env_file", "extends", "label_file"), "only Docker Compose reads other files")
 """Keys without effect. An empty reason means that nobody expects an effect."""

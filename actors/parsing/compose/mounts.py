@@ -12,8 +12,7 @@ from ..errors import InvalidCall
 from ..expansion import SizeLimit
 from .copies import refuse_copies_in
 from .notes import Draft, Notes
-from .text import NOT_FOR_FILES
-from .values import boolean, is_off, items, kind_of, mib, pairs, plain, text, texts, whole
+from .values import NOT_FOR_FILES, boolean, is_off, items, kind_of, mib, pairs, plain, text, texts, whole
 
 KEYS = ("volumes", "tmpfs", "secrets", "configs")
 _LONG_FORM = ("type", "source", "target", "read_only", "volume", "bind", "tmpfs")

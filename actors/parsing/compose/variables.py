@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from ..expansion import MOST_INSERTED
+from ..expansion import MAX_DEPTH, MOST_INSERTED, TOO_DEEP
 
 _START = re.compile(r"\$(?:(?P<dollar>\$)|(?P<plain>[A-Za-z_]\w*)|(?P<open>\{))", re.ASCII)
 _BRACED = re.compile(r"(?P<name>[A-Za-z_]\w*)(?P<how>:?[-?+])?", re.ASCII)
@@ -23,15 +23,19 @@ class WrongVariable(ValueError):
         self.path, self.message = path, message
 
 
-def with_variables(value: Any, environ: Mapping[str, str], unset: dict[str, None], path: str = "$") -> Any:
+class ExpandsTooFar(WrongVariable):
+    """The variables of a file exceed a limit."""
+
+
+def with_variables(value: Any, environ: Mapping[str, str], unset: dict[str, None]) -> Any:
     """The value with all variables replaced: `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:?message}` and
     `${NAME:+other}`. `$$` is a dollar sign, and so is any other dollar. Defaults may contain variables. Names that
     are not set are empty, and added to `unset`. Raises WrongVariable."""
-    return _Replacer(environ, unset).replaced(value, path)
+    return Replacer(environ, unset).replace_variables(value)
 
 
-class _Replacer:
-    """Replaces the variables of one file."""
+class Replacer:
+    """Replaces the variables of files, which share the limit on what they expand to."""
 
     def __init__(self, environ: Mapping[str, str], unset: dict[str, None]) -> None:
         self._environ = environ
@@ -41,11 +45,14 @@ class _Replacer:
         self._whole = self._path = ""
         """The current text, and its position."""
 
-    def replaced(self, value: Any, path: str) -> Any:
-        if isinstance(value, dict):
-            return {key: self.replaced(item, f"{path}.{key}") for key, item in value.items()}
-        if isinstance(value, list):
-            return [self.replaced(item, f"{path}[{i}]") for i, item in enumerate(value)]
+    def replace_variables(self, value: Any, path: str = "$", depth: int = 0) -> Any:
+        """Return a copy of the value, as `with_variables` does."""
+        if depth > MAX_DEPTH:
+            raise ExpandsTooFar("$", TOO_DEEP)
+        if isinstance(value, Mapping):
+            return {key: self.replace_variables(item, f"{path}.{key}", depth + 1) for key, item in value.items()}
+        if isinstance(value, list | tuple):
+            return [self.replace_variables(item, f"{path}[{i}]", depth + 1) for i, item in enumerate(value)]
         if not isinstance(value, str) or "$" not in value:
             return value
         self._whole, self._path = value, path
@@ -73,7 +80,7 @@ class _Replacer:
         for found in _BRACE.finditer(text, start):
             depth += 1 if found[0] == "${" else -1
             if depth > _DEEPEST:
-                raise WrongVariable(self._path, f"variables are nested more than {_DEEPEST} deep; write fewer")
+                raise ExpandsTooFar(self._path, f"variables are nested more than {_DEEPEST} deep; write fewer")
             if not depth:
                 return found.start()
         raise self._wrong()
@@ -101,7 +108,7 @@ class _Replacer:
         self._inserted += len(value)
         if self._inserted > MOST_INSERTED:
             message = f"variables expand to a size of more than {MOST_INSERTED >> 20} MiB; use a config for long texts"
-            raise WrongVariable(self._path, message)
+            raise ExpandsTooFar(self._path, message)
         return value
 
     def _wrong(self) -> WrongVariable:

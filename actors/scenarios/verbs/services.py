@@ -4,15 +4,16 @@ linearizable."""
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, cast
 
 import msgspec
 
-from ...errors import RaftyardError, Unavailable, UnknownService
+from ...errors import InvalidRequest, RaftyardError, Unavailable, UnknownService
 from ...messages import cluster_actor
+from ...messages.stack_bodies import StrPath, format_variables, list_paths, make_stack_body, name_stack
 from ...requests import (
     ChangeService,
     ChangeSettings,
@@ -182,15 +183,30 @@ class ServiceVerbs(Stage):
 
     # -- stacks
 
-    def deploy(self, document: dict[str, Any], *, within: str | float | None = None) -> dict[str, Any]:
-        """Deploy a Compose document that also contains the name of its `stack`, or the project at a `path` (see
-        `Project`), and return the stack as in REST. With `within`, wait until all replicas run, or raise StepFailed."""
-        if "path" in document:
-            return self.deploy_project(load_project(msgspec.convert(document, Project), Path()), within=within)
-        if not isinstance(document.get("stack"), str):
-            raise ValueError("deploy: 'stack' is missing: the name of the stack")
-        body = {key: value for key, value in document.items() if key != "stack"}
-        name: str = document["stack"]
+    def deploy(
+        self,
+        document: Mapping[str, Any] | StrPath | Sequence[StrPath] = ".",
+        *,
+        name: str | None = None,
+        variables: Mapping[str, object] | None = None,
+        profiles: str | list[str] | tuple[str, ...] = (),
+        env_files: StrPath | Sequence[StrPath] = (),
+        within: str | float | None = None,
+    ) -> dict[str, Any]:
+        """Deploy a directory, files or a decoded document as `Client` does, or a `Project` as a dict, and return the
+        stack as in REST. With `within`, wait until all replicas run, or raise StepFailed."""
+        profiles, env_files = [profiles] if isinstance(profiles, str) else list(profiles), list_paths(env_files)
+        if not isinstance(document, Mapping) or "path" in document:
+            given = document if isinstance(document, Mapping) else {"path": list_paths(document)}
+            values = format_variables(variables)
+            more = {"name": name, "variables": values, "profiles": profiles, "env_files": env_files}
+            project = msgspec.convert({**given, **{key: value for key, value in more.items() if value}}, Project)
+            return self.deploy_project(load_project(project, Path()), within=within)
+        try:
+            name = name_stack(document, name, env_files)
+        except InvalidRequest as error:
+            raise ValueError(f"deploy: {error}") from None
+        body = make_stack_body(document, variables, profiles)
         shown: dict[str, Any] = self.ask(ChangeStack(stack=name, body=body), "deploy")
         if within is None:
             return shown

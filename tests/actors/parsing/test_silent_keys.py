@@ -9,7 +9,6 @@ SILENT = {
     "$.version": "Compose ignores it, too",
     "$.services.web.attach": "it only concerns the terminal of `docker compose up`",
     "$.services.web.develop": "it only concerns `docker compose watch`",
-    "$.services.web.profiles": "services of other profiles are left out before the document is read",
     "$.services.web.ports[0].name": "a description for people",
     "$.services.web.ports[0].app_protocol": "a description for people",
     "$.services.web.volumes[0].consistency": "only Docker Desktop uses it",

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 import yaml
 
-from raftyard.actors.parsing.yaml_document import MAX_REPEATED, Document, InvalidYaml, dump
+from raftyard.actors.parsing.yaml_document import Document, InvalidYaml, dump
+from raftyard.actors.parsing.yaml_limits import MAX_REPEATED
 
 
 def value_of(text: str) -> object:
