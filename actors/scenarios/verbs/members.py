@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -12,12 +12,14 @@ import msgspec
 from ...errors import UnknownNode
 from ...member.disk import Decay, LosePower, SetDiskFaults
 from ...messages import StartNode, agent_actor, cluster_actor, disk_actor, node_actor
-from ...requests import AddNodeRequest, RemoveNodeRequest, TransferRequest, UpdateNodeRequest
+from ...requests import AddNodeRequest, DescribeDrains, RemoveNodeRequest, TransferRequest, UpdateNodeRequest
+from ...rollouts.waiting import drain_error
 from ...runtimes.simulated.runtime import KILLED, SimulatedEngine
 from ...storage.simulated import DiskFaults, SimulatedStorage
 from ...system import ActorError, NoSuchActor, Promise
 from ..quantities import ns_of, share_of
 from ..stage import AGAIN_NS, ANSWER_S, Fault, Stage, StepFailed, released
+from .verdicts import require_success
 
 Target = str | list[str]
 _Return = tuple[int, Promise]
@@ -164,10 +166,9 @@ class MemberVerbs(Stage):
     ) -> Fault:
         """Move the replicas of these nodes elsewhere, and assign no new ones until this is undone: all at once, or at
         most `max_parallel` replicas of a service at a time, with the rest following after the deadline. With
-        `within`, wait until the nodes are empty, or raise StepFailed. Services with a volume stay, unless
-        `move_volumes` moves it, too."""
+        `within`, wait until they run elsewhere and visitors have left, or raise StepFailed. Services with a volume
+        stay, unless `move_volumes` moves it, too."""
         nodes, number = self.nodes_of(target), self.new_number()
-        stays: dict[str, Collection[str]] = {}
         body: dict[str, Any] = {"availability": "drain"}
         if max_parallel or deadline is not None or move_volumes:
             deadline_s = None if deadline is None else ns_of(deadline) / 1e9
@@ -178,20 +179,10 @@ class MemberVerbs(Stage):
                 self._note_availability(node)
             for node in nodes:
                 self._hold_drained(node, number)
-                drained: Any = self.ask(UpdateNodeRequest(node=node, body=body), f"drain {node}")
-                stays[node] = () if move_volumes else drained.get("drain", {}).get("stays", ())
-
-        def is_drained(node: str) -> bool:
-            others = [service for service in self.view.services if service.name not in stays.get(node, ())]
-            has_left = bool(stays.get(node)) and not any(service.on.get(node) for service in others)
-            return has_left or self.view.node(node).load == 0
+                self.ask(UpdateNodeRequest(node=node, body=body), f"drain {node}")
 
         fault = self.fault("drain", nodes, lambda: self._end_drain(nodes, number), for_, begin)
-        if within is not None:
-            until_ns = self.now_ns + ns_of(within)
-            if not self.pass_until(until_ns, lambda: all(map(is_drained, nodes))):
-                loads = ", ".join(f"{node} {self.view.node(node).load}" for node in nodes)
-                raise StepFailed(f"drain: not empty within {ns_of(within) / 1e9:g} s: {loads}")
+        require_success(self, "drain", [DescribeDrains(nodes=tuple(nodes))], drain_error, within)
         return fault
 
     def begin_drain(self, target: Target, *, for_: str | float | None = None) -> Fault:

@@ -3,11 +3,9 @@ linearizable."""
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 import msgspec
 
@@ -19,6 +17,7 @@ from ...requests import (
     ChangeSettings,
     ChangeStack,
     DescribeRebalance,
+    DescribeRemoval,
     DescribeRollout,
     DescribeStack,
     PauseUpdate,
@@ -34,8 +33,7 @@ from ...requests import (
     StopService,
     SubmitServiceCall,
 )
-from ...responses import RolloutView
-from ...rollouts.waiting import poll_rollout, rollout_error, versions_in
+from ...rollouts.waiting import rollout_error, versions_in
 from ...system import ActorError, Promise
 from ..client import CLIENT, Client, ReadService
 from ..format import Project
@@ -45,6 +43,7 @@ from ..quantities import ns_of
 from ..stage import Stage, StepFailed
 from ..views import ServiceView
 from .conditions import summary
+from .verdicts import await_verdict, require_success
 
 WRITE_S = 5.0
 READ_S = 2.0
@@ -115,12 +114,8 @@ class ServiceVerbs(Stage):
             return
         services, within_s, end_ns = versions_in(changed), ns_of(within) / 1e9, self.now_ns + ns_of(within)
 
-        def ask(max_monitor_s: float | None) -> RolloutView:
-            question = DescribeRollout(services=services, max_monitor_s=max_monitor_s)
-            answer = self.look_up(question, max(end_ns, self.now_ns + ns_of(READ_S)))
-            if answer is None:
-                raise Unavailable("the cluster does not answer")
-            return cast("RolloutView", answer)
+        def question(max_monitor_s: float | None) -> DescribeRollout:
+            return DescribeRollout(services=services, max_monitor_s=max_monitor_s)
 
         def is_visible() -> bool:
             """Check that the next step sees the change, and that the current runs of cron services have ended."""
@@ -128,13 +123,8 @@ class ServiceVerbs(Stage):
             has_run = verb not in _OF_STACKS and any(_is_cron_run(view) for view, _ in views)
             return not has_run and all(view.version >= version for view, version in views)
 
-        with suppress(Unavailable):
-            [rollout] = deque(poll_rollout(ask, lambda: self.now, self.wait, within_s), maxlen=1)
-            if rollout["state"] == "failed":
-                raise StepFailed(f"{verb}: {rollout['message']}") from rollout_error(rollout)
-            if rollout["state"] == "succeeded" and self.pass_until(end_ns, is_visible):
-                return
-        raise StepFailed(f"{verb}: not done within {within_s:g} s; {summary(self.view)}")
+        if await_verdict(self, verb, question, rollout_error, end_ns) or not self.pass_until(end_ns, is_visible):
+            raise StepFailed(f"{verb}: not done within {within_s:g} s; {summary(self.view)}")
 
     def pause_update(self, services: str | list[str]) -> None:
         """Pause the updates of services. Raises StepFailed if there is none."""
@@ -153,15 +143,11 @@ class ServiceVerbs(Stage):
             self.ask(RunService(service=name), f"run_now {name}")
 
     def delete(self, services: str | list[str], *, within: str | float | None = None) -> None:
-        """Stop and remove services. With `within`, wait until they no longer exist, or raise StepFailed."""
+        """Stop and remove services. With `within`, wait until their replicas have ended, or raise StepFailed."""
         names = _listed(services)
         for name in names:
             self.ask(RemoveService(service=name), f"delete {name}")
-
-        def is_done() -> bool:
-            return not any(one.name in names for one in self.view.services)
-
-        self._wait_for("delete", within, is_done)
+        require_success(self, "delete", [DescribeRemoval(service=name) for name in names], rollout_error, within)
 
     def _change(self, name: str, body: dict[str, Any], verb: str) -> dict[str, Any]:
         """Change a service with a patch, or create it. Only `update` creates services. Returns the resulting service.
@@ -175,11 +161,6 @@ class ServiceVerbs(Stage):
                 raise
             made: dict[str, Any] = self.ask(ChangeService(service=name, body=body), what)
             return made
-
-    def _wait_for(self, verb: str, within: str | float | None, is_done: Callable[[], bool]) -> None:
-        if within is None or self.pass_until(self.now_ns + ns_of(within), is_done):
-            return
-        raise StepFailed(f"{verb}: not done within {ns_of(within) / 1e9:g} s; {summary(self.view)}")
 
     # -- stacks
 
@@ -226,18 +207,11 @@ class ServiceVerbs(Stage):
         self._wait_for_rollout("rollback_stack", changed, within)
 
     def undeploy(self, stacks: str | list[str], *, within: str | float | None = None) -> None:
-        """Stop and remove stacks. With `within`, wait until their services no longer exist, or raise StepFailed."""
-        services: set[str] = set()
-        for name in _listed(stacks):
-            shown = self.ask(DescribeStack(stack=name), f"undeploy {name}")
-            services |= {str(service["name"]) for service in shown["services"]}
+        """Stop and remove stacks. With `within`, wait until their replicas have ended, or raise StepFailed."""
+        names = _listed(stacks)
+        for name in names:
             self.ask(RemoveStack(stack=name), f"undeploy {name}")
-
-        def left() -> list[str]:
-            return [one.name for one in self.view.services if one.name in services]
-
-        if within is not None and not self.pass_until(self.now_ns + ns_of(within), lambda: not left()):
-            raise StepFailed(f"undeploy: {', '.join(left())} still exist after {ns_of(within) / 1e9:g} s")
+        require_success(self, "undeploy", [DescribeRemoval(stack=name) for name in names], rollout_error, within)
 
     # -- placement
 

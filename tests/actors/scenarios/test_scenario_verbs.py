@@ -613,8 +613,8 @@ def test_a_drained_node_runs_nothing_until_the_drain_ends(sim: Simulation):
     sim.scale({"web": 100}, within="5s")
     assert sim.view.service("web").on[drained] > 0
     sim.isolate(drained)
-    with pytest.raises(StepFailed, match=f"drain: not empty within 1 s: {drained} "):
-        sim.drain(drained, within="1s")
+    with pytest.raises(StepFailed, match=f"drain: {drained} is down, so it is unknown what runs there"):
+        sim.drain(drained, within="5s")
 
 
 @pytest.mark.slow
@@ -630,10 +630,10 @@ def test_a_drained_node_keeps_the_data_that_no_other_node_has(sim: Simulation):
 def test_a_gentle_drain_moves_a_few_at_a_time_and_the_rest_at_its_deadline(sim: Simulation):
     sim.update({"web": {"replicas": 50, "simulate": {"start_s": 1}}}, within="5s")
     sim.wait("2s")
-    with pytest.raises(StepFailed, match="drain: not empty within 3 s: node_1 [678]"):
+    with pytest.raises(StepFailed, match=r"drain: not done within 3 s: node_1 \([678] replicas of web left"):
         sim.drain("node_1", max_parallel=1, within="3s")
     sim.drain("node_2", max_parallel=1, deadline="2s", within="5s")
-    sim.drain("node_3", within="1s")
+    sim.drain("node_3", within="2s")
     sim.expect("service('web').placed == 50")
     with pytest.raises(StepFailed, match=r"drain node_3: -1 is too small \(use 0 to 10000000\)"):
         sim.drain("node_3", max_parallel=-1)
@@ -662,9 +662,9 @@ steps:
   - settings: {preemption: true}
   - scale: {web: 10}
     within: 10s
-  - drain: {of: node_2, max_parallel: 2, deadline: 100ms}
-    within: 10s
   - undeploy: shop
+    within: 10s
+  - drain: {of: node_2, max_parallel: 2, deadline: 100ms}
     within: 10s
   - expect: len(services) == 3
 """
