@@ -56,7 +56,12 @@ def test_an_operator_drains_a_host_and_gets_a_database_back_after_losing_another
         expect(page.get_by_role("dialog")).to_contain_text("shop_db cannot run elsewhere")
         pictures(page, "drain")
         page.get_by_role("dialog").get_by_role("button", name="Drain birch").click()
-        expect(row(page, "birch")).to_contain_text("shop_db stays with its data")
+        expect(row(page, "birch")).to_contain_text(re.compile("draining.*giving load balancers 15 s to notice"))
+        pictures(page, "draining")
+        with cluster.lock:
+            cluster.hosts.run(16)
+        expect(row(page, "birch")).to_contain_text(re.compile("drained.*shop_db stays with its data"))
+        pictures(page, "drained")
         for key in ("Escape", "ArrowDown", "ArrowDown", "d"):
             page.keyboard.press(key)
         expect(row(page, "birch")).to_contain_text("ready")
