@@ -631,7 +631,7 @@ class StackWarning(TypedDict):
 
 
 class Danger(TypedDict):
-    """Something that a deployment destroys or exposes."""
+    """Something that a deployment, or the choice of a volume's copy, destroys or exposes."""
 
     kind: str
     """`service-removed`, `data-left`, `starts-empty`, `other-data`, `backups-removed`, `copies-removed`,
@@ -822,6 +822,21 @@ class VolumeSummary(TypedDict):
     """Only for the anonymous volumes of a removed replica: its service."""
     kept_for_s: NotRequired[int]
     """The time until these are deleted, unless the replica returns."""
+
+
+class VolumeChoice(TypedDict):
+    """What is lost if replicas continue with the data that a node has of a volume."""
+
+    name: str
+    node: str
+    dangers: list[Danger]
+
+
+class VolumeUsed(Done):
+    """Replicas continue with the chosen data."""
+
+    dangers: NotRequired[list[Danger]]
+    """What they continue without."""
 
 
 class VolumeList(TypedDict):

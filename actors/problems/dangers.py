@@ -1,16 +1,17 @@
-"""Lists what a deployment would destroy or expose, for plans, deployments and the dashboard."""
+"""Lists what a deployment, or the choice of a volume's copy, would destroy or expose."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
-from ..responses import Danger
+from ..responses import Danger, VolumeSummary
 from ..scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
 from ..state.machine import ClusterState
 from ..state.rules import Rules
 from ..state.specs.containers import Mount
 from ..state.specs.direct_ports import has_direct_ports, is_proxied
+from ..state.specs.directories import is_directory
 from ..state.specs.domains import find_route, wildcard_of
 from ..state.specs.kept_settings import keep_settings
 from ..state.specs.service import Domain, ServiceSpec, is_temporary
@@ -24,7 +25,7 @@ from ..state.specs.volumes import (
     written_mounts,
 )
 from ..state.values.records import ServiceRecord
-from .words import some
+from .words import some, span
 
 MAX_DANGERS = 100
 _GUARDS = {"password": "password", "allow": "list of allowed addresses"}
@@ -56,6 +57,34 @@ def list_service_dangers(state: ClusterState, change: ServicePlanRequest) -> lis
     record = state.service(change.name)
     effects = () if record is None else _compare_kept_settings(state, record, change.spec, change.keeps_replicas)
     return [Danger(kind=kind, service=change.name, sentence=sentence) for kind, sentence in effects]
+
+
+def list_choice_dangers(volume: VolumeSummary, node: str) -> list[Danger]:
+    """List what is lost if replicas continue with the data that a node has of a volume. The list is empty if that is
+    the current data, or if nobody knows which copy is."""
+    kind, sentence = _describe_choice(volume, node)
+    return [Danger(kind=kind, service=next(iter(volume["services"]), ""), sentence=sentence)] if kind else []
+
+
+def _describe_choice(volume: VolumeSummary, node: str) -> Effect:
+    name, pool = volume["name"], volume.get("pool")
+    targets = {} if pool is None else {copy["node"]: copy["age_s"] for copy in pool["copies"] if copy["exists"]}
+    if pool is not None and node in targets:
+        age = "" if (age_s := targets[node]) is None else f" is {span(age_s)} old, and"
+        return "other-data", f"The copy of {pool['stack']} on {node}{age} may lack the last writes to all its volumes."
+    chosen = next((copy for copy in volume["copies"] if node in copy["nodes"] and not copy.get("is_missing")), None)
+    now = f"The data of {name} is {volume['where']}"
+    copied = f" Its stack is copied to {some([*targets])}." if targets else ""
+    if chosen is None and is_directory(name):
+        return "starts-empty", f"{now}, and {node} has none that Raftyard knows of, so it may start empty.{copied}"
+    if chosen is None:
+        return "starts-empty", f"{now}, and {node} has no copy of it, so it starts empty.{copied}"
+    if chosen["data"] in ("other", "old") and not chosen.get("is_standby"):
+        return "other-data", f"{now}, and {node} has another copy, which may be older.{copied}"
+    if volume.get("has_standbys"):
+        advice = "If you can, wait until one of them is back."
+        return "other-data", f"The other hosts with {name} may have commits that {node} lacks. {advice}"
+    return "", ""
 
 
 def _compare_kept_settings(

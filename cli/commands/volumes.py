@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from typing import Any
 from urllib.parse import quote
 
 import click
 
+from raftyard.actors.errors import NotFound
 from raftyard.actors.problems.words import some, span
 from raftyard.actors.state.specs.directories import is_directory, normalized
 from raftyard.actors.state.specs.volumes import is_anonymous
+from raftyard.api.calling.http_client import Rejected
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, accept_loss, name_of, shown_as, with_client
@@ -99,30 +102,33 @@ def _restore(client: Client, name: str, backup: str | None, node: str | None, is
 def _use(client: Client, name: str, node: str, accept_loss: bool) -> None:
     """Select which node's copy of a volume to use, or start with an empty one. Other copies stay where they are."""
     known = client.ask("GET", _path(name))
-    if all(node != one["id"] for one in client.nodes()):
-        node = client.node(node)["id"]  # It is another name of its machine.
+    node, dangers = _preview_choice(client, known, node)
     if target := next((copy for copy in pool_copies(known) if copy["node"] == node and copy["exists"]), None):
         client.ask("POST", _path(name), {"node": node, "accept_loss": accept_loss})
         data = "their copy there" if target["age_s"] is None else f"their data of {span(target['age_s'])} ago"
         click.echo(f"within half a minute, all volumes of {known['pool']['stack']} continue on {node} with {data}")
         return
-    chosen = next((copy for copy in known["copies"] if node in copy["nodes"] and not copy.get("is_missing")), None)
-    loses = chosen is None or (chosen["data"] in ("other", "old") and not chosen.get("is_standby"))
-    if loses and not accept_loss:
-        has = "another copy, which may be older" if chosen else "no copy of it"
-        if chosen is None and is_directory(name):
-            has = "none that Raftyard knows of"
-        if targets := [copy["node"] for copy in pool_copies(known) if copy["exists"]]:
-            has += f" (its stack is copied to {some(targets)})"
-        raise Failed(
-            f"the data of {name} is {known['where']}, and {node} has {has}; "
-            "nothing was changed; to continue with that, add --accept-loss"
-        )
+    if dangers and not accept_loss:
+        sentences = " ".join([danger["sentence"] for danger in dangers])
+        raise Failed(f"{sentences}\n  nothing was changed; to continue with that, add --accept-loss")
     # Older servers do not know the field, and only databases with standbys and stacks with copies need it.
     accepted = {"accept_loss": True} if accept_loss and (known.get("has_standbys") or "pool" in known) else {}
     client.ask("POST", _path(name), {"node": node} | accepted)
     empty = f"{name} starts empty on {node}{', unless it has files there' if is_directory(name) else ''}"
-    click.echo(f"replicas use the data of {name} on {node}" if chosen else empty)
+    is_empty = any(danger["kind"] == "starts-empty" for danger in dangers)
+    click.echo(empty if is_empty else f"replicas use the data of {name} on {node}")
+
+
+def _preview_choice(client: Client, known: Any, node: str) -> tuple[str, list[Any]]:
+    """Return the ID of a node, and the dangers of continuing with its data."""
+    if all(node != one["id"] for one in client.nodes()):
+        node = client.node(node)["id"]  # It is another name of its machine.
+    try:
+        return node, client.ask("GET", f"{_path(known['name'])}/nodes/{node}")["dangers"]
+    except (NotFound, Rejected):  # Older servers do not say.
+        from raftyard.actors.problems.dangers import list_choice_dangers
+
+        return node, list_choice_dangers(known, node)
 
 
 @volume.command("move")

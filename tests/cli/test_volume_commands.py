@@ -13,7 +13,7 @@ import click.testing
 import pytest
 
 from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
-from raftyard.actors.requests import DescribeVolume
+from raftyard.actors.requests import DescribeVolume, DescribeVolumeChoice, UseVolume
 from raftyard.actors.runtimes.interface import ReplicaKey
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine
 from raftyard.actors.runtimes.simulated.volumes import SimulatedVolume
@@ -107,3 +107,17 @@ def test_a_directory_is_named_by_its_path(client: Client, engines: list[Simulate
     assert run(main, ["volume", "move", "/srv/my db/", "node_0"]).output.endswith("/srv/my db is on node_0\n")
     removed = run(main, ["volume", "remove", "/srv/my db", "--node", "node_1"])
     assert removed.output == "/srv/my db forgotten on node_1; its files stay there until you delete them\n"
+
+
+def test_every_client_is_told_that_a_copy_may_be_older(client: Client):
+    assert client.ask("GET", "volumes/data/nodes/node_1")["dangers"] == []
+    assert "dangers" not in client.ask("POST", "volumes/data", {"node": "node_1"})
+
+    [danger] = client.send(DescribeVolumeChoice(volume="data", node="node_0"))["dangers"]
+    assert danger["kind"] == "other-data" and danger["sentence"] in refusal("use data node_0")
+    assert client.send(UseVolume(volume="data", node="node_0"))["dangers"] == [danger]
+
+    assert volume("remove data --node node_1").exit_code == 0
+    until(lambda: len(rows()) == 1)
+    assert "node_1 has no copy of it, so it starts empty" in refusal("use data node_1")
+    assert volume("use data node_1 --accept-loss").stdout == "data starts empty on node_1\n"

@@ -1,7 +1,11 @@
 """The dashboard shows what a deployment destroys before it can be confirmed."""
 
 import pytest
-from served_simulation import served_simulation
+from served_simulation import serve_simulation, served_simulation
+
+from raftyard.actors.runtimes.simulated.volumes import SimulatedVolume
+from raftyard.actors.scenarios import Simulation
+from raftyard.actors.scenarios.format import ClusterShape
 
 pytestmark = [pytest.mark.slow, pytest.mark.browser]
 FILE = "services:\n  db:\n    image: postgres\n    volumes: [NAME:/data]\nvolumes:\n  NAME:\n"
@@ -18,4 +22,24 @@ def test_a_renamed_volume_is_shown_before_the_deployment(visit, pictures):
         page.get_by_role("button", name="Deploy shop anyway").wait_for()
         assert "shop_db starts empty at /data" in page.get_by_label("plan").get_by_role("alert").inner_text()
         pictures(page, "dangers")
+        page.close()
+
+
+def test_the_choice_of_an_older_copy_says_what_is_lost(visit):
+    with Simulation(cluster=ClusterShape(hosts=3), always=()) as sim, serve_simulation(sim) as served:
+        sim.eventually("leader is not None")
+        served.client.ask("PUT", "stacks/shop", {"document": FILE.replace("NAME", "data")})
+        served.sleep(10)
+        [current] = served.client.ask("GET", "volumes/shop_data")["copies"][0]["nodes"]
+        other = "node_1" if current == "node_0" else "node_0"
+        sim.hosts.find_host(other).engine.volumes.named["shop_data"] = SimulatedVolume()
+        served.sleep(70)
+        page = visit(url=f"{served.url}/#0/services")
+        page.get_by_role("button", name="Choose…").first.click()
+        dialog = page.get_by_role("dialog")
+
+        dialog.get_by_label("Node").select_option(other)
+        dialog.get_by_text(f"{other} has another copy, which may be older").wait_for()
+        dialog.get_by_label("Node").select_option(current)
+        dialog.get_by_text("may be older").wait_for(state="detached")
         page.close()

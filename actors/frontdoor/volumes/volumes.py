@@ -6,11 +6,13 @@ from typing import Any
 
 from ...errors import Conflict, NotFound
 from ...leader.answers.volumes import BACKUPS, VOLUME, VOLUMES
+from ...problems.dangers import list_choice_dangers
 from ...requests import (
     BackUpVolume,
     CancelVolumeMove,
     DescribeVolume,
     DescribeVolumeBackups,
+    DescribeVolumeChoice,
     DescribeVolumes,
     MoveVolume,
     RemoveVolume,
@@ -22,6 +24,7 @@ from ...state.values import commands
 from ...system import Promise
 from ...units import NS_PER_MS
 from ..base.addresses import resolve
+from ..base.command_sender import CHANGE_S
 from ..base.part import Part, PartContext, handles
 from ..replicas.details import ReplicaDetails
 
@@ -41,10 +44,7 @@ class Volumes(Part):
 
     @handles(DescribeVolume)
     def describe(self, question: DescribeVolume) -> Promise:
-        missing = NotFound(
-            f"there is no volume {question.volume}", hint="list them with `raftyard volume list`"
-        )
-        asked = VOLUME(question.volume)
+        asked, missing = VOLUME(question.volume), _unknown_volume(question.volume)
 
         def found(volume: VolumeSummary) -> Any:
             # Clients follow a move by asking all the time, and engines look at every file to measure their volumes.
@@ -54,11 +54,23 @@ class Volumes(Part):
 
         return self._questions.ask_leader(asked, missing).then(found)
 
+    @handles(DescribeVolumeChoice)
+    def describe_choice(self, question: DescribeVolumeChoice) -> Promise:
+        name, node = question.volume, resolve(self._directory, question.node)
+        asked = self._questions.ask_leader(VOLUME(name), _unknown_volume(name))
+        return asked.then(lambda volume: {"name": name, "node": node, "dangers": list_choice_dangers(volume, node)})
+
     @handles(UseVolume)
     def use(self, request: UseVolume) -> Promise:
         node = resolve(self._directory, request.node)
         command = commands.UseVolume(name=request.volume, node=node, accepts_loss=request.accept_loss)
-        return self._changed(command, request)
+        self._sender.check_host(command)
+
+        def send(volume: VolumeSummary | None) -> Promise:
+            dangers = [] if volume is None else list_choice_dangers(volume, node)
+            return self._changed(command, request).then(lambda done: done | ({"dangers": dangers} if dangers else {}))
+
+        return self._questions.ask_any_leader(VOLUME(request.volume), CHANGE_S).then(send)
 
     @handles(MoveVolume)
     def move(self, request: MoveVolume) -> Promise:
@@ -120,6 +132,10 @@ class Volumes(Part):
             return shown
 
         return self._replicas.volumes().then(read)
+
+
+def _unknown_volume(name: str) -> NotFound:
+    return NotFound(f"there is no volume {name}", hint="list them with `raftyard volume list`")
 
 
 def _measurements(name: str, nodes: list[str], engines: list[dict[str, Any]]) -> dict[str, Any]:

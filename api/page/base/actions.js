@@ -42,7 +42,7 @@ export const actionsOn = cluster => {
     rollBackStack: (name, version) => followed(`Stack ${name} rolled back`, own({stack: name}, json('POST', at(`/stacks/${encodeURIComponent(name)}/rollback?version=${version}`), undefined, `Stack ${name} is being rolled back`))),
     removeStack: name => own({stack: name}, json('DELETE', at(`/stacks/${encodeURIComponent(name)}`), undefined, `Stack ${name} removed`)),
     labels: (node, labels, label) => json('PATCH', at(`/nodes/${node}`), {labels}, `${node} has the label ${label}`, {label: {[node]: labels}}),
-    useVolume: (name, node) => json('POST', volume(name), {node}, `${name} continues with the data on ${node}`),
+    useVolume: (name, node, acceptsLoss) => json('POST', volume(name), {node, ...(acceptsLoss && {accept_loss: true})}, `${name} continues with the data on ${node}`),
     backUp: name => json('POST', `${volume(name)}/backups`, undefined, `${name} is being backed up`),
     restoreVolume: (name, snapshot, node) => json('POST', `${volume(name)}/restore`, {snapshot, node}, `${name} is being restored`),
     cancelJob: (name, job) => json('DELETE', `${volume(name)}/job`, undefined, `The ${job} of ${name} is being cancelled`),

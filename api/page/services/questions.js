@@ -94,10 +94,15 @@ export function questionsFor(app) {
         fields: [{label: 'Node', options: all.map(one => one.name), value: all[0].name}], confirm: 'Add the label', requestsFor};
     }),
     useVolume: opens(async (volume, node) => {
-      const {copies} = await ask(`/clusters/${cluster}/volumes/${encodeURIComponent(volume)}`), options = copies.flatMap(({nodes}) => nodes);
-      return {title: `Which node's copy of ${volume} should be used?`, lines: ['The other copies stay where they are.'],
+      const path = `/clusters/${cluster}/volumes/${encodeURIComponent(volume)}`, {copies} = await ask(path);
+      const options = [...new Set([...copies.flatMap(({nodes}) => nodes), ...(app.now.nodes.has(node) ? [node] : [])])];
+      const choices = await Promise.all(options.map(option => ask(`${path}/nodes/${encodeURIComponent(option)}`)));
+      const dangersOf = chosen => choices[options.indexOf(chosen)]?.dangers ?? [];
+      return {title: `Which node's copy of ${volume} should be used?`,
+        linesFor: chosen => [...dangersOf(chosen).map(({sentence}) => sentence), 'The other copies stay where they are.'],
         fields: [{label: 'Node', options, value: options.includes(node) ? node : options[0]}], confirm: 'Use this data',
-        requestsFor: chosen => [actions.useVolume(volume, chosen)]};
+        isDangerFor: chosen => dangersOf(chosen).length > 0,
+        requestsFor: chosen => [actions.useVolume(volume, chosen, dangersOf(chosen).length > 0)]};
     }),
     update: opens(async name => {
       const {spec} = await service(name), what = spec.image ? 'image' : 'command', value = spec.image || lineOf(spec.command ?? []);
@@ -111,11 +116,12 @@ export function questionsFor(app) {
   };
 }
 
-/** The question that is open, as a dialog. `linesFor` and `requestsFor` get the values of its fields. An option is a value, or
- *  [value, text]. */
+/** The question that is open, as a dialog. `linesFor`, `isDangerFor` and `requestsFor` get the values of its fields. An option is
+ *  a value, or [value, text]. */
 export function questionView({run, set, ui, cluster, whyNot}) {
   if (!ui.question) return null;
-  const {title, fields = [], confirm, isDanger, isCode, linesFor, requestsFor, leads} = ui.question, values = fields.map(({value}) => value);
+  const {title, fields = [], confirm, isDangerFor, isCode, linesFor, requestsFor, leads} = ui.question, values = fields.map(({value}) => value);
+  const isDanger = isDangerFor?.(...values) ?? ui.question.isDanger;
   const lines = linesFor?.(...values) ?? ui.question.lines, requests = requestsFor?.(...values) ?? ui.question.requests;
   const refusal = requests.map(whyNot).find(Boolean);
   const choose = i => event => set({question: {...ui.question, fields: fields.with(i, {...fields[i], value: event.target.value})}});
