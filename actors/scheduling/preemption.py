@@ -29,6 +29,7 @@ from ..state.values.needs import SLOTS, Needs
 from ..state.values.number_runs import PLAN, REPORT, Ints, collect, pack
 from ..state.values.records import ServiceRecord
 from ..state.values.settings import PRIORITY_GAP
+from .reasons import Displaced, Displacing, Reasons
 from .reconcile import starts_in, target_of
 from .rolling_update import next_step
 
@@ -60,6 +61,13 @@ def plan_preemption(state: ClusterState, now_ms: int | None = None) -> Plan | No
         if plan is not None:
             return plan
     return None
+
+
+def explain_preemption(plan: Plan) -> Reasons:
+    """Give the reasons of a plan from `plan_preemption`."""
+    own, *displaced = plan.services
+    reasons: Reasons = {part.service: [Displaced(by=own.service)] for part in displaced}
+    return reasons | {own.service: [Displacing(services=tuple(reasons))]}
 
 
 def _waits(state: ClusterState, record: ServiceRecord) -> bool:

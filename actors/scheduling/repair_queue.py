@@ -6,6 +6,7 @@ from ..state.machine import ClusterState
 from ..state.values.commands import Plan
 from ..state.values.slices import finished
 from .placement.service_placer import Scores
+from .reasons import Reasons
 from .reconcile import RemainingSize, Target, plan_targets, target_of
 from .restraint import NO_RESTRAINT, Restraint
 
@@ -43,6 +44,8 @@ class RepairQueue:
         """The log entry that this data is based on."""
         self._idle_slices = 0
         """How many slices of this pass found nothing to do, since time last passed."""
+        self.reasons: Reasons = {}
+        """Those of the last plan."""
 
     def look_again(self, state: ClusterState) -> None:
         """Time has passed, and some replicas may have waited for that."""
@@ -68,8 +71,8 @@ class RepairQueue:
             self._idle_slices = 0
         if self._is_at_end:
             return None, False
-        some, remaining = self._some(state), RemainingSize(SLICE_RUNS, SLICE_TASKS)
-        plan = finished(plan_targets(state, list(some.values()), now_ms, remaining, scores, restraint))
+        some, remaining, self.reasons = self._some(state), RemainingSize(SLICE_RUNS, SLICE_TASKS), {}
+        plan = finished(plan_targets(state, list(some.values()), now_ms, remaining, scores, restraint, self.reasons))
         self._idle_slices += not plan
         if remaining.left_out:
             self._next = next(place for place, target in some.items() if target.name == remaining.left_out[0])

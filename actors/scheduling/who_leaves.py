@@ -11,16 +11,18 @@ because of their new nodes.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from functools import partial
 
 from ..state.machine import ClusterState
-from ..state.specs.service import ServiceSpec
+from ..state.specs.service import Placement, ServiceSpec, on_nodes
 from ..state.specs.volumes import starts_first, volumes_in
 from ..state.tables.services import at_a_time
 from ..state.tables.tasks import NO_TASKS, Tasks
 from ..state.values.needs import needs_of
 from ..state.values.records import NodeRecord
 from ..state.values.task_states import TaskState
+from . import reasons
 from .rolling_update import outdated, rested, waiting_for_restart
 
 
@@ -38,7 +40,7 @@ class WhoLeaves:
     def now(self, places: Callable[[], int]) -> Tasks:
         """The replicas that leave now. places: how many new ones could be placed immediately."""
         nodes, spec, alive = self._nodes, self._spec, self._alive
-        unfit, draining = self._unfit(), self._have_to_move()
+        unfit, draining = self._on_other_gpus() | self._missed_update(), self._have_to_move()
         chosen = alive.on(~nodes.suitable(spec)) | unfit
         forbidden = self._forbidden() - draining - unfit if chosen else NO_TASKS
         if forbidden and not spec.is_global:
@@ -64,6 +66,33 @@ class WhoLeaves:
         for name, many in self._nodes.by_name(waits.per_node(self._nodes.size)).items():
             moving += min(many, self._nodes.known(name).drain_parallel or many)
         return moving
+
+    def explain(self, leaving: Tasks) -> Iterator[reasons.Reason]:
+        """Say why these replicas have to leave. Each counts for the first rule that excludes it."""
+        for excluded, reason in self._exclusions():
+            if not leaving:
+                return
+            if affected := leaving - (leaving - excluded):
+                yield reason(self._nodes.names(affected.node_numbers()))
+                leaving -= affected
+
+    def explain_successors(self) -> Iterator[reasons.Reason]:
+        """Say why there are replicas `on_their_way`."""
+        return self.explain(self._have_to_move() | (self._forbidden() if self._starts_first() else NO_TASKS))
+
+    def _exclusions(self) -> Iterator[tuple[Tasks, Callable[[tuple[str, ...]], reasons.Reason]]]:
+        """Yield the replicas that each rule excludes, and how to state that for their nodes."""
+        nodes, alive, placement = self._nodes, self._alive, self._spec.placement
+        yield self._have_to_move(), reasons.NodesDrained
+        for rule in placement.constraints:
+            yield self._violating(rule), partial(reasons.ConstraintNotMet, constraint=rule)
+        if placement.tied_to:
+            tie = partial(reasons.TiedElsewhere, tied_to=placement.tied_to)
+            yield self._violating(on_nodes(placement.tied_to)), tie
+        yield self._forbidden(), reasons.WrongPlatform
+        yield alive.on(~nodes.suitable(self._spec)), reasons.WrongRuntime
+        yield self._on_other_gpus(), reasons.WrongGpuModel
+        yield self._missed_update(), reasons.MissedUpdate
 
     # drains
 
@@ -121,6 +150,9 @@ class WhoLeaves:
         """Replicas on nodes that the constraints no longer allow."""
         return self._alive.on(~self._nodes.allowed(self._spec.placement))
 
+    def _violating(self, constraint: str) -> Tasks:
+        return self._alive.on(~self._nodes.allowed(Placement(constraints=(constraint,))))
+
     def _in_turn(self, forbidden: Tasks, places: Callable[[], int]) -> Tasks:
         """Those of them that leave now: as many at a time as in an update, and only if their replacements can be
         placed. If no node satisfies the constraints, none leaves."""
@@ -135,18 +167,20 @@ class WhoLeaves:
         most = min((update.parallelism or self._replicas) - under_way, free - started - idle)
         return order.first(idle + max(0, most))
 
-    def _unfit(self) -> Tasks:
-        """Replicas on GPUs of a model that their service does not list, and those of a global service on nodes that
-        were unavailable when it was updated."""
-        record, found = self._state.service(self._name), NO_TASKS
+    def _on_other_gpus(self) -> Tasks:
+        """Replicas on GPUs of a model that their service does not list. Those of an older template are replaced by the
+        update."""
+        record = self._state.service(self._name) if self._spec.reservations.gpu_models else None
         if record is None:
-            return found
-        if record.spec.reservations.gpu_models:
-            # Those of an older template are replaced by the update.
-            found = self._alive.of_version(record.template).on(~self._nodes.has_model(needs_of(record.spec)))
-        if record.spec.is_global and (record.update is None or record.update.completed_ms is not None):
-            found |= outdated(self._state, record, self._alive)
-        return found
+            return NO_TASKS
+        return self._alive.of_version(record.template).on(~self._nodes.has_model(needs_of(record.spec)))
+
+    def _missed_update(self) -> Tasks:
+        """Replicas of a global service on nodes that were unavailable when it was updated."""
+        record = self._state.service(self._name) if self._spec.is_global else None
+        if record is None or (record.update is not None and record.update.completed_ms is None):
+            return NO_TASKS
+        return outdated(self._state, record, self._alive)
 
     # facts about the service
 

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from ...problems.words import counted
+from collections.abc import Iterable
+
+from ...problems.words import counted, some
+from ...scheduling import reasons
 from ...state.machine import ClusterState
 from ...state.values.commands import ServicePlan
 from ...state.values.number_runs import PLAN, REPORT, as_lists
 
 MAX_NAMED_NODES = 3
+MAX_CONSTRAINT_LENGTH = 200
 
 
 def describe_plan(state: ClusterState, plan: ServicePlan) -> str:
@@ -22,21 +26,46 @@ def describe_plan(state: ClusterState, plan: ServicePlan) -> str:
     return f"{action}, and stop {stopped:,}" if stopped else action
 
 
-def explain_plan(state: ClusterState, plan: ServicePlan) -> str:
-    """List how the service differs from its desired state, before the plan is applied."""
-    service = state.service_table().find(plan.service)
-    assert service is not None, "plans are made from this state"
-    if plan.preempted_by:
-        return f"{plan.preempted_by} has a higher priority and needs the room"
-    reasons = []
-    if service.lost:
-        reasons.append(f"it has {counted(service.lost, 'replica')} on nodes that are down")
-    if service.misplaced:
-        reasons.append(f"{counted(service.misplaced, 'replica')} must move to other nodes")
-    if service.update is not None and service.update.is_active:
-        reasons.append("it is being updated" if service.update.state == "updating" else "it is being rolled back")
-    if service.held > service.done and plan.starts:
-        reasons.append(f"{counted(service.held - service.done, 'replica')} ended")
-    if not reasons and service.placed != service.replicas:
-        reasons.append(f"it should have {counted(service.replicas, 'replica')}, and has {service.placed:,}")
-    return "; ".join(reasons) or "some of its replicas are being replaced"
+def describe_reasons(found: Iterable[reasons.Reason]) -> str:
+    """Say why the scheduler changes a service, which is "it"."""
+    return "; ".join(map(_describe_reason, found))
+
+
+def _describe_reason(reason: reasons.Reason) -> str:
+    match reason:
+        case reasons.WrongCount(wanted, present):
+            return f"it should have {counted(wanted, 'replica')}, and has {present:,}"
+        case reasons.Updating(is_rollback):
+            return "it is being rolled back" if is_rollback else "it is being updated"
+        case reasons.ReplicasEnded(count):
+            return f"{counted(count, 'replica')} ended"
+        case reasons.Displaced(by):
+            return f"{by} has a higher priority and needs the room"
+        case reasons.Displacing(services):
+            return f"it takes the room of {some(services, 'service') or 'others'} because of its higher priority"
+        case _:
+            assert isinstance(reason, reasons.OfNodes), "every reason has a sentence"
+            return _describe_nodes(reason)
+
+
+def _describe_nodes(reason: reasons.OfNodes) -> str:
+    nodes = some(reason.nodes)
+    are, do = ("is", "does") if len(reason.nodes) == 1 else ("are", "do")
+    match reason:
+        case reasons.NodesDown():
+            return f"{nodes} {are} down"
+        case reasons.NodesDrained():
+            return f"{nodes} {are} being drained"
+        case reasons.ConstraintNotMet(constraint=constraint):
+            return f"{nodes} {do} not satisfy the constraint {constraint[:MAX_CONSTRAINT_LENGTH]}"
+        case reasons.TiedElsewhere(tied_to=tied_to):
+            return f"it is tied to {some(tied_to)}, not to {nodes}"
+        case reasons.WrongPlatform():
+            return f"{nodes} {do} not have its platform"
+        case reasons.WrongRuntime():
+            return f"{nodes} {do} not offer its runtime"
+        case reasons.WrongGpuModel():
+            return f"{nodes} {do} not have its GPU model"
+        case _:
+            assert isinstance(reason, reasons.MissedUpdate), "every reason has a sentence"
+            return f"{nodes} missed its last update"

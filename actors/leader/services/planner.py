@@ -8,7 +8,7 @@ from ...messages import (
     Report,
 )
 from ...scheduling.placement.service_placer import Scores
-from ...scheduling.preemption import plan_preemption
+from ...scheduling.preemption import explain_preemption, plan_preemption
 from ...scheduling.reconcile import next_part, plan_call
 from ...scheduling.repair_queue import RepairQueue
 from ...scheduling.restraint import NO_RESTRAINT, Restraint
@@ -18,7 +18,7 @@ from ..controller import NOW, Controller
 from ..nodes.monitor import NodeMonitor
 from ..term import Term
 from .image_preparation import ImagePreparation
-from .plan_reasons import describe_plan, explain_plan
+from .plan_reasons import describe_plan, describe_reasons
 from .spreader import Spreader
 from .standbys import Standbys
 from .usage_rounds import UsageRounds
@@ -88,8 +88,10 @@ class Planner(Controller):
         if self._repairs.has_searched_long and state.node_table().has_real:
             return None  # Until the next tick, which is soon compared with the start of a container.
         plan, goes_on = self._repairs.next_plan(state, now_ms, self._scores, restraint)
+        reasons = self._repairs.reasons
         if plan is None and not goes_on and not (restraint.silent or restraint.awaited):
             plan = plan_preemption(state, now_ms)
+            reasons = {} if plan is None else explain_preemption(plan)
         if plan is not None:
             plan, nodes = self._images.ready_part(state, plan, self.leader.context.now_ns())
             self.term.assign_again(*nodes)
@@ -104,7 +106,8 @@ class Planner(Controller):
         if plan is not None:
             self._repair = plan
             for part in plan.services:
-                self.term.explain(describe_plan(state, part), explain_plan(state, part), service=part.service)
+                action, why = describe_plan(state, part), describe_reasons(reasons[part.service])
+                self.term.explain(action, why, service=part.service)
             return commands.PlaceTasks(term=self.term.number, made_at=state.applied_index, plan=plan)
         if goes_on:
             self.leader.look_again()
