@@ -7,21 +7,19 @@ to it. Errors contain the path, the problem, and a suggestion.
 from __future__ import annotations
 
 import re
-import unicodedata
 from collections.abc import Mapping
 from typing import Annotated, Any
 
 import msgspec
 
+from ..state.services.call_names import MAX_NAME, derive_name
 from ..state.specs.bounds import MAX_REPLICAS, Count, between
 from ..state.specs.service import NestedCluster
 from ..state.values.commands import ServiceRequest
 from .errors import InvalidCall, unknown
 
-MAX_NAME = 200
 MAX_SERVICES = 10_000
 EXAMPLE = '{"container": {"id": 5, "replicas": 25}}'
-_WORD = re.compile(r"[a-z0-9]+")
 _NAME = re.compile(r"[^\s/?#%\x00-\x1f\x7f]+")
 _CLUSTER_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
 
@@ -66,6 +64,15 @@ def service_requests(body: object) -> tuple[ServiceRequest, ...]:
         paths[request.name] = path
         requests.append(request)
     return tuple(requests)
+
+
+def list_derived_names(body: Mapping[str, Any], requests: tuple[ServiceRequest, ...]) -> tuple[str, ...]:
+    """List the names in a valid call that come from descriptions with more than ASCII."""
+    if all(request.description.isascii() for request in requests):
+        return ()
+    pairs = zip(requests, _containers(body), strict=True)
+    unnamed = [request for request, (_, container) in pairs if container.keys().isdisjoint(("name", "id", "uniq_id"))]
+    return tuple([request.name for request in unnamed if not request.description.isascii()])
 
 
 def _containers(body: Mapping[str, Any]) -> list[tuple[str, Mapping[str, Any]]]:
@@ -161,7 +168,7 @@ def _name(container: Mapping[str, Any], path: str) -> str:
             return service_name(f"id-{container[field]}", f"{path}.{field}")
     for field in ("description", "label"):
         if field in container:
-            return _slug(container[field], f"{path}.{field}")
+            return _slug(container[field], f"{path}.{field}", is_cluster="cluster" in container)
     raise InvalidCall(path, "the container has no name", "add one of name, id, uniq_id, description or label")
 
 
@@ -189,15 +196,11 @@ def service_name(name: str, path: str) -> str:
     return name
 
 
-def _slug(text: str, path: str) -> str:
-    """`Container 0` becomes `container-0`."""
-    plain = unicodedata.normalize("NFKD", text).encode("ascii", "ignore").decode().lower()
-    words = _WORD.findall(plain)
-    if not words:
-        raise InvalidCall(
-            path, f"no name can be made from {text[:40]!r}", 'add "name" with letters or digits'
-        )
-    return "-".join(words)[:MAX_NAME]
+def _slug(text: str, path: str, *, is_cluster: bool) -> str:
+    name = derive_name(text, is_cluster=is_cluster)
+    if not name:
+        raise InvalidCall(path, f"no name can be made from {text[:40]!r}", 'add "name" with letters or digits')
+    return name
 
 
 def _replicas(container: Mapping[str, Any], path: str) -> int:

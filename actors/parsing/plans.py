@@ -18,7 +18,7 @@ from ..scheduling.preview.plan_requests import (
 )
 from ..state.specs.bounds import Count, Seconds
 from ..state.specs.service import ServiceSpec
-from .calls import ServiceCall, refuse_unknown, service_name, service_requests
+from .calls import ServiceCall, list_derived_names, refuse_unknown, service_name, service_requests
 from .compose.document import read_stack
 from .compose.sent_files import read_project
 from .errors import InvalidCall, within
@@ -109,7 +109,8 @@ def read_plan_request(body: object, resolve: Resolve, *, leaves_labels: bool = F
             return _service(asked)
         case "call":
             with within("$.call"):
-                return CallPlanRequest(services=service_requests(asked))
+                services = service_requests(asked)
+            return CallPlanRequest(services=services, derived=list_derived_names(asked, services))
         case "stack":
             return _stack(asked, leaves_labels)
         case "drain":

@@ -149,3 +149,5 @@ class Rules(IntEnum):
     MACHINE_MOUNTS_NEED_ADMIN = 16
     """A token for single stacks cannot change a service whose mounts give control of the machine
     (`access/machine_mounts.py`)."""
+    DESCRIPTIONS_STAY_DISTINCT = 16
+    """A service call finds a service by its description if that has more than ASCII (`services/call_names.py`)."""

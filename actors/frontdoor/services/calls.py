@@ -10,8 +10,10 @@ import msgspec
 from ...errors import InvalidRequest, QueueFull, RaftyardError, UnknownCall
 from ...leader.answers.services import CALL
 from ...messages import CallsFinished
-from ...parsing.calls import service_requests
+from ...parsing.calls import list_derived_names, service_requests
 from ...requests import DescribeCall, SubmitServiceCall
+from ...state.rules import Rules
+from ...state.services.call_names import with_ascii_names
 from ...state.specs.service import nested_cluster
 from ...state.values import commands
 from ...system import Promise
@@ -41,12 +43,13 @@ class ServiceCalls(Part):
     def submit(self, request: SubmitServiceCall) -> Promise:
         """Queue a service call. The answer is the call, immediately or after it has been executed."""
         promise = self._door.context.promise()
-        call = self._read(request)
-        self._sender.check_host(commands.SubmitCall(call=call))
+        command = self._make_command(request)
+        call = command.call
+        self._sender.check_host(command)
         digest = self._digest(call)
         is_waited_for = request.wait_s is not None
         self._sender.send(
-            commands.SubmitCall(call=call),
+            command,
             lambda result, _: self._taken(call.id, result, promise, is_waited_for=is_waited_for),
             by=request.by,
         )
@@ -84,6 +87,13 @@ class ServiceCalls(Part):
                     promise.keep(newest)
                 else:
                     self._show(call_id, promise, accepted)
+
+    def _make_command(self, request: SubmitServiceCall) -> commands.SubmitCall:
+        call = self._read(request)
+        derived = list_derived_names(request.body, call.services)
+        if not derived or self._door.view is None or self._sender.has_rules(Rules.DESCRIPTIONS_STAY_DISTINCT):
+            return commands.SubmitCall(call=call, derived=derived)
+        return commands.SubmitCall(call=with_ascii_names(call, derived))
 
     def _read(self, request: SubmitServiceCall) -> commands.ServiceCall:
         services = service_requests(request.body)

@@ -45,6 +45,7 @@ class CallPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="ca
     """Execute a service call."""
 
     services: tuple[c.ServiceRequest, ...]
+    derived: tuple[str, ...] = ()
 
 
 class DrainPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="drain"):
@@ -96,8 +97,8 @@ def commands_of(plan_request: PlanRequest, term: int) -> Iterator[c.Command]:
             )
             stacks = plan_request.stacks
             yield put if stacks is None else c.Authored(author="", command=put, stacks=stacks)
-        case CallPlanRequest(services=services):
-            yield c.SubmitCall(call=c.ServiceCall(id=CALL_ID, services=services))
+        case CallPlanRequest(services=services, derived=derived):
+            yield c.SubmitCall(call=c.ServiceCall(id=CALL_ID, services=services), derived=derived)
         case DrainPlanRequest():
             for node in plan_request.nodes:
                 yield c.UpdateNode(

@@ -45,6 +45,7 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("StoreDnsZone", "ForgetDnsZone", "ClaimDnsRecords", "DnsZone"), int(Rules.DNS_IS_MANAGED)),
     **dict.fromkeys(("RecordWebHost", "WebHost"), int(Rules.DNS_IS_MANAGED)),
     **dict.fromkeys(("DecidePool", "PoolStep"), int(Rules.STACKS_HAVE_COPIES)),
+    "SubmitCall.derived": int(Rules.DESCRIPTIONS_STAY_DISTINCT),
     "ReplaceJoinSecret.for_workers": 6,
     "Observe.engine": 7,
     "Observe.since": 7,
@@ -237,6 +238,8 @@ class SubmitCall(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
     """Queue a call. If the ID or idempotency key already exists, the first call is returned and nothing is queued."""
 
     call: ServiceCall
+    derived: tuple[str, ...] = ()
+    """The names in the call that come from descriptions with more than ASCII. The state may choose others."""
 
 
 class ExecuteCall(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="execute-call"):
