@@ -69,6 +69,7 @@ _WITH_DATA = (
 )
 _FIRST_REFUSALS = (" is not allowed: ", "start Raftyard with ALLOW_")
 """The first release did not name the whole setting."""
+_PARTS = {"container": "The container engine", "process": "The process runtime", "haproxy": "HAProxy"}
 _PENDING_COUNT = re.compile(r": \d+ of \d+ replicas (wait|is waiting)")
 
 
@@ -106,6 +107,12 @@ def describe(text: str) -> str:
 def decode_failure(update_message: str) -> Cause:
     """Return why an update has failed, without advice and without what was done about it."""
     return decode_any(split_advice(update_message)[0])
+
+
+def subject_fields(part: str, host: str) -> dict[str, str]:
+    """Return the texts by which a problem of a host is recognized again. `host` is empty if there is only one."""
+    places = {f"{word}_host": host and f" {word} {host}" for word in ("on", "of", "from")}
+    return places | {"part": _PARTS.get(part, f"The {part}")}
 
 
 def split_advice(text: str) -> tuple[str, str]:

@@ -43,6 +43,8 @@ def _problem_of(condition: Condition, host: TroubledHost) -> ProblemView:
     found = problem(
         _KINDS.get(condition.part, "program-down"),
         nodes=host.nodes,
+        part=condition.part,
+        host=host.address,
         where=f" on {host.address}" if host.address else "",
         program=_PROGRAMS.get(condition.part, f"The {condition.part}"),
         fault=fault,

@@ -16,7 +16,8 @@ def provider_problem(zone: str, why: str, host: str = "") -> ProblemView:
     """`why` may end with advice, after a semicolon. `host`: the address of a host that does not lead."""
     what, advice = split_advice(why)
     where = f" from {host}" if host else ""
-    return problem("dns-provider", zone=zone, where=where, problem=what, reason=sentence(advice or CHECK_SETTINGS))
+    reason = sentence(advice or CHECK_SETTINGS)
+    return problem("dns-provider", zone=zone, host=host, where=where, problem=what, reason=reason)
 
 
 def record_problems(

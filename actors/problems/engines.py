@@ -114,10 +114,11 @@ def engine_problems(engines: Sequence[EngineHealth]) -> list[ProblemView]:
 
 def problem_of_engine(engine: EngineHealth) -> ProblemView:
     """An engine that does not respond."""
-    where = f" of {engine['host']}" if "host" in engine else ""
+    host = engine.get("host", "")
+    where = f" of {host}" if host else ""
     name = "The container engine" if engine["kind"] == "container" else "The process runtime"
     reason = f"{_describe_effect(engine.get('answers', ()))} {sentence(engine['away'])}"
-    return problem("engine-away", engine=f"{name}{where}", reason=reason)
+    return problem("engine-away", engine=f"{name}{where}", part=engine["kind"], host=host, reason=reason)
 
 
 def _describe_effect(answers: Sequence[bool | None]) -> str:
@@ -141,6 +142,7 @@ def _problem_of_disk(host: str, disk: DiskHealth) -> ProblemView:
         "disk-full" if disk["free_mib"] < min(FULL_MIB, max(1, disk["total_mib"] // 100)) else "disk-nearly-full",
         what=disk["path"],
         path=disk["path"],
+        host=host,
         where=f" on {host}" if host else "",
         free=mebibytes(disk["free_mib"]),
         total=mebibytes(disk["total_mib"]),

@@ -12,6 +12,7 @@ from typing import Any, Literal
 
 import msgspec
 
+from ..causes.stored import subject_fields
 from ..responses import ProblemView
 
 Severity = Literal["error", "warning", "notice"]
@@ -37,7 +38,8 @@ class Kind(msgspec.Struct, frozen=True, kw_only=True):
     is_cause: bool = False
     """Whether a part of a host does not work, which explains the problems of services."""
     about: str = ""
-    """What distinguishes several problems of this kind, unless their service or nodes do."""
+    """What distinguishes several problems of this kind, unless their service or nodes do. Notifications and the
+    history store it, so it consists of names and of `subject_fields`, never of words that a sentence uses."""
 
 
 LOGS = "raftyard service logs {service}"
@@ -58,7 +60,7 @@ KINDS: Mapping[str, Kind] = {
         reason="Free some space, and Raftyard continues automatically. {reason}",
         command="df -h",
         is_cause=True,
-        about="{what}{where}",
+        about="{what}{on_host}",
     ),
     "storage-failed": Kind(
         severity="error", sentence="{what}{where} cannot use its stored data.", command="raftyard node list"
@@ -79,7 +81,7 @@ KINDS: Mapping[str, Kind] = {
         sentence="{engine} does not respond.",
         fails_after_s=30,
         is_cause=True,
-        about="{engine}",
+        about="{part}{of_host}",
     ),
     "disk-failing": Kind(
         severity="error",
@@ -87,7 +89,7 @@ KINDS: Mapping[str, Kind] = {
         reason="It continues automatically as soon as the disk takes writes again.",
         command="df -h {path}",
         is_cause=True,
-        about="{where}",
+        about="{on_host}",
     ),
     "routes-outdated": Kind(
         severity="error",
@@ -100,7 +102,7 @@ KINDS: Mapping[str, Kind] = {
         sentence="{program}{where} does not work.",
         reason="{reason} Raftyard replaces it automatically.",
         is_cause=True,
-        about="{program}{where}",
+        about="{part}{on_host}",
     ),
     "firewall-lost": Kind(
         severity="error",
@@ -141,7 +143,7 @@ KINDS: Mapping[str, Kind] = {
         severity="warning",
         sentence="The disk of {path}{where} is nearly full: {free} of {total} are free.",
         command="df -h {path}",
-        about="{path}{where}",
+        about="{path}{on_host}",
     ),
     "nodes-unreachable": Kind(
         severity="warning", sentence="{what}; {running}.", reason="{reason}", command="raftyard node list"
@@ -633,7 +635,7 @@ KINDS: Mapping[str, Kind] = {
         severity="warning",
         sentence="The DNS records of {zone} cannot be updated{where}: {problem}.",
         command="raftyard dns list",
-        about="{zone}{where}",
+        about="{zone}{from_host}",
     ),
     "dns-withdrawn": Kind(
         severity="warning",
@@ -832,7 +834,7 @@ def problem(
     if found.fails_after_s is not None:
         view["fails_after_s"] = found.fails_after_s
     if found.about:
-        view["about"] = _filled(found.about, facts)
+        view["about"] = _filled(found.about, facts | subject_fields(facts.get("part", ""), facts.get("host", "")))
     if found.stops_clients:
         view["stops"] = "clients"
     return view

@@ -36,6 +36,8 @@ def node_problems(
                 "engine-away",
                 nodes=(name,),
                 engine=f"The container engine of {name}",
+                part="container",
+                host=name,
                 reason="Its replicas are replaced.",
             )
 

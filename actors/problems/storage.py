@@ -53,7 +53,8 @@ def without_repeated_disks(problems: Sequence[ProblemView]) -> list[ProblemView]
 def _problem(failure: StorageFailure, probed: ProblemView | None) -> ProblemView:
     where, nodes = failure.host and f" on {failure.host}", (failure.node,)
     if full := decode(failure.reason, StorageFull):
-        return problem("disk-full", nodes=nodes, what=failure.node, where=where, reason=sentence(full.error))
+        reason = sentence(full.error)
+        return problem("disk-full", nodes=nodes, what=failure.node, host=failure.host, where=where, reason=reason)
     if probed is not None:
         return probed
     return problem("storage-failed", nodes=nodes, what=failure.node, where=where, reason=sentence(failure.reason))

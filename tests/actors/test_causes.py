@@ -2,12 +2,15 @@
 
 import msgspec
 import pytest
-from problem_examples import EXIT, service
+from engine_yard import EngineYard
+from problem_examples import EXIT, condition, engine, service, storage
 
 from raftyard.actors.causes import delays, kinds as k, older_texts
 from raftyard.actors.causes.stored import FORMATS, decode, decode_any, describe, encode
+from raftyard.actors.problems.dns import provider_problem
 from raftyard.actors.problems.networks import network_problems
 from raftyard.actors.problems.storage import without_repeated_disks
+from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeRollout, DescribeService
 from raftyard.actors.rollouts.verdicts import Rollout
 
 FAILED = k.ReplicasFailed(failed=1, total=3)
@@ -76,8 +79,9 @@ REFUSALS = {
 
 @pytest.fixture
 def reworded(monkeypatch):
-    """Gives every stored kind a sentence that has nothing in common with its own."""
-    for kind in (*FORMATS, k.NotAllowed):
+    """Gives every kind a sentence that has nothing in common with its own."""
+    derived = [kind for kind in vars(delays).values() if isinstance(kind, type) and issubclass(kind, delays.Delay)]
+    for kind in (*FORMATS, k.NotAllowed, *derived):
         monkeypatch.setattr(kind, "__str__", lambda cause: f"<{type(cause).__name__}>")
 
 
@@ -178,6 +182,59 @@ def test_a_full_disk_is_reported_once_whatever_version_leads():
     released = failing | {"sentence": "Raftyard cannot write: the disk of /var is full."}
 
     assert without_repeated_disks([full, read_only, current, released]) == [full, read_only]
+
+
+def test_problems_of_hosts_keep_the_subjects_that_notifications_have_stored():
+    problems = [
+        engine(away="no answer", host="10.0.0.2"),
+        engine(away="no answer", kind="process"),
+        condition("haproxy", "no answer"),
+        condition("proxy", "no answer"),
+        condition("disk", "it is read-only"),
+        storage("full; free some space"),
+        provider_problem("shop.test", "no answer", "10.0.0.2"),
+    ]
+    assert [problem["about"] for problem in problems] == [
+        "The container engine of 10.0.0.2",
+        "The process runtime",
+        "HAProxy on 10.0.0.2",
+        "The proxy on 10.0.0.2",
+        "on 10.0.0.2",
+        "node_1 on 10.0.0.2",
+        "shop.test from 10.0.0.2",
+    ]
+
+
+@pytest.mark.slow
+def test_a_cluster_finds_the_same_problems_after_a_rewording(reworded):
+    check = {"test": ["CMD", "curl", "localhost"], "interval": "2s"}
+    services = {
+        "db": {"image": "db", "volumes": ["data:/data"], "healthcheck": check},
+        "big": {"image": "big", "x-raftyard": {"reservations": {"slots": 1_000}}},
+    }
+    with EngineYard(nodes=1) as yard:
+        yard.engine._test = lambda replica: "the check ended with 127: sh: curl: not found"
+        yard.ask(ChangeStack(stack="shop", body={"services": services, "volumes": {"data": {}}}))
+        yard.run(10)
+
+        problems = yard.ask(DescribeHealth())["problems"]
+
+    assert {one["service"]: one["kind"] for one in problems} == {"shop_big": "no-room", "shop_db": "broken-check"}
+
+
+@pytest.mark.slow
+def test_the_time_until_a_restart_is_a_field_and_no_progress():
+    with EngineYard(nodes=1) as yard:
+        yard.serve(replicas=1, restart={"delay_s": 30})
+        yard.until_running(1)
+        yard.engine.kill(yard.system.now_ns, why="exit code 1", exit_code=1)
+        yard.run(5)
+
+        shown = yard.ask(DescribeService(service="web"))
+        [verdict] = yard.ask(DescribeRollout(services=({"name": "web", "version": 1},)))["services"]
+
+    assert 24 < shown["next_attempt_s"] < 28 and f"in {shown['next_attempt_s']:g} s" in shown["reason"]
+    assert "restarting" in verdict["progress"] and "next attempt" not in verdict["progress"]
 
 
 def test_the_addresses_in_a_released_note_are_read():
