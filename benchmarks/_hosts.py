@@ -10,7 +10,7 @@ import os
 import shutil
 import signal
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -19,6 +19,7 @@ from ._server import until
 
 HOSTS = 3
 IMAGE = "busybox:1"
+STORE = os.environ.get("RAFTYARD_IMAGE_STORE", "classic")
 SHUTDOWN_S = 90.0
 """The default stop timeout of systemd. Docker takes about 16 s."""
 
@@ -51,9 +52,11 @@ class Namespaces:
 
 
 class Host(Namespaces):
-    """One of the machines, with its engine. `connect` gives its process with this ID a network interface."""
+    """One of the machines, with its engine. `connect` gives its process with this ID a network interface.
+    Under `.ci/newest-engines`, `store` selects its image store: `classic` or `containerd`."""
 
-    def __init__(self, number: int, folder: Path, connect: Callable[[int, int], None]) -> None:
+    def __init__(self, number: int, folder: Path, connect: Callable[[int, int], None], store: str = STORE) -> None:
+        self._store = store
         self._number = number
         self._connect = connect
         self.address = f"10.0.0.{number}"
@@ -105,6 +108,7 @@ class Host(Namespaces):
         ]
         if "RAFTYARD_ENGINES_ROOT" in os.environ:  # .ci/newest-engines
             words = ["unshare", "--mount", str(Path(__file__).parents[1] / ".ci" / "engines"), "enter", *words]
+            words += ["--feature", f"containerd-snapshotter={str(self._store == 'containerd').lower()}"]
         self.start(words, "docker.log")
         until(lambda: (at / "docker.sock").exists())
         if image is not None:
@@ -152,9 +156,9 @@ def share_processors(programs: int) -> None:
 
 
 @contextmanager
-def three_hosts(*images: str, count: int = HOSTS) -> Iterator[list[Host]]:
+def three_hosts(*images: str, count: int = HOSTS, stores: Sequence[str] = ()) -> Iterator[list[Host]]:
     """10.0.0.1 to 10.0.0.3, which reach each other and this process at 10.0.0.254. Their engines have `images` of
-    Docker's, and IMAGE. `count` sets another number of hosts."""
+    Docker's, and IMAGE. `count` sets another number of hosts, and `stores` the image stores of the first ones."""
     folder = Path(os.environ["RAFTYARD_ENGINES"]) / f"hosts-{os.urandom(4).hex()}"
     folder.mkdir()
     image = folder / "image.tar"  # All engines need the same one. An import would give it another ID on each.
@@ -178,7 +182,7 @@ def three_hosts(*images: str, count: int = HOSTS) -> Iterator[list[Host]]:
             subprocess.run(["ip", *words.split()], check=True)
         hosts = []
         for number in range(1, count + 1):
-            host = Host(number, folder, connect)
+            host = Host(number, folder, connect, *stores[number - 1 : number])
             stack.callback(host.end)
             host.start_engine(image)
             hosts.append(host)

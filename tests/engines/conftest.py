@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import HOME
+from engine_case import ENGINES, HOME, engine_socket
 from network_hosts import skip_without_namespaces
 from shared_cluster import Lab, SharedCluster, print_logs
 from yard_process import ROOT, free_base, until
@@ -20,7 +20,6 @@ from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import Runtime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 
-ENGINES = ("docker", "podman")
 HAS_FAILED = pytest.StashKey[bool]()
 KEEPS_STACKS = pytest.StashKey[bool]()
 
@@ -167,13 +166,6 @@ def raftyard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Raftyar
             program.terminate()
             program.wait(30)
             print((tmp_path / "log").read_text())  # pytest shows it if the test fails.
-
-
-def engine_socket(engine: str) -> str:
-    variable = f"RAFTYARD_TEST_{engine.upper()}"
-    if variable not in os.environ:
-        pytest.skip(f"{variable} names no socket: `.ci/engines run COMMAND` starts the engines")
-    return os.environ[variable]
 
 
 def clear(runtime: Runtime) -> None:

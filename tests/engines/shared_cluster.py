@@ -125,10 +125,10 @@ class Lab:
                 raise
         return self._cluster
 
-    def new_hosts(self, *images: str) -> list[Host]:
+    def new_hosts(self, *images: str, stores: tuple[str, ...] = ()) -> list[Host]:
         """Without servers. They replace the hosts that exist."""
         self.close()
-        hosts = self._stack.enter_context(three_hosts(*images))
+        hosts = self._stack.enter_context(three_hosts(*images, stores=stores))
         for host in hosts:
             host.run(*MTU)
         return hosts

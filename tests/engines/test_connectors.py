@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from conftest import ENGINES, clear, engine_socket
-from engine_case import HOME, needs_python, output, seen, until, wanted
+from engine_case import HOME, output, seen, until, wanted
 from msgspec.structs import replace
 from yard_process import ROOT
 
@@ -97,7 +97,6 @@ def finds_itself(runtime: DockerRuntime, problem: str = "") -> None:
     until(lambda: problem in told() if problem else not told())
 
 
-@needs_python
 def test_replicas_find_each_other_through_the_connector_which_leaves_with_the_last_network(
     runtime: DockerRuntime,
 ) -> None:
@@ -108,7 +107,6 @@ def test_replicas_find_each_other_through_the_connector_which_leaves_with_the_la
         assert not client.networks(filters={"label": [connector_request.LABEL]})
 
 
-@needs_python
 def test_a_name_in_an_internal_network_leads_to_healthy_replicas_only(runtime: DockerRuntime) -> None:
     serves = ("sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp")
     inside = {"image": "busybox:1", "kind": "container", "networks": {"back": Network(internal=True)}}
@@ -130,7 +128,6 @@ def printed(runtime: DockerRuntime, container: str, command: str) -> str:
         return str(client.exec_start(client.exec_create(container, command)["Id"]).decode().strip())
 
 
-@needs_python
 @pytest.mark.parametrize("engine", ENGINES)
 def test_the_address_of_a_service_on_a_single_host_outlasts_its_replica_and_the_connector(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
@@ -148,7 +145,6 @@ def test_the_address_of_a_service_on_a_single_host_outlasts_its_replica_and_the_
     until(lambda: printed(runtime, front, f"wget -q -T 1 -O - http://{address}") == new[:12])
 
 
-@needs_python
 def test_the_next_connector_knows_the_primary_before_raftyard_does(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -162,7 +158,6 @@ def test_the_next_connector_knows_the_primary_before_raftyard_does(
         monkeypatch.setattr(connector_container, "program_of", lambda _: "the next version")
 
 
-@needs_python
 def test_a_network_with_ipv6_does_not_take_the_default_route_of_the_connector(runtime: DockerRuntime) -> None:
     both = Network(enable_ipv6=True, subnets=(Subnet(subnet="fd00:1::/64"),))
     runtime.create(wanted(1, image="busybox:1", kind="container", networks={"back": both}))
@@ -171,7 +166,6 @@ def test_a_network_with_ipv6_does_not_take_the_default_route_of_the_connector(ru
     assert default.startswith(("default via 172.", "default via 192.168.")), "the pools of the engine, not of stacks"
 
 
-@needs_python
 @pytest.mark.parametrize("others", [True, False])
 def test_replicas_from_before_other_hosts_keep_running_and_find_new_ones_and_are_found(
     runtime: DockerRuntime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, others: bool
@@ -220,7 +214,6 @@ def test_replicas_from_before_other_hosts_keep_running_and_find_new_ones_and_are
     until(lambda: networks_left() == ["shop_default--10.64.0.0"])
 
 
-@needs_python
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_network_without_replicas_at_a_restart_of_the_server_is_connected_again(
     runtime: DockerRuntime, tmp_path: Path
@@ -254,7 +247,6 @@ def test_networks_work_on_their_own_host_if_the_connector_cannot_start(
     finds_itself(runtime, "its connector does not start")
 
 
-@needs_python
 @pytest.mark.parametrize("engine", ENGINES)
 def test_one_failed_start_of_the_connector_does_not_leave_a_network_on_its_own_host(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
@@ -282,7 +274,6 @@ def start_waiting_client(runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
     return server, client
 
 
-@needs_python
 @pytest.mark.campaign
 @pytest.mark.parametrize(("engine", "fault"), [("docker", "stop"), ("docker", "pause"), ("podman", "stop")])
 def test_a_frozen_connector_is_reported_and_replaced_and_connections_continue(
@@ -299,7 +290,6 @@ def test_a_frozen_connector_is_reported_and_replaced_and_connections_continue(
     until(lambda: printed(runtime, client, "cat /tmp/got").split() == ["last", "word"])
 
 
-@needs_python
 @pytest.mark.campaign
 @pytest.mark.parametrize("engine", ["docker"])
 def test_an_updated_library_replaces_the_connector_and_connections_continue(
@@ -321,7 +311,6 @@ def test_an_updated_library_replaces_the_connector_and_connections_continue(
     until(lambda: printed(runtime, client, "cat /tmp/got").split() == ["last", "word"])
 
 
-@needs_python
 @pytest.mark.campaign
 @pytest.mark.parametrize("flush", ["nft flush ruleset", "iptables -P FORWARD DROP; iptables -F"])
 def test_flushed_firewall_rules_are_reported_until_docker_restarts(
@@ -340,7 +329,6 @@ def test_flushed_firewall_rules_are_reported_until_docker_restarts(
     until(lambda: not faults_of(restarted))
 
 
-@needs_python
 @pytest.mark.campaign
 @pytest.mark.parametrize("engine", ["podman"])
 def test_the_flushed_firewall_rules_of_podman_are_restored(

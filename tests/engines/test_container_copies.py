@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 import pytest
 from conftest import clear, engine_socket
-from engine_case import HOME, needs_python, output, wanted
+from engine_case import HOME, output, wanted
 
 from raftyard.actors.runtimes.containers.access_policy import Policy
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
@@ -20,7 +20,7 @@ from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.system import Live
 from tests.actors.replicas.volume_pair import VolumePair, copy_round
 
-pytestmark = [pytest.mark.engines, needs_python]
+pytestmark = pytest.mark.engines
 WRITE = """
 mkdir /data/folder && chown 999:998 /data /data/folder && chmod 2750 /data/folder
 echo text >/data/folder/file && ln /data/folder/file /data/same && ln -s folder /data/link && mkfifo /data/pipe

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from conftest import engine_socket
-from engine_case import HOME, needs_python, output, seen, until, wanted
+from engine_case import HOME, output, seen, until, wanted
 from pool_case import DESCRIBE, FILL, POOL, VOLUME, PoolHost, shell
 
 from raftyard.actors.runtimes.containers.client.api import EngineApi
@@ -22,7 +22,7 @@ from raftyard.actors.runtimes.leftovers import remove_unused
 from raftyard.actors.runtimes.pools import PoolContents
 from raftyard.actors.state.specs.containers import Mount, VolumeOwner
 
-pytestmark = [pytest.mark.engines, needs_python]
+pytestmark = pytest.mark.engines
 NewHost = Callable[[str], PoolHost]
 
 

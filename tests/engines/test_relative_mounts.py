@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from conftest import Raftyard
-from engine_case import needs_python, output, until, wanted
+from engine_case import output, until, wanted
 from inside_replicas import printed
 
 from raftyard.actors.runtimes.containers import access_checks
@@ -92,7 +92,6 @@ def test_a_config_only_hides_the_file_of_a_volume_that_has_its_owner(containers:
     assert count_volumes() == before
 
 
-@needs_python
 def test_links_are_found_where_the_server_cannot_look(
     containers: DockerRuntime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
