@@ -151,3 +151,5 @@ class Rules(IntEnum):
     (`access/machine_mounts.py`)."""
     DESCRIPTIONS_STAY_DISTINCT = 16
     """A service call finds a service by its description if that has more than ASCII (`services/call_names.py`)."""
+    VERSIONS_KEEP_IMAGES = 16
+    """A rollback to any earlier version of a service gets the image that it had (`services/earlier_images.py`)."""

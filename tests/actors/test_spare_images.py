@@ -23,6 +23,7 @@ from raftyard.actors.requests import (
 from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.actors.runtimes.simulated.images import SimulatedImages
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
+from raftyard.actors.state.tables.services import EARLIER_KEPT
 
 pytestmark = pytest.mark.slow
 
@@ -196,10 +197,10 @@ def test_copies_follow_updates_and_are_removed_once_no_service_needs_them(hosts:
     hosts.until(lambda: hosts.holders() == "ac")
     hosts.deploy("c", SECOND)
     hosts.run(40)
-    assert (hosts.holders(FIRST), hosts.holders(SECOND)) == ("c", "ac"), "only a rollback needs the first image"
-    pulled = {"image": "web", "placement": {"constraints": ["node.hostname==c"]}}
-    hosts.ask("a", ChangeService(service="web", body=pulled))
-    hosts.until(lambda: "a" not in hosts.holders(SECOND), 60)
+    assert (hosts.holders(FIRST), hosts.holders(SECOND)) == ("ac", "ac"), "a rollback needs the first image"
+    for number in range(EARLIER_KEPT + 1):
+        hosts.ask("a", ChangeService(service="web", body={"image": "web", "env": {"NUMBER": str(number)}}))
+    hosts.until(lambda: not hosts.holders(FIRST) + hosts.holders(SECOND), 60)
 
 
 def test_a_service_without_replicas_keeps_two_copies_under_the_next_leader(hosts: Hosts) -> None:

@@ -46,7 +46,8 @@ class SpareImages(Controller):
         super().__init__(term)
         self._monitor = monitor
         self.kept: tuple[str, ...] = ()
-        """The images that no engine removes: the local ones, and those of services that wait for their next run."""
+        """The images that no engine removes: the local ones, also of earlier versions, and those of services that wait
+        for their next run."""
         self._local: tuple[str, ...] = ()
         """The images without a registry. Any copy may be the last one."""
         self._templates: dict[str, list[Template]] = {}
@@ -126,7 +127,8 @@ class SpareImages(Controller):
             templates.setdefault(name, []).append(template)
         before = self.kept, self._templates
         self._local, self._templates = tuple(images), templates
-        self.kept = (*images, *_list_resting_images(state))
+        for_rollbacks = state.list_rollback_builds(self._list_known_local())
+        self.kept = tuple(dict.fromkeys([*images, *_list_resting_images(state), *for_rollbacks]))
         if before != (self.kept, templates):
             self._repeats = _REPEATS
 
@@ -166,8 +168,11 @@ class SpareImages(Controller):
         return list(asked.values())
 
     def _find_images(self) -> dict[str, _Image]:
+        return _find_local_images(self.leader.state, self._list_known_local())
+
+    def _list_known_local(self) -> set[str]:
         reported = [status.image for statuses in self._statuses.values() for status in statuses if status.is_local]
-        return _find_local_images(self.leader.state, {*self._local, *reported})
+        return {*self._local, *reported}
 
     def _list_unusable(self) -> tuple[str, ...]:
         """List the nodes whose engines can neither send nor receive now."""

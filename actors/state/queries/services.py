@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import islice
 
 import msgspec
@@ -11,6 +11,7 @@ from ...causes.delays import Delay, Noticed
 from ...causes.kinds import Cause
 from ..services import nested
 from ..services.dependencies import is_waiting, unmet, unmet_for_update
+from ..services.earlier_images import list_rollback_builds
 from ..services.rollbacks import RollbackPreview, preview_rollback
 from ..services.updates import policy_of
 from ..specs.service import Reservations, ServiceSpec, UpdatePolicy, wanted_runtime
@@ -75,6 +76,10 @@ class ServiceQueries:
     def preview_rollback(self, stack: str) -> RollbackPreview:
         """Say what a rollback of a stack would do. Raises Refused if it has no previous deployment."""
         return preview_rollback(self._tables, stack)
+
+    def list_rollback_builds(self, known_local: Collection[str]) -> list[str]:
+        """List the images without a registry that rollbacks can need. `known_local` are such, despite their digests."""
+        return list_rollback_builds(self._tables, known_local)
 
     def document_of(self, stack: str) -> tuple[str, dict[str, str]]:
         """The Compose file of a stack, and its variables. Empty if it is unknown."""

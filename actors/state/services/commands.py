@@ -29,6 +29,7 @@ from ..values.records import Outcome, Refused
 from . import image_lookups, nested, removals, stay_simulated as simulation, updates
 from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
 from .dependencies import find_circle, in_words
+from .earlier_images import remember_image
 from .kept_settings import complete_spec
 from .standby_checks import check_standbys
 from .stopping import start_replicas, stop_replicas
@@ -188,14 +189,19 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
             spec = keep_in_rollback(spec, service.spec)
         check_ports(tables, {command.name: spec})
         check_standbys(tables, service.stack, {command.name: spec})
-        is_same = is_same_template(service.spec, spec) and not _had_other_image(service, command.to_version)
-        if spec.is_cron or is_same:
+        image, images = dict(service.earlier_images).get(command.to_version, ""), dict(service.images)
+        is_other = image != images.get(service.template) if image else _had_other_image(service, command.to_version)
+        if spec.is_cron or (is_same_template(service.spec, spec) and not is_other):
             set_spec(tables, change, service, spec)
+            if spec.is_cron and image:
+                service.images = (*service.images, (service.next_template, image))
             return Outcome(services=True, version=service.version)
         known = service.previous
-        is_known = known is not None and is_same_template(known[1], spec)
+        is_known = known is not None and is_same_template(known[1], spec) and image in ("", images.get(known[0]))
         # A new number without any tasks, so that all replicas are replaced as by any other update.
         service.previous = (known[0] if known is not None and is_known else service.version + 1, spec)
+        if image and not is_known:
+            service.images = (*service.images, (service.version + 1, image))
     before = service.spec.simulate
     updates.roll_back(service, change, tables.clock_ms, keeps_count=keeps_count)
     tables.tell_load(change, service, before)
@@ -204,7 +210,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
 
 
 def _had_other_image(service: Service, version: int) -> bool:
-    """Whether that version had the current spec with the image to which a rollback would return."""
+    """Whether a version whose image was not recorded had the current spec with the previous image."""
     previous, images = service.previous, dict(service.images)
     return (
         previous is not None
@@ -342,6 +348,7 @@ def set_spec(
     if is_newer and is_new_policy and not spec.is_cron:
         completed = restarts.slots_of(service.restarts, restarts.COMPLETED)
         service.set_restarts(restarts.only(service.restarts, completed))
+    remember_image(service, tables.rules)
     if keeps_template:
         service.become(spec, change.index, keeps_template=True, scales=scales)
     elif updates.become(service, spec, change.index, scales=scales, skips_failed=is_newer):

@@ -17,6 +17,7 @@ from ..values.changes import Change
 from ..values.commands import Pin
 from ..values.records import ImageLookup, Lookup, Template
 from . import updates
+from .earlier_images import remember_image
 from .removals import keep_deployment
 
 MOST_ASKED = 3
@@ -81,6 +82,7 @@ def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -
 def replace_image(tables: ClusterTables, change: Change, service: Service, image: str) -> None:
     """Update a service to another image with the same name."""
     if service.spec.is_cron:
+        remember_image(service, tables.rules)
         service.renew(change.index, image)
     else:
         updates.renew(service, change, tables, image)

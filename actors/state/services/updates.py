@@ -22,6 +22,7 @@ from ..tables.tasks import Tasks
 from ..values.changes import Change
 from ..values.task_states import TaskState
 from .copy_checks import with_copies_of
+from .earlier_images import remember_image
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
@@ -129,12 +130,16 @@ def roll_back(
     replicas is not part of a version, except in older logs."""
     previous = service.previous
     assert previous is not None, "there is nothing to roll back to"
+    images = dict(service.images)
+    image = images.get(previous[0]) if change.rules >= Rules.VERSIONS_KEEP_IMAGES else None
+    remember_image(service, change.rules)
     if change.rules >= Rules.ROLLBACKS_KEEP_GUARDS:
         guarded = spec_before_release(service)
         if change.rules >= Rules.TIES_ARE_KEPT:
             guarded = keep_in_rollback(guarded, service.spec)
         # Replicas that publish a port which is now behind a guard, or direct, cannot stay.
-        previous = previous[0] if is_same_template(guarded, previous[1]) else service.template, guarded
+        template = service.template if image in (None, images.get(service.template)) else service.version + 1
+        previous = previous[0] if is_same_template(guarded, previous[1]) else template, guarded
     spec = with_count_of(previous[1], service) if keeps_count else previous[1]
     is_renewed = previous[0] != service.template and is_same_template(previous[1], service.spec)
     if is_renewed:
@@ -143,6 +148,8 @@ def roll_back(
     if is_renewed:
         service.lookup, service.template = None, previous[0]
         service.set_restarts(b"")
+    if image:
+        service.pin(service.template, image)  # Guards that are kept can make it a new template.
     service.previous = None
     begin(service, change, "rollback_started", clock_ms, cause)
 
@@ -170,6 +177,7 @@ def renew(service: Service, change: Change, tables: ClusterTables, image: str = 
     """Begin an update to the same spec, with this image or the current one."""
     before, completed = (service.template, service.spec), service.completed
     keeps_previous = has_failed(service) and service.previous is not None
+    remember_image(service, tables.rules)
     service.renew(change.index, image)
     if not keeps_previous:
         service.previous = before

@@ -105,6 +105,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """The pinned image from which `has_volumes` is known."""
     is_stopped: bool = False
     """Whether it has no replicas, whatever its spec says (`state/services/stopping.py`)."""
+    earlier_images: tuple[tuple[int, str], ...] = ()
+    """(version, pinned image) of the `earlier` specs (`state/services/earlier_images.py`)."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from ..services.earlier_images import may_be_local_image
 from ..services.image_lookups import lookups_of
 from ..services.volume_sharing import VolumeSharing
 from ..specs.domains import domain_ports
@@ -116,13 +117,14 @@ def _kept_images(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun]) -
     """The images of the versions to which the node's containers would be rolled back."""
     if "container" not in node.runtimes:
         return ()
-    # No registry has an image that is pinned by its ID. Builds may have a digest, but always set `force_update`.
     removed = [kept.definition for kept in tables.removed.values()]
-    found = [one.image for one in removed if one.image.startswith("sha256:") or one.spec.force_update]
+    found = [one.image for one in removed if may_be_local_image(one.image, one.spec)]
     for number in dict.fromkeys([run.service for run in runs]):
         service = tables.services.all[number]
         if service.previous is not None:
             found.append(dict(service.images).get(service.previous[0], ""))
+        if deployment := tables.previous_deployments.get(service.stack):
+            found += [one.image for one in deployment.services if one.name == service.name]
     return tuple([image for image in dict.fromkeys(found) if image])
 
 
