@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from ..storage.disk_space import Disk, disk_of, size_mib
@@ -10,21 +10,25 @@ from .interface import FullDisk
 
 
 def full_disks(
-    data: Path, engine: Disk | None, uses: Callable[[], tuple[tuple[str, int], ...]], *, with_uses: bool = True
+    data: Path,
+    engine: Sequence[Disk] = (),
+    uses: Callable[[Disk], tuple[tuple[str, int], ...]] = lambda _: (),
+    *,
+    with_uses: bool = True,
 ) -> tuple[FullDisk, ...]:
     """The disks that are nearly full.
 
-    data: Raftyard's data directory, or the hidden one in it that belongs to runtimes. engine: the disk of the container
-    engine. uses: what the engine stores there, which is only determined for a disk that is nearly full, and
-    `with_uses`.
+    data: Raftyard's data directory, or the hidden one in it that belongs to runtimes. engine: the disks of the
+    container engine. uses: what the engine stores on one of them, which is only determined for a disk that is nearly
+    full, and `with_uses`.
     """
     data = data.parent if data.name.startswith(".") else data
     own = disk_of(data)
     found: dict[int, FullDisk] = {}
-    for disk in (engine, own):
+    for disk in (*engine, own):
         if disk is None or not disk.is_nearly_full or disk.device in found:
             continue
-        used = uses() if with_uses and engine is not None and disk.device == engine.device else ()
+        used = uses(disk) if with_uses and disk in engine else ()
         if with_uses and own is not None and disk.device == own.device:
             used = (*used, ("Raftyard's data", size_mib(data)))
         found[disk.device] = FullDisk(

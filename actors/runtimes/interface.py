@@ -164,6 +164,8 @@ class ImageHere(msgspec.Struct, frozen=True, kw_only=True):
     layers: tuple[str, ...] = ()
     may_be_local: bool = False
     """Whether it was asked for by a digest that no registry is known to have."""
+    mark: int = 0
+    """What a deployment that has built this image on this machine sets as `force_update`."""
 
 
 class WantedImage(msgspec.Struct, frozen=True, kw_only=True):
@@ -177,6 +179,8 @@ class WantedImage(msgspec.Struct, frozen=True, kw_only=True):
     """`linux/arm64`. Empty: that of the engine."""
     newer_than: str = ""
     """The ID of an image that is here. Older ones are not wanted."""
+    mark: int = 0
+    """If set, only the build with this mark is wanted."""
 
 
 class OutputLine(msgspec.Struct, frozen=True, kw_only=True):
@@ -213,6 +217,8 @@ class FullDisk(msgspec.Struct, frozen=True, kw_only=True):
     free_mib: int
     total_mib: int
     uses: tuple[tuple[str, int], ...] = ()
+    lacks_volumes: bool = False
+    """Whether the volumes are known to be on another disk."""
     unused_volumes: tuple[tuple[str, int], ...] = ()
     """The largest anonymous volumes that no replica has, such as those of removed services."""
 

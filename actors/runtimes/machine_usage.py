@@ -30,9 +30,9 @@ class MachineMeter:
         self._data, self._proc = data, proc
         self._last: _Ticks | None = None
 
-    def measure(self, engine: Disk | None = None) -> MachineUsage:
-        """CPU is the mean since the previous call. Of the engine's disk and Raftyard's, the fuller one counts."""
-        disks = [disk for disk in (engine, disk_of(self._data)) if disk is not None and disk.total_mib]
+    def measure(self, engine: tuple[Disk, ...] = ()) -> MachineUsage:
+        """CPU is the mean since the previous call. Of the engine's disks and Raftyard's, the fullest one counts."""
+        disks = [disk for disk in (*engine, disk_of(self._data)) if disk is not None and disk.total_mib]
         disk = min(disks, key=lambda one: one.free_mib / one.total_mib, default=None)
         memory = self._memory_mib()
         total, available = memory.get("MemTotal"), memory.get("MemAvailable")

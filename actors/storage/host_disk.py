@@ -20,13 +20,13 @@ DiskFault = Literal["", "full", "exhausted", "read-only", "frozen"]
 
 
 class DataDisk:
-    """The disk that contains the data directory `path`. `engine_disk` finds that of the container engine, which may be
-    another one."""
+    """The disk that contains the data directory `path`. `engine_disks` finds the disks of the container engine, which
+    may be others."""
 
-    def __init__(self, path: Path, engine_disk: Callable[[], Disk | None] = lambda: None) -> None:
+    def __init__(self, path: Path, engine_disks: Callable[[], tuple[Disk, ...]] = tuple) -> None:
         self._folder = path.absolute()
         self.path = str(self._folder)
-        self._engine_disk = engine_disk
+        self._engine_disks = engine_disks
 
     def find_fault(self) -> str:
         """Write to the disk, and say what is wrong with it. Empty if it works. Blocks while it is frozen."""
@@ -38,7 +38,7 @@ class DataDisk:
         if own is not None:
             reserve_for_logs(self._folder, own.free_mib)
             fill_reserve(self._folder)
-        for disk in filter(None, (own, self._engine_disk())):
+        for disk in filter(None, (own, *self._engine_disks())):
             if disk.is_full:
                 return _describe_full(disk.path)
             if not has_free_inodes(disk.path):

@@ -243,7 +243,7 @@ class Assembly:
         """Only a server with real replicas probes its disk, and keeps a reserve."""
         if self._data is None or not self.runtimes.engines:
             return None
-        return DataDisk(self._data.path, self.runtimes.engine_disk)
+        return DataDisk(self._data.path, self.runtimes.engine_disks)
 
     def _announce_restart(self, system: Live) -> None:
         if self.runtimes.engines and self._table.connected:

@@ -73,7 +73,7 @@ class Runtimes(msgspec.Struct, frozen=True, kw_only=True):
     websites: Websites | None = None
     replica_ports: Callable[[], set[int]] = set
     """Returns the ports that the container engine publishes for replicas."""
-    engine_disk: Callable[[], Disk | None] = lambda: None
+    engine_disks: Callable[[], tuple[Disk, ...]] = tuple
 
     def close(self) -> None:
         """End the threads of the runtimes."""
@@ -157,11 +157,11 @@ def _opened(settings: Settings, folder: Path, proxy: ProxyProcess) -> Runtimes:
     engines: dict[Kind, Runtime] = {}
     node_engines: dict[str, Runtime] = {}
     replica_ports: Callable[[], set[int]] = set
-    engine_disk: Callable[[], Disk | None] = lambda: None  # noqa: E731
+    engine_disks: Callable[[], tuple[Disk, ...]] = tuple
     if "container" in settings.runtime:
         containers, node_engines = _container_engines(settings, folder, home, output)
         engines["container"], proxy.gateway = containers, containers.gateway
-        replica_ports, engine_disk = containers.published_ports, containers.disk.look_without_asking
+        replica_ports, engine_disks = containers.published_ports, containers.disk.look_without_asking
     if "process" in settings.runtime:
         from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 
@@ -174,7 +174,7 @@ def _opened(settings: Settings, folder: Path, proxy: ProxyProcess) -> Runtimes:
         folder=folder,
         proxy=proxy,
         replica_ports=replica_ports,
-        engine_disk=engine_disk,
+        engine_disks=engine_disks,
     )
 
 

@@ -3,25 +3,23 @@
 import base64
 import io
 import json
-import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from conftest import ENGINES, clear, engine_socket
-from engine_case import HOME, output, until, wanted
+from engine_case import HOME, output, wanted
+from image_copies import copy_image
+from image_registry import REGISTRY, running_registry
 from msgspec.structs import replace
 
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
-from raftyard.actors.runtimes.interface import EngineRefused, PullProgress, WantedImage
+from raftyard.actors.runtimes.interface import EngineRefused, PullProgress
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.values.registry_logins import RegistryLogin
 
 pytestmark = pytest.mark.engines
 
-REGISTRY = "127.0.0.1:5000"
-"""Podman takes it without TLS because `.ci/engines` tells it so."""
 IMAGE = f"{REGISTRY}/team/app:1"
 SAME = f"{REGISTRY}/team/busybox:1"
 """The very image that is here as busybox:1."""
@@ -32,33 +30,11 @@ PW = "$2b$05$EJzk2sNRuwE0WuqjV90eQuX8ieaWNK8sKWVR.D6XewYuoWMVpuDpm"
 @pytest.fixture
 def registry(tmp_path: Path, containers: DockerRuntime) -> Iterator[DockerRuntime]:
     """An engine, and a registry that has IMAGE for user `ann` with the password `pw`."""
-    if not shutil.which("docker-registry"):
-        pytest.skip("docker-registry is not installed")
     (tmp_path / "htpasswd").write_text(f"ann:{PW}\n")
-    settings = {
-        "version": 0.1,
-        "storage": {"filesystem": {"rootdirectory": str(tmp_path / "registry")}},
-        "http": {"addr": REGISTRY},
-        "auth": {"htpasswd": {"realm": "test", "path": str(tmp_path / "htpasswd")}},
-    }
-    (tmp_path / "registry.yml").write_text(json.dumps(settings))
-    with subprocess.Popen(
-        ["docker-registry", "serve", tmp_path / "registry.yml"], stderr=subprocess.DEVNULL
-    ) as server:
-        try:
-            until(
-                lambda: (
-                    subprocess.run(
-                        ["curl", "-s", f"http://{REGISTRY}/v2/"], stdout=subprocess.DEVNULL
-                    ).returncode
-                    == 0
-                )
-            )
-            push(containers, IMAGE, f"FROM busybox:1\nLABEL made-by={tmp_path}\n")
-            push(containers, SAME)
-            yield containers
-        finally:
-            server.terminate()
+    with running_registry(tmp_path, auth={"htpasswd": {"realm": "test", "path": str(tmp_path / "htpasswd")}}):
+        push(containers, IMAGE, f"FROM busybox:1\nLABEL made-by={tmp_path}\n")
+        push(containers, SAME)
+        yield containers
 
 
 def push(engine: DockerRuntime, image: str, dockerfile: str = "") -> None:
@@ -117,10 +93,10 @@ def test_an_image_is_pulled_with_the_users_credentials_pinned_and_pruned(
 
 
 def has(engine: DockerRuntime, image: str) -> bool:
-    return engine.images._inspect(image) is not None
+    return engine.images.find(image, "") is not None
 
 
-def test_an_image_has_the_same_id_after_a_copy_from_docker_to_podman_and_back(
+def test_an_image_is_found_by_its_id_after_a_copy_from_docker_to_podman_and_back(
     containers: DockerRuntime, tmp_path: Path
 ):
     other = next(engine_socket(name) for name in ENGINES if engine_socket(name) != containers.address)
@@ -132,7 +108,7 @@ def test_an_image_has_the_same_id_after_a_copy_from_docker_to_podman_and_back(
     assert found is not None
     assert containers.images.find("copied:1", "linux/s390x") is None
     try:
-        copy(containers, target, found.id)
+        copy_image(containers, target, found.id)
         assert target.images.find(found.id, target.images.platform)
         assert not has(target, "copied:1"), "names belong to the users of a machine"
         target.prune(frozenset({found.id}))
@@ -140,7 +116,7 @@ def test_an_image_has_the_same_id_after_a_copy_from_docker_to_podman_and_back(
         target.prune(frozenset())
         assert not has(target, found.id)
         with pytest.raises(EngineRefused, match="0000"):
-            copy(containers, target, f"sha256:{'0' * 64}")
+            copy_image(containers, target, f"sha256:{'0' * 64}")
     finally:
         clear(target)
         with containers._api.client() as client:
@@ -159,9 +135,10 @@ def test_a_copy_leaves_out_the_layers_that_the_other_engine_has(containers: Dock
                 list(client.build(fileobj=io.BytesIO(dockerfile), tag=f"copied:{release}", rm=True))
             found = containers.images.find(f"copied:{release}", "")
             assert found is not None
-            sizes.append(copy(containers, target, found.id, target.images.shared_layers(found.layers)))
+            sizes.append(copy_image(containers, target, found.id, target.images.shared_layers(found.layers)))
             base = "FROM copied:1\n"
-        assert sizes[0] > 5_000_000 > 20 * sizes[1]
+        assert sizes[0] > 5_000_000
+        assert sizes[1] > 5_000_000 if target._api.has_containerd_store else sizes[1] < 250_000
         id = target.create(wanted(1, "sh", "-c", "cat /release; wc -c </large", kind="container", image=found.id))
         assert output(target, id) == ["2", "5000000"]
     finally:
@@ -169,22 +146,6 @@ def test_a_copy_leaves_out_the_layers_that_the_other_engine_has(containers: Dock
         with containers._api.client() as client:
             for release in (2, 1):
                 client.remove_image(f"copied:{release}")
-
-
-def copy(source: DockerRuntime, target: DockerRuntime, id: str, shared_layers: int = 0) -> int:
-    """Returns the number of bytes."""
-    size = 0
-    reader = source.images.send(id, shared_layers)
-    writer = target.images.receive(id, WantedImage(image=id, name="copied:1"))
-    try:
-        while (frame := until(lambda: reader.frame(1)))[0] == b"d":
-            writer.write(frame[1])
-            size += len(frame[1])
-        until(lambda: writer.frame(1))
-        return size
-    finally:
-        reader.close()
-        writer.close()
 
 
 def test_a_local_image_is_pinned_by_its_id_or_name(containers: DockerRuntime):

@@ -45,6 +45,7 @@ class _FoundImage(msgspec.Struct, frozen=True, kw_only=True):
     created: str
     size: int
     layers: tuple[str, ...] = ()
+    mark: int = 0
 
 
 class _Choose(Message, frozen=True, kw_only=True, gc=False):
@@ -116,7 +117,8 @@ class ImageFetcher(VolumeReceiver):
         """Remember where the image is."""
         _, at, host = self._others[answer.ref].partition("@")
         for one in msgspec.convert(answer.value or [], list[_FoundImage]):
-            self._found.append(msgspec.structs.replace(one, engine=f"{one.engine}{at}{host}"))
+            if self._wanted.mark in (0, one.mark):
+                self._found.append(msgspec.structs.replace(one, engine=f"{one.engine}{at}{host}"))
 
     def _choose(self) -> None:
         """Begin with one of the engines that have the newest image."""
@@ -146,7 +148,8 @@ class ImageFetcher(VolumeReceiver):
             self._problem = str(error)
             self._end()
             return
-        self._found = [one for one in self._found if one.id == newest.id]
+        if not self._wanted.pinned:  # Otherwise, all have the same image, even if their stores have other IDs for it.
+            self._found = [one for one in self._found if one.id == newest.id]
         self.context.random.shuffle(self._found)  # So that several hosts do not ask the same one.
         if here:
             self._end(here)

@@ -14,6 +14,7 @@ from ...state.services.image_lookups import is_local_image
 from ...state.specs.service import ServiceSpec
 from ...units import ns_from_s
 from ..engine_messages import CallResult
+from .builds import is_built
 from .pull_pauses import PullPauses, Refusal, Version
 
 UNUSED_S = 3_600.0
@@ -60,7 +61,9 @@ class ImageKeeper:
 
         def done(result: CallResult[str]) -> None:
             reason = result.reason + (f"; copying it to {one.node} failed: {result.copying}" if result.copying else "")
-            self._note(name, version, result.problem, reason)
+            if is_built(one):
+                reason = _explain_missing(one, result.copying)
+            self._note(name, version, result.problem, reason, is_cheap=is_built(one) and not result.copying)
             if result.problem in ("refused", "gone"):
                 self._refuse(reason, lambda other: other.service_version == version and not other.image)
             if result.problem:
@@ -71,7 +74,7 @@ class ImageKeeper:
                 self._pins[version] = result.value
 
         self._pins[version] = None
-        self._pull(one.spec, one, done)
+        self._pull(msgspec.structs.replace(one.spec, pull_policy="never") if is_built(one) else one.spec, one, done)
         return False
 
     def pins(self, cluster: str) -> tuple[tuple[str, int, str], ...]:
@@ -88,7 +91,7 @@ class ImageKeeper:
         """Whether a replica's pinned image is on this machine. If not, it is pulled.
 
         An image that no registry has was built or imported on each machine, which may have another ID for it. It is
-        then found by its name. Only Docker tells that no registry has an image. For others, `pull_policy: never` does.
+        then found by its name. If the engine cannot tell that no registry has it, `pull_policy: never` does.
         """
         if one.kind != "container" or one.image in self._is_here:
             return one.kind != "container" or self._is_here[one.image]
@@ -97,26 +100,25 @@ class ImageKeeper:
         name = one.spec.image
         is_local = is_local_image(one.image, one.spec)
 
-        why_not = ""
+        copying = ""
 
         def done(result: CallResult[str]) -> None:
-            nonlocal why_not
-            why_not = f"copying it failed: {result.copying}" if result.copying else ""
+            nonlocal copying
+            copying = result.copying
             if result.problem in ("refused", "gone") and is_local and "sha256:" not in name:
                 self._pull(msgspec.structs.replace(one.spec, pull_policy="never"), one, found)
                 return
             if not result.problem and result.value.startswith("sha256:"):
                 self._names_here[one.image] = result.value
-            finish(result.problem, f"{result.reason}; {why_not}" if why_not else result.reason)
+            finish(result.problem, f"{result.reason}; copying it failed: {copying}" if copying else result.reason)
 
         def found(result: CallResult[str]) -> None:
             if not result.problem:
                 self._names_here[one.image] = result.value
-            advice = why_not or "build or load it there, or push it to a registry"
-            finish(result.problem, f"image {name} is not on {one.node}; {advice}")
+            finish(result.problem, _explain_missing(one, copying))
 
         def finish(problem: str, reason: str) -> None:
-            self._note(one.image, one.service_version, problem, reason, is_cheap=is_local and not why_not)
+            self._note(one.image, one.service_version, problem, reason, is_cheap=is_local and not copying)
             if problem:
                 self._is_here.pop(one.image, None)
             else:
@@ -176,3 +178,9 @@ class ImageKeeper:
         self._is_here = {image: is_here for image, is_here in self._is_here.items() if image in self._used}
         self._names_here = {image: name for image, name in self._names_here.items() if image in self._used}
         return frozenset(self._used)
+
+
+def _explain_missing(one: DesiredReplica, copying: str) -> str:
+    """Say that an image without a registry is not here. `copying` is why it could not be copied from another host."""
+    advice = f"copying it failed: {copying}" if copying else "build or load it there, or push it to a registry"
+    return f"image {one.spec.image} is not on {one.node}; {advice}"

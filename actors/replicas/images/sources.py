@@ -7,12 +7,15 @@ from functools import partial
 
 import msgspec
 
-from ...runtimes.interface import DesiredReplica, PullProgress, RuntimeImages, WantedImage
+from ...runtimes.interface import DesiredReplica, ImageHere, PullProgress, RuntimeImages, WantedImage
 from ...state.specs.service import ServiceSpec
 from ..engine_messages import CallResult
 from ..engine_part import EngineCore
+from .builds import may_be_built
 from .copies import ImageCopies
 from .fetcher import FetchStatus
+
+Done = Callable[[CallResult[str]], None]
 
 
 class ImageSources:
@@ -27,9 +30,34 @@ class ImageSources:
         self.with_volumes: dict[tuple[str, str, int], None] = {}
         """(cluster, service, version) of replicas whose image declares volumes."""
 
-    def pull(self, spec: ServiceSpec, one: DesiredReplica, done: Callable[[CallResult[str]], None]) -> None:
+    def pull(self, spec: ServiceSpec, one: DesiredReplica, done: Done) -> None:
         """Pull the image for a replica, or get it from another host if no registry has it."""
+        if one.image or not may_be_built(one) or not self.copies.has_other_engines:
+            self._pull_or_copy(spec, one, done)
+            return
+
+        def found(result: CallResult[ImageHere | None]) -> None:
+            if result.problem or (result.value is not None and result.value.mark == spec.force_update):
+                self._pull_or_copy(spec, one, done)
+                return
+            platform = spec.engine_options.platform
+            wanted = WantedImage(image=spec.image, name=spec.image, platform=platform, mark=spec.force_update)
+            self.copies.get(wanted, partial(self._note_progress, spec.image, (one.key.cluster, one.node)), copied)
+
+        def copied(status: FetchStatus) -> None:
+            self.progress.pop(spec.image, None)
+            if status.image:
+                self._finish(one, done, CallResult(ref=0, worker="", value=status.image))
+            else:
+                # After a problem, the build is known to exist. This machine may have its own, for its processor.
+                policy = "never" if status.problem else spec.pull_policy
+                self._pull_or_copy(msgspec.structs.replace(spec, pull_policy=policy), one, done)
+
+        self._calls.run(RuntimeImages.find, spec.image, "", lane="image", then=found)
+
+    def _pull_or_copy(self, spec: ServiceSpec, one: DesiredReplica, done: Done) -> None:
         progress = partial(self._note_progress, spec.image, (one.key.cluster, one.node))
+        ended = partial(self._finish, one, done)
 
         def pulled(result: CallResult[str]) -> None:
             self.progress.pop(spec.image, None)
@@ -50,29 +78,25 @@ class ImageSources:
             else:
                 ended(msgspec.structs.replace(refusal, copying=status.problem))
 
-        def ended(result: CallResult[str]) -> None:
-            if result.problem:
-                done(result)
-                self._engine.refresh()
-            else:
-                self._calls.run(
-                    RuntimeImages.has_volumes,
-                    one,
-                    result.value,
-                    lane="image",
-                    then=lambda more: known(result, more),
-                )
+        name = one.spec.image if one.image else ""
+        self._calls.pull(RuntimeImages.pin, spec, name, one.image, progress=progress, then=pulled)
 
-        def known(result: CallResult[str], more: CallResult[bool]) -> None:
+    def _finish(self, one: DesiredReplica, done: Done, result: CallResult[str]) -> None:
+        """Pass the result on, after finding out whether the image declares volumes."""
+
+        def known(more: CallResult[bool]) -> None:
             if more.value:
                 self.with_volumes[one.key.cluster, one.service, one.version] = None
             done(msgspec.structs.replace(result, problem=more.problem, reason=more.reason))
             self._engine.refresh()
 
-        name = one.spec.image if one.image else ""
-        self._calls.pull(RuntimeImages.pin, spec, name, one.image, progress=progress, then=pulled)
+        if result.problem:
+            done(result)
+            self._engine.refresh()
+        else:
+            self._calls.run(RuntimeImages.has_volumes, one, result.value, lane="image", then=known)
 
-    def look_up(self, spec: ServiceSpec, pinned: str, cluster: str, done: Callable[[CallResult[str]], None]) -> None:
+    def look_up(self, spec: ServiceSpec, pinned: str, cluster: str, done: Done) -> None:
         """Find out which image the name means. One that no registry has may have been built again on another host."""
         progress = partial(self._note_progress, spec.image, (cluster, ""))
 

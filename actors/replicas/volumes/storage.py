@@ -65,7 +65,12 @@ class EngineStorage:
         def done(result: CallResult[tuple[FullDisk, ...]]) -> None:
             found = () if result.problem else result.value
             self.full_disks = tuple(
-                replace(disk, uses=self._uses.get(disk.path, ()), unused_volumes=self._largest_unused) for disk in found
+                replace(
+                    disk,
+                    uses=self._uses.get(disk.path, ()),
+                    unused_volumes=() if disk.lacks_volumes else self._largest_unused,
+                )
+                for disk in found
             )
             if found and self._now_ns() >= self._uses_ns:
                 self._uses_ns = self._now_ns() + ns_from_s(USES_S)

@@ -1,41 +1,61 @@
-"""What uses the disk of a container engine on this machine: images, volumes, logs."""
+"""What uses the disks of a container engine on this machine: images, volumes, logs."""
 
 from __future__ import annotations
 
 import os
+import tomllib
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, NamedTuple
 
 from ...storage.disk_space import MIB, Disk, disk_of
 from ..interface import EngineAway
 from .client.api import EngineApi, EngineFailure
 
+CONTAINERD_CONFIG = Path("/etc/containerd/config.toml")
+_CONTAINERD_ADDRESS, _CONTAINERD_ROOT = "/run/containerd/containerd.sock", "/var/lib/containerd"
 _MOST_LOGS = 500
 
 
-class EngineDisk:
-    """The disk on which an engine stores its data."""
+class _Folders(NamedTuple):
+    """`images` also contains the files that containers write outside of volumes."""
+
+    root: str
+    images: str
+
+
+class EngineDisks:
+    """The disks on which an engine stores its data. Docker's containerd image store can be on another one than the
+    rest."""
 
     def __init__(self, api: EngineApi) -> None:
         self._api = api
-        self._root: str | None = None
+        self._folders: _Folders | None = None
 
-    def look(self) -> Disk | None:
-        """None if the engine is on another machine, or does not let others see its directory."""
-        if self._api.is_remote:
-            return None
-        if self._root is None:
-            try:
-                with self._api.client() as client:
-                    self._root = str(client.info().get("DockerRootDir") or "")
-            except EngineAway:
-                return None  # A full disk may be the reason, and is reported for Raftyard's own data.
+    def look(self) -> tuple[Disk, ...]:
+        """Empty if the engine is on another machine, or does not let others see its directories."""
+        if self._folders is None and not self._api.is_remote:
+            # A full disk may be why it is away, and is reported for Raftyard's own data.
+            with suppress(EngineAway), self._api.client() as client:
+                info = client.info()
+                root = str(info.get("DockerRootDir") or "")
+                images = _find_containerd_root(info) if self._api.has_containerd_store else ""
+                self._folders = _Folders(root=root, images=images or root)
         return self.look_without_asking()
 
-    def look_without_asking(self) -> Disk | None:
-        """A frozen engine cannot block this. None until `look` has asked the engine for its directory."""
-        return disk_of(self._root) if self._root else None
+    def look_without_asking(self) -> tuple[Disk, ...]:
+        """A frozen engine cannot block this. Empty until `look` has asked the engine for its directories."""
+        return tuple(filter(None, (disk_of(folder) for folder in dict.fromkeys(self._folders or ()) if folder)))
 
-    def uses(self) -> tuple[tuple[str, int], ...]:
-        """(what, MiB). The engine needs some seconds to find out."""
+    def has_volumes(self, path: str) -> bool:
+        """Check whether the engine's volumes and logs are on the disk of this path."""
+        return self._folders is not None and _share_disk(self._folders.root, path)
+
+    def uses(self, disk: Disk) -> tuple[tuple[str, int], ...]:
+        """(what, MiB) on this disk. The engine needs some seconds to find out."""
+        has_images = self._folders is not None and _share_disk(self._folders.images, disk.path)
+        has_volumes = self.has_volumes(disk.path)
         try:
             with self._api.client() as client:
                 found = client.df()
@@ -45,12 +65,30 @@ class EngineDisk:
             return ()  # A container was removed in the meantime.
         volumes = [(volume.get("UsageData") or {}).get("Size") or 0 for volume in found.get("Volumes") or ()]
         written = [one.get("SizeRw") or 0 for one in found.get("Containers") or ()]
-        return (
-            ("images", (found.get("LayersSize") or 0) // MIB),
-            ("volumes", sum(max(size, 0) for size in volumes) // MIB),
-            ("containers", sum(written) // MIB),
-            ("logs", sum(map(_size, logs)) // MIB),
+        sizes = (
+            ("images", found.get("LayersSize") or 0, has_images),
+            ("volumes", sum(max(size, 0) for size in volumes), has_volumes),
+            ("containers", sum(written), has_images),
+            ("logs", sum(map(_size, logs)), has_volumes),
         )
+        return tuple([(what, size // MIB) for what, size, is_here in sizes if is_here])
+
+
+def _find_containerd_root(info: Mapping[str, Any]) -> str:
+    """Return the directory of the machine's containerd. Empty if Docker runs its own, below its own directory."""
+    try:
+        config = tomllib.loads(CONTAINERD_CONFIG.read_text(encoding="utf-8"))
+    except (OSError, ValueError):
+        config = {}
+    address = config.get("grpc", {}).get("address") or _CONTAINERD_ADDRESS
+    used = (info.get("Containerd") or {}).get("Address") or address  # Docker says it since version 27.
+    root = str(config.get("root") or _CONTAINERD_ROOT)
+    return root if os.path.realpath(used) == os.path.realpath(address) and os.path.isdir(root) else ""
+
+
+def _share_disk(path: str, other_path: str) -> bool:
+    disk, other = disk_of(path), disk_of(other_path)
+    return disk is not None and other is not None and disk.device == other.device
 
 
 def _size(path: str) -> int:

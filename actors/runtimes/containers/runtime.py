@@ -26,6 +26,7 @@ from ...messages import ChannelTarget, ReadOutput
 from ...messages.drills import HostOutage
 from ...state.specs.containers import Healthcheck
 from ...state.specs.service import ServiceSpec
+from ...storage.disk_space import Disk
 from ..channel_buffers import ChannelBuffers
 from ..channels.port_end import connect
 from ..channels.transfer import Transfer
@@ -54,7 +55,7 @@ from .commands.hooks import POST_START, ContainerHooks, hook_labels, time_to_sto
 from .commands.interactive import ContainerCommand
 from .container_list import ContainerList
 from .copies.access import PoolAccess
-from .disk_usage import EngineDisk
+from .disk_usage import EngineDisks
 from .engine_stops import ended_with_engine
 from .host_outage import block_traffic
 from .images.store import Images
@@ -127,7 +128,7 @@ class DockerRuntime:
         self._hooks = ContainerHooks(self._api)
         self._podman_logs = PodmanLogs(self._api)
         self._meter = MachineMeter(self._folder)
-        self.disk = EngineDisk(self._api)
+        self.disk = EngineDisks(self._api)
         self._output = output or OutputStore(self._folder / OUTPUT)
         self._gateway: str | None = None
         self._list = ContainerList(self._api, f"{LABEL}home={home}")
@@ -183,10 +184,13 @@ class DockerRuntime:
 
     def list_replicas(self) -> tuple[ObservedReplica, ...]:
         with refusing(self._api) as client:
-            if self._gateway is None:
+            is_first = self._gateway is None
+            if is_first:
                 self._gateway = self._gateway_of(client)
                 self.volumes.backups.clear()
             rows = self._list.rows(client)
+        if is_first:
+            self.images.hold_images_of(rows)
         if not self.networks.tell(rows) and self._is_unchanged(rows):
             return self._seen[1]
         if self._api.is_podman:
@@ -315,7 +319,7 @@ class DockerRuntime:
 
     def create(self, wanted: DesiredReplica) -> str:
         spec = self._access.permit_spec(wanted.spec, wanted.key.cluster, wanted.stack)
-        wanted = msgspec.structs.replace(wanted, spec=spec)
+        wanted = msgspec.structs.replace(wanted, spec=spec, image=self.images.name_here(wanted.image))
         wanted = resolve_namespaces(wanted, self.list_replicas)
         pooled = self._pools.volumes_if_any()
         new_in_pools = pooled.provide_for_replica(wanted) if pooled else ()
@@ -543,11 +547,12 @@ class DockerRuntime:
         return self._usage.read(ids)
 
     def disks(self, with_uses: bool) -> tuple[FullDisk, ...]:
-        return full_disks(self._folder, self.disk.look(), self._disk_uses, with_uses=with_uses)
+        found = full_disks(self._folder, self.disk.look(), self._disk_uses, with_uses=with_uses)
+        return tuple(msgspec.structs.replace(one, lacks_volumes=not self.disk.has_volumes(one.path)) for one in found)
 
-    def _disk_uses(self) -> tuple[tuple[str, int], ...]:
-        pooled = self._pools.volumes_if_any()
-        return *self.disk.uses(), *([("pools of copies", pooled.measure_files_mib())] if pooled else [])
+    def _disk_uses(self, disk: Disk) -> tuple[tuple[str, int], ...]:
+        pooled = self._pools.volumes_if_any() if self.disk.has_volumes(disk.path) else None
+        return *self.disk.uses(disk), *([("pools of copies", pooled.measure_files_mib())] if pooled else [])
 
     def machine_usage(self) -> MachineUsage | None:
         return None if self._api.is_remote else self._meter.measure(self.disk.look())

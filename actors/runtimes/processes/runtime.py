@@ -463,7 +463,7 @@ class ProcessRuntime:
         return found
 
     def disks(self, with_uses: bool) -> tuple[FullDisk, ...]:
-        return full_disks(self._folder.parent, None, tuple, with_uses=with_uses)
+        return full_disks(self._folder.parent, with_uses=with_uses)
 
     def machine_usage(self) -> MachineUsage | None:
         return self._meter.measure()

@@ -50,6 +50,7 @@ class SimulatedImages:
         """Engines can have the same one."""
         self.names: dict[str, str] = {}
         """The pinned names of the images that other names mean on this machine, where users can change them."""
+        self._marks: dict[str, int] = {}
         self._meanings: dict[tuple[str, str], str] = {}
         """What the name of a service's image meant when the pinned image was pulled."""
 
@@ -94,11 +95,12 @@ class SimulatedImages:
         self.present |= {image: None, pinned: None}
         return pinned
 
-    def build(self, name: str, id: str) -> None:
+    def build(self, name: str, id: str, mark: int = 0) -> None:
         """Create an image that no registry has. The name should contain `missing`. With `NAME@sha256:…` as its
         ID, it has a digest, as in Podman."""
         self.names[name] = id
         self.present[id] = None
+        self._marks[id] = mark
 
     def find(self, image: str, platform: str) -> ImageHere | None:
         """Newer images have higher IDs. All are for the platform of their engine."""
@@ -107,7 +109,8 @@ class SimulatedImages:
         with self._lock:
             id = self.names.get(image, image)
             may_be_local = "@" in image and "missing" in image
-            return ImageHere(id=id, created=id, size=len(id), may_be_local=may_be_local) if id in self.present else None
+            found = ImageHere(id=id, created=id, size=len(id), may_be_local=may_be_local, mark=self._marks.get(id, 0))
+            return found if id in self.present else None
 
     def shared_layers(self, layers: tuple[str, ...]) -> int:
         return 0

@@ -17,7 +17,7 @@ def test_waiting_for_disks_and_caches_are_not_usage(tmp_path: Path, monkeypatch:
     (tmp_path / "meminfo").write_text("MemTotal: 4194304 kB\nMemFree: 1024 kB\nMemAvailable: 3145728 kB\nPages: 0\n")
     monkeypatch.setattr(machine_usage.time, "sleep", lambda _: stat.write_text("cpu  120 0 55 850 75 0 0 0 90 0\n"))
 
-    used = MachineMeter(tmp_path, tmp_path).measure(Disk(path="/docker", device=1, free_mib=0, total_mib=100))
+    used = MachineMeter(tmp_path, tmp_path).measure((Disk(path="/docker", device=1, free_mib=0, total_mib=100),))
 
     assert (used.cpu_percent, used.memory_mib, used.memory_total_mib) == (25, 1_024, 4_096)
     assert (used.disk_free_mib, used.disk_total_mib) == (0, 100), "the fuller disk"

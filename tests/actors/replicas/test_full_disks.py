@@ -28,18 +28,18 @@ def test_a_disk_is_nearly_full_below_a_tenth_and_three_gibibytes(free_mib, total
 
 
 def test_what_uses_a_disk_is_only_determined_once_it_is_nearly_full(monkeypatch, tmp_path):
-    def uses():
+    def uses(_):
         raise AssertionError
 
     monkeypatch.setattr(module, "disk_of", lambda _: disk(50_000, device=2))
-    assert full_disks(tmp_path, disk(50_000), uses) == ()
+    assert full_disks(tmp_path, [disk(50_000)], uses) == ()
 
 
 def test_a_shared_disk_is_reported_once_with_all_its_uses(monkeypatch, tmp_path):
     (tmp_path / "log.db").write_bytes(b"x" * (3 << 20))
     monkeypatch.setattr(module, "disk_of", lambda path: disk(100, path=str(path)))
 
-    (found,) = full_disks(tmp_path, disk(100), lambda: (("images", 40_000),))
+    (found,) = full_disks(tmp_path, [disk(100)], lambda _: (("images", 40_000),))
 
     assert found.path == "/var/lib/docker"
     assert found.uses == (("images", 40_000), ("Raftyard's data", 3))

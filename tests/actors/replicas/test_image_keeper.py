@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+import msgspec
+
 from raftyard.actors.replicas.engine_messages import CallResult
 from raftyard.actors.replicas.images.keeper import ImageKeeper
 from raftyard.actors.runtimes.interface import DesiredReplica, ReplicaKey
@@ -76,3 +78,16 @@ def test_an_image_that_is_never_pulled_is_found_by_its_name_though_it_has_a_dige
     one = replica("app", "app@sha256:there", pull_policy="never")
     machine.keeper.has(one)
     assert machine.keeper.on_this_machine(one).image == "app@sha256:here"
+
+
+def test_no_registry_is_asked_for_a_build_that_is_not_pinned_yet() -> None:
+    asked, reasons = [], []
+
+    def pull(spec: ServiceSpec, one: DesiredReplica, done: Callable[[CallResult[str]], None]) -> None:
+        asked.append(spec.pull_policy)
+        done(CallResult(ref=0, worker="", problem="refused", reason="its pull_policy is `never`"))
+
+    keeper = ImageKeeper(pull, lambda reason, concerns: reasons.append(reason))
+    keeper.is_pinned(msgspec.structs.replace(replica("shop-web", "", force_update=7), stack="shop", service="shop_web"))
+    assert asked == ["never"]
+    assert reasons == ["image shop-web is not on node_0; build or load it there, or push it to a registry"]

@@ -73,7 +73,7 @@ def test_the_image_for_a_rollback_stays(machine: Machine, registry: Registry) ->
 
 @pytest.mark.parametrize("pinned", ["sha256:there", "app@sha256:there"])
 def test_an_image_that_another_machine_has_under_another_id_is_found_and_removed(machine: Machine, pinned: str) -> None:
-    machine.store.tag("app:old", "content")
+    machine.store.give_name("app:old", "content")
     id = machine.store.inspect_image("app:old")["Id"]
     machine.store.names.clear()
     machine.store.dangling["content"] = None
@@ -97,8 +97,8 @@ def test_an_image_that_a_container_uses_is_removed_later(machine: Machine) -> No
 
 
 def test_images_that_the_user_pulled_stay(machine: Machine, registry: Registry) -> None:
-    machine.store.tag("registry.example/other:1", "other")
-    machine.store.tag(APP, "one")
+    machine.store.give_name("registry.example/other:1", "other")
+    machine.store.give_name(APP, "one")
     machine.pin(APP)
     machine.pin("registry.example/other:1")
     machine.images.prune(frozenset())
@@ -107,22 +107,21 @@ def test_images_that_the_user_pulled_stay(machine: Machine, registry: Registry) 
 
 def test_a_name_that_the_user_gave_to_an_image_that_was_also_pulled_here_stays(machine: Machine) -> None:
     machine.pin(APP)
-    machine.store.tag("mine:1", "one")
+    machine.store.give_name("mine:1", "one")
     machine.images.prune(frozenset())
     assert [name for name in machine.store.names if "@" not in name] == ["mine:1"]
 
 
 def test_a_newer_image_that_the_user_pulled_under_the_same_name_stays(machine: Machine) -> None:
     machine.pin(APP)
-    machine.store.tag(APP, "pulled by the user")
+    machine.store.give_name(APP, "pulled by the user")
     machine.images.prune(frozenset())
     assert machine.store.contents() == {"pulled by the user"}
 
 
 def test_old_builds_are_removed_and_the_last_one_stays(machine: Machine) -> None:
     for content in ("one", "two"):
-        machine.store.labels[content] = {"com.docker.compose.project": "shop"}
-        machine.store.tag("shop-web:latest", content)
+        machine.store.build("shop-web:latest", content, {"com.docker.compose.project": "shop"})
         pinned = machine.pin("shop-web")
     machine.images.prune(frozenset({pinned}))
     assert machine.store.contents() == {"two"}
@@ -131,7 +130,7 @@ def test_old_builds_are_removed_and_the_last_one_stays(machine: Machine) -> None
 
 
 def deploy_build(machine: Machine, tag: str, content: str) -> str:
-    machine.store.tag(tag, content)
+    machine.store.build(tag, content)
     return machine.pin(tag, force_update=build_mark(machine.store.inspect_image(tag)))
 
 
@@ -146,17 +145,17 @@ def test_builds_of_earlier_releases_are_removed_unless_they_are_needed(machine: 
 
 def test_tags_that_the_user_has_set_stay_among_those_of_builds(machine: Machine) -> None:
     deploy_build(machine, "app:1", "one")
-    machine.store.tag("app:good", "one")
+    machine.store.give_name("app:good", "one")
     machine.pin("app:good")
     deploy_build(machine, "app:2", "two")
-    machine.store.tag("app:2", "the user's")
+    machine.store.give_name("app:2", "the user's")
     deploy_build(machine, "app:3", "three")
     machine.images.prune(frozenset())
     assert machine.store.contents() == {"one", "the user's", "three"}
 
 
 def test_the_stored_list_of_builds_stays_readable(machine: Machine, tmp_path: Path) -> None:
-    machine.store.tag("app:9", "old")
+    machine.store.give_name("app:9", "old")
     id = machine.store.inspect_image("app:9")["Id"]
     (tmp_path / "first").mkdir()
     (tmp_path / "first/images-builds.json").write_text(f'{{"app:9":"{id}","app:10":"sha256:0"}}')
@@ -164,12 +163,12 @@ def test_the_stored_list_of_builds_stays_readable(machine: Machine, tmp_path: Pa
     assert machine.store.contents() == set()
 
 
-def test_an_unnamed_image_that_the_user_built_stays(machine: Machine) -> None:
-    machine.store.tag("own:1", "one")
+def test_an_unnamed_image_that_the_user_built_stays_as_it_would_without_raftyard(machine: Machine) -> None:
+    machine.store.build("own:1", "one")
     machine.pin("own:1")
-    machine.store.tag("own:1", "two")
+    machine.store.build("own:1", "two")
     machine.images.prune(frozenset())
-    assert machine.store.contents() == {"one", "two"}
+    assert machine.store.contents() == ({"two"} if machine.store.has_containerd_store else {"one", "two"})
 
 
 def test_with_the_policy_always_the_registry_says_which_image_is_newest(
@@ -186,21 +185,21 @@ def test_with_the_policy_always_the_registry_says_which_image_is_newest(
 
 def test_an_image_that_the_user_pulled_or_built_is_newer(machine: Machine) -> None:
     pinned = machine.pin(APP)
-    machine.store.tag(APP, "two")
+    machine.store.give_name(APP, "two")
     newer = machine.newest(pinned)
     assert newer != pinned
     assert machine.newest(newer) == newer
-    machine.store.tag(APP, "one")
+    machine.store.give_name(APP, "one")
     assert machine.newest(newer) == pinned, "an older one is a change as well"
 
 
 def test_a_build_with_the_same_result_is_not_newer(tmp_path: Path, registry: Registry) -> None:
     machine = Machine("containerd", tmp_path, registry)
-    machine.store.tag("shop-web:latest", "one, build 1")
+    machine.store.build("shop-web:latest", "one, build 1")
     pinned = machine.pin("shop-web")
-    machine.store.tag("shop-web:latest", "one, build 2")
+    machine.store.build("shop-web:latest", "one, build 2")
     assert machine.newest(pinned, "shop-web") == pinned
-    machine.store.tag("shop-web:latest", "two, build 3")
+    machine.store.build("shop-web:latest", "two, build 3")
     assert machine.newest(pinned, "shop-web") != pinned
 
 
@@ -216,11 +215,11 @@ def test_a_name_that_the_user_removed_is_pulled_again(machine: Machine, registry
 def test_an_outdated_name_on_another_machine_is_not_newer(
     machine: Machine, other: Machine, registry: Registry
 ) -> None:
-    other.store.tag(APP, "outdated")
+    other.store.give_name(APP, "outdated")
     pinned = machine.pin(APP)
     assert other.pin(pinned, APP, pinned) == pinned
     assert other.newest(pinned) == pinned
-    other.store.tag(APP, "two")
+    other.store.give_name(APP, "two")
     assert other.newest(pinned) != pinned
 
 
@@ -237,12 +236,12 @@ def test_a_machine_that_has_the_image_without_its_name_knows_nothing_newer(
 def test_an_image_that_was_built_on_each_machine_is_only_newer_where_it_was_built_again(
     machine: Machine, other: Machine
 ) -> None:
-    machine.store.tag("own:1", "built here")
-    other.store.tag("own:1", "built there")
+    machine.store.build("own:1", "built here")
+    other.store.build("own:1", "built there")
     pinned = machine.pin("own:1", pull_policy="never")
     other.pin("own:1", "own:1", pinned, pull_policy="never")
     assert other.newest(pinned, "own:1", pull_policy="never") == pinned
-    other.store.tag("own:1", "built there again")
+    other.store.build("own:1", "built there again")
     assert other.newest(pinned, "own:1", pull_policy="never") != pinned
 
 
@@ -253,7 +252,7 @@ def test_while_the_registry_is_unavailable_only_local_images_count_as_newer(
     registry.is_there = False
     with pytest.raises(EngineRefused, match=r"registry.example/app:1 cannot be pulled: .*refused"):
         machine.newest(pinned, pull_policy="always")
-    machine.store.tag(APP, "two")
+    machine.store.give_name(APP, "two")
     assert machine.newest(pinned, pull_policy="always") != pinned
 
 
@@ -261,7 +260,7 @@ def test_an_image_that_exists_only_on_this_machine_needs_no_registry(
     tmp_path: Path, registry: Registry
 ) -> None:
     machine = Machine("classic", tmp_path, registry)
-    machine.store.tag("own:1", "one")
+    machine.store.build("own:1", "one")
     pinned = machine.pin("own:1")
     assert machine.newest(pinned, "own:1", pull_policy="always") == pinned
 
@@ -289,11 +288,56 @@ def test_a_rollback_needs_no_registry(machine: Machine, registry: Registry) -> N
     machine.pin(APP, pull_policy="always")
     registry.is_there = False
     found = machine.pin(before, APP, before)
-    assert machine.store._find(found) == "one"
+    assert machine.store.content_of(found) == "one"
 
 
 def test_only_a_pull_proves_that_a_registry_has_a_digest(machine: Machine) -> None:
-    machine.store.tag("built:1", "two")
+    machine.store.build("built:1", "two")
     pulled, built = machine.pin(APP), machine.pin("built:1")
     assert not machine.images.find(pulled, "").may_be_local
     assert built.startswith("sha256:") != machine.images.find(built, "").may_be_local
+
+
+@pytest.mark.parametrize("name", ["postgres:15", APP])
+@pytest.mark.parametrize("api", ["1.51", "1.53"])
+def test_an_image_that_the_user_pulled_is_pinned_by_its_digest(machine: Machine, name: str, api: str) -> None:
+    machine.store.newest_api, machine.store.registry.images[name] = api, "one"
+    list(machine.store.pull(*name.split(":")))
+    assert machine.pin(name) == f"{name.partition(':')[0]}@{digest('one')}"
+
+
+def test_the_newest_docker_tells_builds_from_pulls_whatever_their_names(tmp_path: Path, registry: Registry) -> None:
+    machine = Machine("containerd", tmp_path, registry)
+    machine.store.newest_api = "1.53"
+    list(machine.store.pull(*APP.split(":")))
+    assert "@" in machine.pin(APP, force_update=build_mark(machine.store.inspect_image(APP))), "as with --no-build"
+    machine.store.build(APP, "two")
+    assert machine.pin(APP) == digest("two")
+
+
+def test_a_replica_of_an_older_version_keeps_its_image(tmp_path: Path, registry: Registry) -> None:
+    machine, pinned = Machine("containerd", tmp_path, registry), f"shop-web@{digest('one')}"
+    machine.store.build("shop-web:latest", "one")
+    machine.images.hold_images_of([{"ImageID": digest("one")}])
+    machine.store.build("shop-web:latest", "two")
+    machine.images.prune(frozenset({pinned}))
+    assert machine.pin(pinned, "shop-web", pinned) == digest("one")
+    machine.images.prune(frozenset())
+    assert machine.store.contents() == {"two"}
+
+
+def test_an_image_that_stands_in_for_the_pinned_one_is_kept_with_it(machine: Machine) -> None:
+    machine.store.build("own:1", "for this processor")
+    machine.pin("own:1", "own:1", "sha256:there", pull_policy="never")
+    machine.store.build("own:1", "never deployed")
+    machine.images.prune(frozenset({"sha256:there"}))
+    assert "for this processor" in machine.store.contents()
+
+
+def test_the_stored_list_of_holds_stays_readable(tmp_path: Path, registry: Registry) -> None:
+    machine = Machine("containerd", tmp_path, registry)
+    for content in ("one", "two"):
+        machine.store.give_name(f"raftyard-kept:{digest(content)[7:19]}", content)
+    (tmp_path / "images-holds.json").write_text(f'{{"{digest("one")}":["sha256:1"],"{digest("two")}":["sha256:2"]}}')
+    machine.images.prune(frozenset({"sha256:2"}))
+    assert machine.store.contents() == {"two"}

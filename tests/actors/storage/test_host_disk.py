@@ -33,7 +33,7 @@ def test_a_failed_write_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 def test_the_disk_of_the_engine_counts_too(tmp_path: Path) -> None:
     engine = Disk(path="/var/lib/docker", device=0, free_mib=3, total_mib=10_000)
 
-    assert DataDisk(tmp_path, lambda: engine).find_fault() == "the disk of /var/lib/docker is full"
+    assert DataDisk(tmp_path, lambda: (engine,)).find_fault() == "the disk of /var/lib/docker is full"
 
 
 def test_a_disk_without_inodes_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

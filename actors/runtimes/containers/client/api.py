@@ -104,7 +104,11 @@ class EngineApi:
         """When the engine last answered a question about a container."""
         self.version = ""
         """`Docker 20.10.24`, once it has responded."""
+        self.newest_api = ""
+        """The newest version of the API that it offers, which may be newer than the one in use."""
         self.is_podman = False
+        self.has_containerd_store = False
+        """Whether its images are in Docker's containerd image store."""
         self.has_user_chain = False
         """Whether its packets pass the chain DOCKER-USER of iptables."""
         self.usual_runtime = ""
@@ -158,6 +162,8 @@ class EngineApi:
                     )
                 info = _agree_on_version(client, version)
                 self.is_podman = "Libpod-Api-Version" in pong.headers
+                self.newest_api = version
+                self.has_containerd_store = "io.containerd.snapshotter" in str(info.get("DriverStatus"))
                 firewall = (info.get("FirewallBackend") or {}).get("Driver", "")
                 self.has_user_chain = not self.is_podman and not firewall.startswith("nftables")
                 self.usual_runtime = info.get("DefaultRuntime", "")

@@ -14,9 +14,12 @@ from ....programs.mirror.frames import CHUNK
 from ...interface import EngineAway, EngineRefused
 from ..client.api import EngineApi, EngineFailure
 from ..client.sdk_internals import read_json_lines, request
+from .engine_calls import remove_image, reported_error
 from .layers import emptied, layers_of, shared_files
 
 _ID = re.compile("sha256:[0-9a-f]{64}")
+_NOT_UNPACKED = re.compile(r"^Error unpacking image \S+ (.*)", re.MULTILINE)
+"""Docker's containerd image store reports missing layers and a full disk as ordinary output, and keeps the image."""
 _PARTS = 8
 """How many parts are in memory while the engine or the other host is slower."""
 _LOOK_S = 0.5
@@ -114,12 +117,19 @@ class ImageWriter(_Archive):
 
     def _load(self, client: Any) -> None:
         with request(client, "POST", "/images/load", data=self._archive(), stream=True, timeout=_TIMEOUT_S) as answer:
-            id = ""
+            id = problem = ""
             for line in read_json_lines(client, answer):
-                if line.get("error"):
-                    raise EngineRefused(str(line["error"]))
-                loaded = _ID.search(line.get("stream", ""))
-                id = loaded[0] if loaded else id
+                if error := reported_error(line):
+                    raise EngineRefused(error)
+                text = line.get("stream", "")
+                if loaded := _ID.search(text):
+                    id = loaded[0]
+                if failure := _NOT_UNPACKED.search(text):
+                    problem = f"the engine cannot unpack the image: {failure[1]}"
+        if problem:
+            if id:  # It would count as present, although no container can be created from it.
+                remove_image(self._api, id)
+            raise EngineRefused(problem)
         self._finish(id)
 
     def _archive(self) -> Iterator[bytes]:

@@ -35,6 +35,11 @@ def full_name(name: str) -> str:
     return f"{first}/{rest}" if first != "docker.io" or "/" in rest else f"docker.io/library/{rest}"
 
 
+def is_official_name(reference: str) -> bool:
+    """Check for a name such as `shop-web`, which belongs to Docker Hub's official images. Users cannot push to it."""
+    return full_name(split(reference)[0]).startswith("docker.io/library/")
+
+
 def pinned_name(reference: str, image: dict[str, Any]) -> str:
     """The digest of the image in the requested registry, or its ID if no registry has it."""
     name = full_name(split(reference)[0])

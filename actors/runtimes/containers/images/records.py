@@ -15,12 +15,13 @@ _Content = TypeVar("_Content")
 
 
 class ImageRecords:
-    """A file in the home's folder, and two beside it for the names and the builds."""
+    """A file in the home's folder, and three beside it for the names, the builds and the holds."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
         self._names_file = file.with_name(f"{file.stem}-names.json")
         self._builds_file = file.with_name(f"{file.stem}-builds.json")
+        self._holds_file = file.with_name(f"{file.stem}-holds.json")
         self._lock = Lock()
 
     def pulled(self) -> set[str]:
@@ -45,6 +46,20 @@ class ImageRecords:
         with self._lock:
             others = {other: known for other, known in self.builds().items() if other != tag}
             _write(self._builds_file, others if id is None else others | {tag: id})
+
+    def holds(self) -> dict[str, list[str]]:
+        """Return the pinned names for which images are held (`holds.py`), by the IDs of these images."""
+        return _read(self._holds_file, dict[str, list[str]], {})
+
+    def add_hold(self, id: str, pinned: str) -> None:
+        with self._lock:
+            holds = self.holds()
+            if pinned not in holds.get(id, ()):
+                _write(self._holds_file, holds | {id: [*holds.get(id, ()), pinned]})
+
+    def remove_hold(self, id: str) -> None:
+        with self._lock:
+            _write(self._holds_file, {other: names for other, names in self.holds().items() if other != id})
 
     def other_meaning(self, name: str, pinned: str) -> str | None:
         """The content that this machine had under the name of a service when the service's pinned image came here

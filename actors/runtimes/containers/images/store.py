@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from pathlib import Path
 from threading import Lock
@@ -20,6 +20,8 @@ from ..client.sdk_internals import forget_logins
 from ..request_body import image_healthcheck
 from ..volumes.anonymous import anonymous_mounts
 from .archives import ImageReader, ImageWriter
+from .engine_calls import remove_image, reported_error
+from .holds import ImageHolds, without_holds
 from .layers import layers_of, most_shared
 from .names import (
     build_mark,
@@ -28,13 +30,13 @@ from .names import (
     has_other_names,
     is_built_by_compose,
     is_for,
-    is_in_containerd,
     is_named,
     pinned_name,
     split,
     tags_of,
     with_tag,
 )
+from .origins import is_made_here
 from .records import ImageRecords
 from .registry_access import check_login, login_for
 
@@ -49,6 +51,7 @@ class Images:
     def __init__(self, api: EngineApi, file: Path) -> None:
         self._api = api
         self._records = ImageRecords(file)
+        self._holds = ImageHolds(api, self._records)
         self._lock = Lock()
         self._checks: dict[str, Healthcheck | None] = {}
         self._volumes: dict[str, tuple[str, ...]] = {}
@@ -77,7 +80,7 @@ class Images:
         """
         reference = with_tag(spec.image)
         with self._pulls_alone(reference):
-            image = self._inspect(reference) or self._without_name(reference)
+            image = self._locate(reference)
             if image is None and spec.pull_policy == "never":
                 raise EngineRefused(
                     f"image {spec.image} is not on this machine, and its pull_policy is `never`"
@@ -91,12 +94,28 @@ class Images:
             )
             if image is None or not is_here:
                 found = self._pulled(reference, image, progress, platform)
+                result = pinned_name(reference, found)
             else:
                 found = image
+                result = self._name_to_pin(reference, image, is_marked=spec.force_update == build_mark(image))
                 self._record_build(with_tag(name or spec.image), spec, image)
             if pinned and (found is not image or spec.image != pinned):
                 self._note_meaning(with_tag(name), pinned, found)
-            return pinned_name(reference, found)
+            self._holds.hold(str(found["Id"]), pinned or result)
+            return result
+
+    def _name_to_pin(self, reference: str, image: dict[str, Any], *, is_marked: bool = False) -> str:
+        """Return the digest of an image that is here, or its ID if no registry has that digest."""
+        name = pinned_name(reference, image)
+        if "@" in reference or "@" not in name or name in self._records.pulled():
+            return name
+        return str(image["Id"]) if is_made_here(self._api, reference, image, is_marked=is_marked) else name
+
+    def hold_images_of(self, containers: Iterable[Mapping[str, Any]]) -> None:
+        """Hold the images of replicas that exist already, because an older version may have created them."""
+        if self._api.has_containerd_store:
+            for id in sorted({container["ImageID"] for container in containers}.difference(self._records.holds())):
+                self._holds.hold(id, id)
 
     def _record_build(self, tag: str, spec: ServiceSpec, image: dict[str, Any]) -> None:
         """Remember a built image for its removal. Its tag is only ours if the service's own `build` has made it."""
@@ -107,14 +126,28 @@ class Images:
         if is_ours and tags_of(image) and "sha256:" not in tag:
             self._records.set_build(tag, str(image["Id"]))
 
-    def _without_name(self, pinned: str) -> dict[str, Any] | None:
-        """An image that was pulled here as `name@sha256:…`, and which the engine only finds by its ID since the tag
-        has moved, or one that has another ID on the machine from which it was copied."""
-        if "sha256:" not in pinned:
-            return None
+    def _locate(self, reference: str) -> dict[str, Any] | None:
+        """Inspect an image, also if the engine only finds it by its ID: because its tag has moved since it was pinned
+        as `name@sha256:…`, or because it has another ID on the machine from which it was copied."""
+        image = self._inspect(reference)
+        if image is not None or "sha256:" not in reference:
+            return image
+        ids = self._ids_of({reference})
+        if "@" in reference and self._api.has_containerd_store:
+            ids.append(reference.rpartition("@")[2])
+        return next(filter(None, map(self._inspect, ids)), None)
+
+    def name_here(self, pinned: str) -> str:
+        """Return the name under which this engine finds a pinned image now."""
+        if "sha256:" not in pinned or self._inspect(pinned) is not None:
+            return pinned
+        image = self._locate(pinned)
+        return pinned if image is None else str(image["Id"])
+
+    def _ids_of(self, pinned: Collection[str]) -> list[str]:
+        """List the IDs that were recorded here for images with these pinned names."""
         entries = [entry.partition(" ") for entry in sorted(self._records.pulled()) if entry.startswith("sha256:")]
-        found = (self._inspect(id) for id, _, name in entries if name == pinned)
-        return next((image for image in found if image is not None), None)
+        return [id for id, _, name in entries if name in pinned]
 
     def _pulls_alone(self, reference: str) -> Lock:
         with self._lock:
@@ -141,12 +174,12 @@ class Images:
                     image = self._pulled(reference, image, progress, spec.engine_options.platform)
                     before = None
                 except EngineRefused:
-                    is_local = image is not None and not image.get("RepoDigests")
+                    is_local = image is not None and "@" not in self._name_to_pin(reference, image)
                     if not is_local and not self._is_other(reference, image, pinned, before):
                         raise
             if image is None or not self._is_other(reference, image, pinned, before):
                 return pinned
-            return pinned_name(reference, image)
+            return self._name_to_pin(reference, image)
 
     def _is_other(
         self, reference: str, image: dict[str, Any] | None, pinned: str, before: str | None
@@ -154,8 +187,7 @@ class Images:
         """Whether the name was given to another image since the service got its own."""
         if image is None or content_of(image) == before or pinned_name(reference, image) == pinned:
             return False
-        # After a build or a pull, the previous image may only be found by its ID.
-        known = self._inspect(pinned) or self._without_name(pinned) or self._inspect(pinned.rpartition("@")[2])
+        known = self._locate(pinned)
         return known is None or content_of(known) != content_of(image)
 
     def _pulled(
@@ -188,7 +220,7 @@ class Images:
     def find(self, image: str, platform: str) -> ImageHere | None:
         """See `RuntimeImages.find`."""
         reference = with_tag(image)
-        found = self._inspect(reference) or self._without_name(reference)
+        found = self._locate(reference)
         if found is None or not is_for(found, platform):
             return None
         return ImageHere(
@@ -197,11 +229,12 @@ class Images:
             size=found.get("Size") or 0,
             layers=layers_of(found),
             may_be_local="@" in reference and not self._is_from_registry(reference, found),
+            mark=build_mark(found),
         )
 
     def _is_from_registry(self, pinned: str, image: dict[str, Any]) -> bool:
         """Check for proof. Only Docker's classic image store has no digests for images that were built or loaded."""
-        if self._api.is_podman or is_in_containerd(image):
+        if self._api.is_podman or self._api.has_containerd_store:
             name = pinned_name(pinned, image)
             return "@" in name and name in self._records.pulled()
         return bool(image.get("RepoDigests"))
@@ -210,7 +243,7 @@ class Images:
         """See `RuntimeImages.shared_layers`."""
         with refusing(self._api) as client:
             # This store also keeps each layer as it arrived, so a copy needs all of them.
-            if "io.containerd.snapshotter" in str(client.info().get("DriverStatus")):
+            if self._api.has_containerd_store:
                 return 0
             newest = sorted(client.images(), key=lambda image: -image["Created"])[:_COMPARED]
         return most_shared(layers, (layers_of(self._inspect(image["Id"]) or {}) for image in newest))
@@ -233,6 +266,7 @@ class Images:
             raise EngineRefused("it was copied, but the engine does not have it")
         pinned = wanted.pinned or id
         self._records.add(f"{image['Id']} {pinned}")
+        self._holds.hold(str(image["Id"]), pinned)
         self._note_meaning(with_tag(wanted.name), pinned, image)
 
     def volumes(self, reference: str) -> tuple[str, ...]:
@@ -259,7 +293,7 @@ class Images:
         """What `read` finds out about an image. It is remembered, unless the name may mean another image later."""
         if reference in known:
             return known[reference]
-        image = self._inspect(reference) or self._without_name(reference)
+        image = self._locate(reference)
         if image is None:
             raise EngineRefused(f"image {reference} is not on this machine", is_gone=True)
         fact = read(image)
@@ -279,8 +313,7 @@ class Images:
     def _inspect(self, reference: str) -> dict[str, Any] | None:
         try:
             with self._api.client() as client:
-                found: dict[str, Any] = client.inspect_image(reference)
-                return found
+                return without_holds(client.inspect_image(reference))
         except EngineFailure as failure:
             if failure.status == 404:
                 return None
@@ -297,7 +330,7 @@ class Images:
                 for line in client.pull(
                     name, tag, stream=True, decode=True, auth_config=login, platform=platform or None
                 ):
-                    problem = _problem(line)
+                    problem = reported_error(line)
                     if problem:  # Podman responds with 200 before it knows the result.
                         raise EngineRefused(encode(ImageNotPulled(image=reference, answer=problem)))
                     layers.note(line)
@@ -309,18 +342,22 @@ class Images:
         """Remove the images that this home has pulled, except for these and those of existing containers."""
         keep = {with_tag(image) for image in needed}
         digests = {image.rpartition("@")[2] for image in keep}
+        # Holds go first, so that the engine still refuses to remove the user's name of an image in use.
+        digests |= self._holds.release_others({*keep, *digests, *self._ids_of(keep)})
         self._untag_old_builds(digests)
         # IDs come last, because they are for images whose names have gone.
         for entry in sorted(self._records.pulled(), key=lambda entry: (entry.startswith("sha256:"), entry)):
             reference, _, other = entry.partition(" ")
+            if not keep.isdisjoint((reference, other)):
+                continue
             image = self._inspect(reference)
             if image is not None and (reference.startswith("sha256:") or other in ("", image["Id"])):
-                if not keep.isdisjoint((reference, other)) or not digests.isdisjoint(digests_of(image)):
+                if not digests.isdisjoint(digests_of(image)):
                     continue
                 if reference.startswith("sha256:") and is_named(image):
                     continue  # By its ID, it would be removed with all names, which may be the user's.
                 # Podman removes an image by its digest even if it has a tag.
-                if not ("@" in reference and tags_of(image)) and not self._remove(reference):
+                if not ("@" in reference and tags_of(image)) and not remove_image(self._api, reference):
                     continue
                 self._records.forget_meanings(digests_of(image))
             self._records.remove(entry)
@@ -332,18 +369,9 @@ class Images:
         for tag in [tag for tag in builds if tag not in latest.values()]:
             image = self._inspect(tag)
             if image is None or image["Id"] != builds[tag] or (
-                needed_digests.isdisjoint(digests_of(image)) and self._remove(tag)
+                needed_digests.isdisjoint(digests_of(image)) and remove_image(self._api, tag)
             ):
                 self._records.set_build(tag, None)
-
-    def _remove(self, reference: str) -> bool:
-        """Returns False if it is in use."""
-        try:
-            with self._api.client() as client:
-                client.remove_image(reference)
-        except EngineFailure as failure:
-            return failure.status == 404
-        return True
 
 
 class _Layers:
@@ -370,12 +398,3 @@ class _Layers:
         else:
             done, total = sum(self._is_done.values()), len(self._is_done)
         return PullProgress(image=image, done=done, total=total)
-
-
-def _problem(line: dict[str, Any]) -> str:
-    """Why a pull has failed, if this line says so. `error` is deprecated, and Podman omits it in newer versions."""
-    detail = line.get("errorDetail")
-    message = detail.get("message") if isinstance(detail, dict) else detail
-    if message or line.get("error"):
-        return str(message or line["error"])
-    return "the engine does not say why" if "error" in line or "errorDetail" in line else ""

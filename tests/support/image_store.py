@@ -1,11 +1,13 @@
 """The images of a container engine in memory, beside a registry: what `Images` asks an engine, with the rules of
-Docker's classic image store, of its containerd image store, or of Podman."""
+Docker's classic image store, of its containerd image store, or of Podman. `engines/test_image_stores.py` compares it
+with the real ones."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
 from hashlib import sha256
+from types import SimpleNamespace
 from typing import Any
 
 from raftyard.actors.runtimes.containers.client.api import EngineFailure
@@ -28,15 +30,21 @@ class Registry:
 class ImageStore:
     """An image is a content: any text. `names` has that of each name, which is a tag or `name@digest`."""
 
+    base_url, timeout = "http://engine", 60
+
     def __init__(self, kind: str, registry: Registry) -> None:
         self.kind, self.registry = kind, registry
-        self.is_podman = kind == "podman"
+        self.is_podman, self.has_containerd_store = kind == "podman", kind == "containerd"
+        self.newest_api = "1.51"
+        """From 1.53, the containerd store says where an image is from."""
         self.names: dict[str, str] = {}
         self.dangling: dict[str, None] = {}
         self.in_use: set[str] = set()
         self.labels: dict[str, dict[str, str]] = {}
-        self.pushed: set[str] = set()
-        """The contents that came from a registry."""
+        self.pushed: dict[str, str] = {}
+        """The repositories of the contents that came from a registry."""
+        self.built: dict[str, bool] = {}
+        """For the contents that were built here: whether they have an attestation."""
 
     @contextmanager
     def client(self) -> Iterator[ImageStore]:
@@ -45,8 +53,19 @@ class ImageStore:
     def contents(self) -> set[str]:
         return {*self.names.values(), *self.dangling}
 
-    def tag(self, name: str, content: str) -> None:
-        """What `docker build`, `docker tag` and `docker pull` do."""
+    def build(self, name: str, content: str, labels: dict | None = None, *, is_attested: bool = True) -> None:
+        """In the containerd store, BuildKit overwrites the name, and keeps no record of its previous image."""
+        before = self.names.get(name)
+        self.built[content], self.labels[content] = is_attested, labels
+        self.give_name(name, content)
+        if self.has_containerd_store:
+            self.dangling.pop(before, None)
+
+    def tag(self, image: str, repository: str, tag: str) -> None:
+        self.give_name(f"{repository}:{tag}", self.content_of(image))
+
+    def give_name(self, name: str, content: str) -> None:
+        """What `docker tag` and `docker pull` do."""
         before = self.names.get(name)
         self.names[name] = content
         self.dangling.pop(content, None)
@@ -72,10 +91,15 @@ class ImageStore:
             )
         return self.names.get(reference)
 
-    def inspect_image(self, reference: str) -> dict[str, Any]:
+    def content_of(self, reference: str) -> str:
         content = self._find(reference)
         if content is None:
             raise EngineFailure(404, f"No such image: {reference}")
+        return content
+
+    def inspect_image(self, reference: str) -> dict[str, Any]:
+        content = self.content_of(reference)
+        annotations = {"config.digest": "sha256:0"} if self.built.get(content) is False else None
         names = [name for name, other in self.names.items() if other == content]
         return {
             "Id": self._id(content),
@@ -83,7 +107,17 @@ class ImageStore:
             "RepoDigests": self._repo_digests(content),
             "Config": {"Labels": self.labels.get(content)},
             "RootFS": {"Layers": [digest(content.partition(", build ")[0])]},
-        } | ({"Descriptor": {"digest": digest(content)}} if self.kind == "containerd" else {})
+        } | ({"Descriptor": {"annotations": annotations}} if self.has_containerd_store else {})
+
+    def get(self, url: str, **_: Any) -> Any:
+        """Inspect an image in the containerd store with its manifests. Those from a registry have two platforms."""
+        content = self.content_of(url.split("/")[-2])
+        kinds = ["image", *["image"] * (content in self.pushed), *["attestation"] * self.built.get(content, True)]
+        details = {"Manifests": [{"Kind": kind, "Descriptor": {}} for kind in kinds]}
+        if url.startswith(f"{self.base_url}/v1.53/"):
+            pulls = [{"Repository": self.pushed[content]}] if content in self.pushed else None
+            details["Identity"] = {"Build": [{"Ref": "0"}] if content in self.built else None, "Pull": pulls}
+        return SimpleNamespace(ok=True, json=lambda: details)
 
     def pull(self, name: str, tag: str, **_: Any) -> Iterator[dict[str, Any]]:
         reference = f"{name}@{tag}" if tag.startswith("sha256:") else f"{name}:{tag}"
@@ -96,22 +130,21 @@ class ImageStore:
         if content is None:
             yield {"errorDetail": {"message": "manifest unknown"}}
             return
-        self.pushed.add(content)
-        self.tag(reference, content)
+        self.pushed[content] = name
+        self.give_name(reference, content)
         if self.kind == "classic":  # The digest stays with the image when the tag moves.
-            self.tag(f"{name}@{digest(content)}", content)
+            self.give_name(f"{name}@{digest(content)}", content)
         yield {"status": "Download complete", "id": "0a"}
 
     def remove_image(self, reference: str) -> None:
-        content = self._find(reference)
-        if content is None:
-            raise EngineFailure(404, f"No such image: {reference}")
-        if content in self.in_use:
-            raise EngineFailure(409, "image is in use by a container")
+        content = self.content_of(reference)
         is_tag = "@" not in reference and not reference.startswith("sha256:")
         names = [name for name, other in self.names.items() if other == content]
-        if is_tag and any("@" not in name for name in names if name != reference):
+        own = [name for name in names if name == reference or name.startswith(f"{_repository(reference)}@")]
+        if is_tag and any("@" not in name or self.has_containerd_store for name in names if name not in own):
             names = [reference]
+        elif content in self.in_use:
+            raise EngineFailure(409, "image is in use by a container")
         for name in names:
             del self.names[name]
         self.dangling.pop(content, None)

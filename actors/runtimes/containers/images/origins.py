@@ -1,0 +1,54 @@
+"""Finds out whether an image was built or loaded on this machine, so that no registry is asked for it.
+
+Docker's classic image store only lists a digest for an image that a registry has. Its containerd image store and Podman
+list one for every image with a name.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ..client.api import EngineApi
+from .names import full_name, is_built_by_compose, is_official_name, split
+
+_LOCAL_ANNOTATIONS = ("config.digest", "io.containerd.image.name")
+"""What BuildKit and `docker load` add to the descriptor of an image. A pull adds nothing."""
+
+
+def is_made_here(api: EngineApi, reference: str, image: dict[str, Any], *, is_marked: bool) -> bool:
+    """Check whether the digest of an image with this name is unknown to its registry. In doubt, it is not.
+    `is_marked`: a deployment has found the image under the name of a service with `build`."""
+    if not api.has_containerd_store:
+        return api.is_podman and is_marked
+    details = _inspect_fully(api, image)
+    identity = details.get("Identity") or {}  # Since Docker 29.2. It counts a push as a pull.
+    if _repository_of(reference) in [_repository_of(pull["Repository"]) for pull in identity.get("Pull") or ()]:
+        return False
+    annotations = (image.get("Descriptor") or {}).get("annotations") or {}
+    is_annotated = any(key in annotations for key in _LOCAL_ANNOTATIONS)
+    if is_marked or is_annotated or identity.get("Build") or image.get("Parent"):  # The classic builder sets a parent.
+        return True
+    return is_official_name(reference) and (is_built_by_compose(image) or _is_plain_build(details))
+
+
+def _inspect_fully(api: EngineApi, image: dict[str, Any]) -> dict[str, Any]:
+    """Inspect an image with the engine's newest API, which tells more about its origin."""
+    with api.client() as client:
+        url = f"{client.base_url}/v{api.newest_api}/images/{image['Id']}/json"
+        answer = client.get(url, params={"manifests": "1"}, timeout=client.timeout)
+        details: dict[str, Any] = answer.json() if answer.ok else {}
+    return details
+
+
+def _repository_of(reference: str) -> str:
+    """The full name without the port of the registry, which containerd does not record."""
+    registry, _, path = full_name(split(reference)[0]).partition("/")
+    return f"{registry.partition(':')[0]}/{path}"
+
+
+def _is_plain_build(details: dict[str, Any]) -> bool:
+    """Check for the result of `docker build`: one platform with an attestation. The official images of Docker Hub have
+    several platforms, or annotations."""
+    manifests = details.get("Manifests") or ()
+    images = [manifest for manifest in manifests if manifest.get("Kind") == "image"]
+    return len(images) == 1 < len(manifests) and not images[0]["Descriptor"].get("annotations")

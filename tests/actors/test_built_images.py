@@ -1,0 +1,153 @@
+"""Builds come from the host that has made them, and stay for as long as a rollback can reach them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from random import Random
+from typing import Any
+
+import pytest
+from engine_yard import EngineYard
+
+from raftyard.actors.replicas.engine import cleanup
+from raftyard.actors.replicas.images import keeper
+from raftyard.actors.requests import (
+    ChangeService,
+    ChangeStack,
+    DescribeService,
+    RestartService,
+    RollBackService,
+    RollBackStack,
+    RunService,
+)
+from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine
+from raftyard.actors.state.tables.services import EARLIER_KEPT
+
+pytestmark = pytest.mark.slow
+
+WEB = "shop_web"
+
+
+class Shop(EngineYard):
+    """Images are built on `engine`. With `is_apart`, the only node has another engine, which is `runner`."""
+
+    def __init__(self, *, is_apart: bool = False) -> None:
+        other = SimulatedEngine(Random(2), EngineFaults())
+        super().__init__(nodes=1, node_engines={"0/node_0": other} if is_apart else {})
+        self.runner = other if is_apart else self.engine
+        self.run(2)
+
+    def deploy(self, mark: int, image: str = "shop-web", **more: Any) -> None:
+        service = {"image": image, "x-raftyard": {"force_update": mark} | more}
+        self.ask(ChangeStack(stack="shop", body={"services": {"web": service}}))
+
+    def release(self, number: int, image: str = "shop-web", *, has_mark: bool = True) -> int:
+        """Build and deploy an image, and return the version of the service."""
+        self.engine.images.build(image, f"sha256:{number}", mark=number)
+        self.deploy(number if has_mark else 0, image)
+        self.until_it_runs(f"sha256:{number}")
+        return self.version()
+
+    def version(self) -> int:
+        return self.ask(DescribeService(service=WEB))["version"]
+
+    def until_it_runs(self, image: str) -> None:
+        replicas = self.runner._replicas
+        self.until(lambda: [one.wanted.image for one in replicas.values() if one.state == "running"] == [image], 60)
+        self.run(10)
+
+    def builds(self) -> list[int]:
+        """Those that are left after a cleanup."""
+        self.run(30)
+        return sorted(int(id.removeprefix("sha256:")) for id in self.runner.images.present if id.startswith("sha256:"))
+
+
+@pytest.fixture(autouse=True)
+def quick_cleanup(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(keeper, "UNUSED_S", 10.0)
+    monkeypatch.setattr(cleanup, "PRUNE_S", 5.0)
+
+
+@pytest.fixture
+def shop() -> Iterator[Shop]:
+    with Shop() as made:
+        yield made
+
+
+@pytest.fixture
+def apart() -> Iterator[Shop]:
+    with Shop(is_apart=True) as made:
+        yield made
+
+
+@pytest.mark.parametrize("has_mark", [True, False], ids=["built by a deployment", "built by the user"])
+def test_every_version_returns_with_its_own_build(shop: Shop, has_mark: bool) -> None:
+    versions = {number: shop.release(number, has_mark=has_mark) for number in (1, 2, 3, 4)}
+    assert shop.builds() == [1, 2, 3, 4]
+    for number in (3, 1, 4, 2):
+        shop.ask(RollBackService(service=WEB, to_version=versions[number]))
+        shop.until_it_runs(f"sha256:{number}")
+
+
+def test_a_build_is_removed_once_its_version_is_forgotten(shop: Shop) -> None:
+    for number in range(1, EARLIER_KEPT + 4):
+        shop.release(number)
+    assert shop.builds() == list(range(3, EARLIER_KEPT + 4))
+
+
+def test_the_previous_deployment_of_a_stack_keeps_its_build_beyond_the_versions_of_the_service(shop: Shop) -> None:
+    shop.release(1)
+    shop.release(2)
+    for _ in range(EARLIER_KEPT + 1):
+        shop.ask(RestartService(service=WEB))
+    assert shop.builds() == [1, 2]
+    shop.ask(RollBackStack(stack="shop"))
+    shop.until_it_runs("sha256:1")
+
+
+def test_a_service_without_replicas_keeps_its_previous_build(shop: Shop) -> None:
+    shop.release(1)
+    shop.release(2)
+    shop.ask(ChangeService(service=WEB, body={"replicas": 0}, is_patch=True))
+    assert shop.builds() == [1, 2]
+
+
+def test_a_scheduled_job_returns_to_the_build_of_an_earlier_version(shop: Shop) -> None:
+    for number in (1, 2):
+        shop.engine.images.build("report", f"sha256:{number}")
+        job = {"image": "report", "mode": "cron", "schedule": "0 3 1 7 *", "overlap": "replace", "force_update": number}
+        shop.ask(ChangeService(service="report", body=job))
+        shop.ask(RunService(service="report"))
+        shop.until_it_runs(f"sha256:{number}")
+    shop.ask(RollBackService(service="report", to_version=1))
+    shop.ask(RunService(service="report"))
+    shop.until_it_runs("sha256:1")
+
+
+def test_an_earlier_image_of_a_registry_is_pulled_again_by_its_digest(shop: Shop) -> None:
+    images = []
+    for number in (1, 2, 3):
+        images.append(shop.engine.images.registry.publish("app"))
+        shop.ask(ChangeService(service="app", body={"image": "app", "env": {"NUMBER": str(number)}}, pull=True))
+        shop.until_it_runs(images[-1])
+    shop.run(30)
+    assert images[0] not in shop.engine.images.present
+    shop.ask(RollBackService(service="app", to_version=1))
+    shop.until_it_runs(images[0])
+
+
+@pytest.mark.parametrize("name", ["shop-web", "nginx"])
+def test_another_host_gets_the_build_although_the_registry_has_its_name(apart: Shop, name: str) -> None:
+    apart.release(1, name)
+    assert list(apart.runner.images.present) == ["sha256:1"]
+
+
+def test_an_older_build_on_the_host_of_the_replica_is_not_taken_for_the_new_one(apart: Shop) -> None:
+    apart.runner.images.build("shop-web", "sha256:1", mark=1)
+    apart.release(2)
+
+
+def test_a_forced_update_still_gets_its_image_from_the_registry(apart: Shop) -> None:
+    apart.engine.images.build("nginx", "sha256:1", mark=1)
+    apart.deploy(1_800_000_000_000, "nginx")
+    apart.until_it_runs(apart.runner.images.registry.newest("nginx"))
