@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from itertools import islice
 
 from ...messages import Question
+from ...responses import DrainedMember
 from ...rollouts.drain_facts import (
     MAX_NEIGHBOURS,
     DisplacedService,
@@ -17,7 +18,7 @@ from ...state.machine import ClusterState
 from ...state.values.records import NodeRecord
 from ...state.views import service_status
 from .kinds import QuestionKind, Source
-from .standbys import drained_members
+from .standbys import database_condition, drained_members
 
 
 def _describe_drains(source: Source, question: Question) -> DrainsFacts:
@@ -39,6 +40,7 @@ def _describe_drains(source: Source, question: Question) -> DrainsFacts:
 def _gather_facts(source: Source, node: NodeRecord) -> DrainProgress:
     state, table = source.state, source.state.node_table()
     engine = table.engine_of(node.number)
+    stays = list(state.volumes.staying_on(node.name))
     moves = state.volume_table().moving.moves.values()
     neighbours = (other.name for other in table.with_engine(engine) if other != node and state.load_of(other.name))
     return {
@@ -48,11 +50,20 @@ def _gather_facts(source: Source, node: NodeRecord) -> DrainProgress:
         "moves_volumes": node.moves_volumes,
         "services": list(_list_services_on(state, node)),
         "displaced": list(_list_displaced(source, node)),
-        "stays": list(state.volumes.staying_on(node.name)),
-        "members": drained_members(state, source.loop, node.name),
+        "stays": stays,
+        "members": _list_members(source, node, stays),
         "failed_moves": [(one.named_volumes[0], one.problem) for one in moves if one.problem and one.source == engine],
         "neighbours": list(islice(neighbours, MAX_NEIGHBOURS)),
     }
+
+
+def _list_members(source: Source, node: NodeRecord, stays: list[str]) -> list[DrainedMember]:
+    """A new leader has yet to look at databases, which must not pass for services that stay with their data."""
+    state, members = source.state, drained_members(source.state, source.loop, node.name)
+    for name in stays:
+        if name in state.database_table() and database_condition(state, source.loop, name) is None:
+            members.append({"service": name, "role": "standby", "waiting": f"the state of {name} is not known yet"})
+    return members
 
 
 def _list_services_on(state: ClusterState, node: NodeRecord) -> Iterator[ServiceOnNode]:

@@ -94,6 +94,14 @@ def test_a_complete_database_survives_any_loss_and_hands_over_for_a_drain():
         assert served.run("status").startswith("All is well")
 
 
+def test_a_drain_waits_until_a_new_leader_has_looked_at_a_database(monkeypatch):
+    with served_database() as served:
+        served.hosts.protect()
+        for answers in ("drains", "standbys"):
+            monkeypatch.setattr(f"raftyard.actors.leader.answers.{answers}.database_condition", lambda *_: None)
+        assert "the state of shop_db is not known yet" in served.run("node drain node_0 --wait --timeout 0", 5)
+
+
 def test_a_drain_does_not_wait_for_global_services_beside_a_single_database():
     with served_database() as served:
         hosts = served.hosts
