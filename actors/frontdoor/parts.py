@@ -49,6 +49,7 @@ from .services.services import Services
 from .services.stack_mounts import MountChecks
 from .services.stacks import Stacks
 from .services.standbys import Standbys
+from .services.verdicts import AwaitedVerdicts
 from .services.waiting import WaitingServices
 from .status.events import Events
 from .status.health import Health
@@ -56,7 +57,6 @@ from .status.metrics import Metrics
 from .status.notifications import Notifications
 from .status.overview import Overview
 from .status.storage_failures import StorageFailures
-from .status.verdicts import AwaitedVerdicts
 from .volumes.removal_checks import RemovalChecks
 from .volumes.volumes import Volumes
 

@@ -13,7 +13,7 @@ from falcon.testing import TestClient
 from served_simulation import ServedSimulation
 
 from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
-from raftyard.actors.frontdoor.status import verdicts
+from raftyard.actors.frontdoor.services import verdicts
 from raftyard.actors.requests import DescribeVerdict
 from raftyard.actors.scenarios import Simulation
 from raftyard.api import Client, create_server

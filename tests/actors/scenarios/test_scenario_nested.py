@@ -108,7 +108,7 @@ def test_a_service_call_that_a_nested_cluster_only_claims_to_have_executed_is_no
 def test_a_nested_cluster_that_goes_early_is_judged_by_what_it_did(sim: Simulation):
     with sim.acting_in(INNER):
         sim.history.executed["never-made"] = None
-    sim.delete("inner", within="15s")
+    sim.delete("inner")
     with pytest.raises(ScenarioFailed, match="never-made was reported as executed"):
         sim.wait("3s")
     sim.watch.broken = None  # it has been told

@@ -13,7 +13,7 @@ from ...rollouts.waiting import choose_pause_s
 from ...system import Promise
 from ..base.part import Part, PartContext, handles, kept
 from ..nodes.drains import Drains
-from ..services.rollouts import Rollouts
+from .rollouts import Rollouts
 
 MAX_WAITING = 1_000
 MAX_QUESTIONS_PER_S = 100
