@@ -34,8 +34,7 @@ def compare_with_compose(
             (
                 f"{stack} would lose data or values, so the containers of Docker Compose were not touched:",
                 *[f"  {line}" for line in _describe_differences(losses)],
-                "to keep them, write these paths and volumes into the file, and the variables into .env "
-                "(sudo drops exported ones)",
+                "to keep them, write them into the files; sudo drops exported variables, so put those into .env",
                 "if you intend these changes, apply them first with `docker compose up -d`",
                 f"to do without these containers and their anonymous volumes, run: docker rm -f {names}",
             )

@@ -93,17 +93,17 @@ class Comparison(NamedTuple):
     def _compare_variables(self) -> Iterator[Difference]:
         """Variables that only come from the image change with it."""
         now, inherited = _variables_of(self.container), _variables_of(self.image or self.next_image)
-        for name in dict.fromkeys([*now, *self.spec.env, *self.spec.engine_options.unset_env]):
-            default = None if name in self.spec.engine_options.unset_env else inherited.get(name)
-            before, after = now.get(name), self.spec.env.get(name, default)
+        given = dict.fromkeys(self.spec.engine_options.unset_env, "") | self.spec.env
+        for name in now | given:
+            before, after = now.get(name, ""), given.get(name, inherited.get(name, ""))
             is_implicit = not self.image or (self.is_podman and name.lower() in _FROM_PODMAN)
-            if before == after or (not before and not after) or (is_implicit and name not in self.spec.env):
+            if before == after or (is_implicit and name not in given):
                 continue
-            if before and not self.spec.env.get(name):
+            if before and not given.get(name):
                 yield Difference(f"the variable {name} would lose its value", before != inherited.get(name))
             else:
                 what = "have another value" if before else "be set"
-                yield Difference(f"the variable {name} would {what}", field=f"env.{name}", before=before or "")
+                yield Difference(f"the variable {name} would {what}", field=f"env.{name}", before=before)
 
     def _compare_program(self) -> Iterator[Difference]:
         spec, config, defaults = self.spec, self.container["Config"], self.image.get("Config") or {}
