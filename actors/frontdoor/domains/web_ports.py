@@ -50,7 +50,7 @@ class WebPorts(Part):
             owner = answers[DOMAIN_PUBLISHER].value if answers else None
             if owner is None:
                 return read, None
-            settled = read_without_labels()
+            settled: Read = read_without_labels()
             if stack in (by.stacks or ()):
                 self._refuse_new_domains(settled.services, owner)
             if owner.is_away and settled.services != read.services:
