@@ -13,14 +13,16 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from functools import wraps
+from typing import TYPE_CHECKING, Any, TypeVar, cast
+from urllib.parse import quote
 
-from raftyard.actors.errors import InvalidRequest, RolloutFailed, TimedOut, UnknownService
+from raftyard.actors.errors import Conflict, InvalidRequest, RolloutFailed, TimedOut, UnknownService
 from raftyard.actors.rollouts.waiting import Verdict, drain_error, poll_rollout, rollout_error, versions_in
 from raftyard.actors.units import NS_PER_S, duration_ns
 
 from .calling.drains import DrainReader
-from .calling.http_client import Answer, HttpClient
+from .calling.http_client import MAX_ELECTION_S, Answer, HttpClient
 from .calling.rollouts import RolloutReader, read_removal
 
 if TYPE_CHECKING:
@@ -30,6 +32,24 @@ Within = str | float | None
 """Seconds, or a duration such as `30s`."""
 ALL = "*"
 POLL_S = 0.05
+_Verb = TypeVar("_Verb", bound=Callable[..., Any])
+
+
+def _sitting_out_elections(verb: _Verb) -> _Verb:
+    """With `within`, let a verb wait for a leader, as commands do with `--wait`."""
+
+    @wraps(verb)
+    def call(client: Client, *arguments: Any, **options: Any) -> Any:
+        if options.get("within") is None:
+            return verb(client, *arguments, **options)
+        before_s = client._patient_until_s
+        client.sit_out_elections(min(_seconds(options["within"]), MAX_ELECTION_S))
+        try:
+            return verb(client, *arguments, **options)
+        finally:
+            client._patient_until_s = before_s
+
+    return cast("_Verb", call)
 
 
 class Client(HttpClient):
@@ -63,30 +83,36 @@ class Client(HttpClient):
         patience_s = wait_s + self.timeout_s
         return self.ask("POST", "service", body, timeout_s=patience_s, wait="executed", timeout=f"{wait_s:g}s")
 
+    @_sitting_out_elections
     def scale(self, replicas: Mapping[str, int], *, within: Within = None) -> list[Answer]:
         """Set the numbers of replicas of services."""
         changed = [self.ask("PATCH", f"services/{name}", {"replicas": many}) for name, many in replicas.items()]
         return self._until_there("scale", changed, within)
 
+    @_sitting_out_elections
     def update(self, specs: Mapping[str, Mapping[str, Any]], *, within: Within = None) -> list[Answer]:
         """Change parts of specs, and create services that do not exist."""
         return self._until_there("update", [self._patch(name, spec) for name, spec in specs.items()], within)
 
+    @_sitting_out_elections
     def rollback(self, services: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Return services to the spec before their last update."""
         changed = [self.ask("POST", f"services/{name}/rollback") for name in _listed(services)]
         return self._until_there("rollback", changed, within)
 
+    @_sitting_out_elections
     def restart_service(self, services: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Replace all replicas of services, as in an update."""
         changed = [self.ask("POST", f"services/{name}/restart") for name in _listed(services)]
         return self._until_there("restart", changed, within)
 
+    @_sitting_out_elections
     def stop_service(self, services: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Stop all replicas of services, and keep their specs and data. With `within`, wait until they have ended."""
         changed = [self.ask("POST", f"services/{name}/stop") for name in _listed(services)]
         return self._until_there("stop", changed, within)
 
+    @_sitting_out_elections
     def start_service(self, services: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Start stopped services."""
         changed = [self.ask("POST", f"services/{name}/start") for name in _listed(services)]
@@ -104,10 +130,12 @@ class Client(HttpClient):
         """Run cron services now, whatever their schedules say."""
         return [self.ask("POST", f"services/{name}/run") for name in _listed(services)]
 
+    @_sitting_out_elections
     def delete(self, services: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Stop and remove services. With `within`, wait until their replicas have ended."""
         return self._remove("delete", [f"services/{name}" for name in _listed(services)], within)
 
+    @_sitting_out_elections
     def deploy(
         self,
         document: Mapping[str, Any] | StrPath | Sequence[StrPath] = ".",
@@ -147,10 +175,12 @@ class Client(HttpClient):
         self._until_there("deploy", [deployed], within)
         return deployed
 
+    @_sitting_out_elections
     def undeploy(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Remove stacks with all their services. With `within`, wait until their replicas have ended."""
         return self._remove("undeploy", [f"stacks/{name}" for name in _listed(stacks)], within)
 
+    @_sitting_out_elections
     def rollback_stack(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Return stacks to their previous deployment, or undo their removal."""
         changed = [self.ask("POST", f"stacks/{name}/rollback") for name in _listed(stacks)]
@@ -159,6 +189,17 @@ class Client(HttpClient):
     def wait(self, changed: Answer | list[Answer], *, within: str | float) -> None:
         """Wait until a change of services or of a stack has succeeded. `changed` is what its verb has returned."""
         self._until_there("wait", changed if isinstance(changed, list) else [changed], within)
+
+    # -- volumes
+
+    def use_volume(self, volume: str, node: str, *, accept_loss: bool = False) -> Answer:
+        """Continue with the data that a node has of a volume. If that is not the newest, or the node has none, this
+        raises Conflict, unless you `accept_loss`."""
+        path = f"volumes/{quote(volume, safe='')}"
+        if not accept_loss and (dangers := self.ask("GET", f"{path}/nodes/{node}")["dangers"]):
+            hint = "nothing was changed; to continue with that, pass accept_loss=True"
+            raise Conflict(" ".join([danger["sentence"] for danger in dangers]), hint=hint)
+        return self.ask("POST", path, {"node": node, "accept_loss": accept_loss})
 
     # -- links
 
@@ -172,6 +213,7 @@ class Client(HttpClient):
 
     # -- nodes
 
+    @_sitting_out_elections
     def drain(
         self,
         nodes: str | Iterable[str],
@@ -213,6 +255,7 @@ class Client(HttpClient):
             answers.append(self.ask("PATCH", f"nodes/{name}", {"labels": wanted}))
         return answers
 
+    @_sitting_out_elections
     def add(self, name: str | None = None, *, capacity: int | None = None, within: Within = None) -> str:
         """Add a node, and return its name."""
         given = {"id": name, "capacity": capacity}
@@ -220,6 +263,7 @@ class Client(HttpClient):
         self._wait_for("add", within, lambda: any(node["id"] == added and node["accessible"] for node in self.nodes()))
         return added
 
+    @_sitting_out_elections
     def remove(self, nodes: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Remove nodes after moving their replicas."""
         names = _listed(nodes)
@@ -237,6 +281,7 @@ class Client(HttpClient):
         """Change cluster-wide settings, for example `preemption=True`, and return all of them."""
         return self.ask("PATCH", "settings", changes) if changes else self.ask("GET", "settings")
 
+    @_sitting_out_elections
     def rebalance(
         self, max_moves: int = 100, *, max_parallel: int = 1, dry_run: bool = False, within: Within = None
     ) -> Answer:

@@ -318,6 +318,14 @@ class VolumeRestore(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True
     on: OneNode | None = None
 
 
+class VolumeUse(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
+    """Continue with the data that a node has of a volume. If that is not the newest, this needs `accept_loss`."""
+
+    volume: str
+    node: OneNode
+    accept_loss: bool = False
+
+
 class Project(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
     """A Compose project: its directory, its file, or a list of files, relative to the scenario. By default, `name` is
     the one that Compose gives it."""
@@ -432,6 +440,7 @@ VERBS: dict[str, Verb] = {
         "restore cut links, or a volume from its newest backup; `within` waits until the data is there",
     ),
     "backup": Verb(Volumes, ("within",), "back up volumes now; `within` waits until the backups are complete"),
+    "use_volume": Verb(VolumeUse, (), "continue with the data that a node has of a volume"),
     "delay": Verb(Duration | Delay, ("for",), "delay messages, on all links by default"),
     "loss": Verb(Share | Shares, ("for",), "lose a percentage of the messages"),
     "duplicate": Verb(Share | Shares, ("for",), "deliver a percentage of the messages twice"),

@@ -29,6 +29,7 @@ from .format import (
     Shares,
     Step,
     VolumeRestore,
+    VolumeUse,
 )
 from .quantities import ns_of
 from .simulation import Simulation
@@ -283,6 +284,8 @@ def _carry_out(sim: Simulation, step: Step) -> None:
             sim.deploy_project(step.project, **words)
         case "restore", VolumeRestore():
             sim.restore_volume(argument.volume, on=argument.on, **words)
+        case "use_volume", VolumeUse():
+            sim.use_volume(argument.volume, argument.node, accept_loss=argument.accept_loss)
         case "break", Breakage():
             sim.break_part(argument.of, argument.part, argument.fault, to=argument.to, **words)
         case "settings", ClusterSettings():

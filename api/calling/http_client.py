@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 Answer = dict[str, Any]
 Shown = TypeVar("Shown")
 TIMEOUT_S = 60.0
+MAX_ELECTION_S = 60.0
+"""For how long those who wait for a change also wait for a leader."""
 PAGE = 1000
 """The maximum number of results in one response of the server."""
 _URL = re.compile(r"(?P<server>https?://[^\s/]+(?:/\S*?)??)(?:/clusters(?:/(?P<cluster>[^\s/]+))?)?")
@@ -70,7 +72,7 @@ class HttpClient:
         self._kept: KeptConnections | None = None
         self._patient_until_s = 0.0
 
-    def sit_out_elections(self, for_s: float) -> None:
+    def sit_out_elections(self, for_s: float = MAX_ELECTION_S) -> None:
         """During this time from now, requests wait for a leader instead of failing."""
         self._patient_until_s = self._now_s() + for_s
 

@@ -22,6 +22,7 @@ import click
 from raftyard.actors.errors import NotPermitted, RaftyardError
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.hostnames import distinct, labelled
+from raftyard.api.calling.http_client import MAX_ELECTION_S
 from raftyard.api.client import Client
 
 from ..errors import Failed, failed_by
@@ -29,9 +30,6 @@ from ..output.printing import Answer, Rows, Table, as_json_text
 from ..output.tables import NODES, TABLES
 from .connection import connect
 from .short_names import ServiceArgument, expand_service_arguments
-
-ELECTION_S = 60.0
-"""For how long commands with `--wait` try to make their change while there is no leader."""
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 _Layout = Callable[[Any], Iterable[str | Rows]]
@@ -78,7 +76,7 @@ def with_client(command: _Command) -> _Command:
         try:
             client = connect(url, cluster)
             if options.get("is_waiting"):
-                client.sit_out_elections(min(options["timeout_s"], ELECTION_S))
+                client.sit_out_elections(min(options["timeout_s"], MAX_ELECTION_S))
             expand_service_arguments(client, options)
             return command(client, *arguments, **options)
         except RaftyardError as error:

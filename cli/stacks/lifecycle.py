@@ -30,6 +30,7 @@ def stop(client: Client, selection: Selection) -> None:
 
     Their settings and data are kept. They stay stopped until they are started, scaled or deployed again.
     """
+    client.sit_out_elections()
     unconfirmed = stop_services(client, [match.service for match in selection.resolve_services(client)])
     if unconfirmed:
         raise still_running(unconfirmed)

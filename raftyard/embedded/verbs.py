@@ -182,6 +182,12 @@ class Verbs(Client, ABC):
         self._wait_for("transfer", within, lambda: bool(leader := self.view.leader) and target in (None, leader))
         return answer
 
+    def use_volume(self, volume: str, node: str, *, accept_loss: bool = False) -> Answer:
+        """Continue with the data that a node has of a volume. Raises Conflict unless it is the newest, or you
+        `accept_loss`."""
+        target = self._on_stage(methodcaller("node_of", node, "use_volume: select")) if _is_group(node) else node
+        return super().use_volume(volume, target, accept_loss=accept_loss)
+
     def _select_nodes(self, nodes: str | Iterable[str]) -> list[str]:
         names = _listed(nodes)
         return self._on_stage(lambda simulation: simulation.nodes_of(names)) if any(map(_is_group, names)) else names

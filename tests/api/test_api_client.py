@@ -156,7 +156,8 @@ def test_a_wrong_token_or_url_or_no_server_has_an_error_of_its_own(cluster: Clie
 
 def test_options_of_verbs_are_those_of_simulations() -> None:
     verbs = "submit scale update rollback restart_service pause_update resume_update run_now delete deploy undeploy "
-    verbs += "cut restore drain label add remove transfer rebalance stop_service start_service rollback_stack"
+    verbs += "cut restore drain label add remove transfer rebalance "
+    verbs += "stop_service start_service rollback_stack use_volume"
     for verb in verbs.split():
         assert options(Client, verb) <= options(Simulation, verb), verb
 

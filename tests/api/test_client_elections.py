@@ -3,10 +3,11 @@
 import pytest
 
 from raftyard.actors.errors import NoLeader, TimedOut
+from raftyard.api import Client
 from raftyard.api.calling import http_client
 
 
-class DuringAnElection(http_client.HttpClient):
+class DuringAnElection(Client):
     """Its first two requests fail."""
 
     def __init__(self):
@@ -17,7 +18,7 @@ class DuringAnElection(http_client.HttpClient):
         self.sent.append(method)
         if len(self.sent) <= 2:
             raise NoLeader("no leader") if method == "GET" else TimedOut("not confirmed")
-        return {}
+        return {"name": "web", "version": 2, "state": "succeeded", "is_final": True}
 
 
 @pytest.mark.parametrize(
@@ -30,6 +31,17 @@ def test_a_change_arrives_after_the_election(monkeypatch, method, version, sent)
     client.sit_out_elections(60)
     client.ask(method, "services/web", version=version)
     assert client.sent == sent
+
+
+def test_a_verb_that_waits_for_its_change_also_waits_for_a_leader(monkeypatch):
+    monkeypatch.setattr(http_client, "_AGAIN_S", 0)
+    client = DuringAnElection()
+    client.restart_service("web", within="30s")
+    assert client.sent == ["GET"] * 3 + ["POST"] * 2
+
+    client.sent.clear()
+    with pytest.raises(NoLeader):
+        client.service("web")
 
 
 def test_other_clients_fail_at_once():

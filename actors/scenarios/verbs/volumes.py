@@ -1,10 +1,11 @@
-"""Verbs for volumes: back them up, and restore them."""
+"""Verbs for volumes: back them up, restore them, and choose one of their copies."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from ...requests import BackUpVolume, DescribeVolumeBackups, RestoreVolume
+from ...errors import Conflict
+from ...requests import BackUpVolume, DescribeVolumeBackups, DescribeVolumeChoice, RestoreVolume, UseVolume
 from ...system import Event
 from ..quantities import ns_of
 from ..stage import ANSWER_S, Stage, StepFailed
@@ -23,6 +24,15 @@ class VolumeVerbs(Stage):
         wait until that is done, or raise StepFailed."""
         node = None if on is None else self.node_of(on, "restore: the data goes to")
         self._run_job(f"restore {volume}", RestoreVolume(volume=volume, node=node), within)
+
+    def use_volume(self, volume: str, node: str, *, accept_loss: bool = False) -> None:
+        """Continue with the data that a node has of a volume. If that is not the newest, or the node has none, this
+        raises StepFailed, unless you `accept_loss`."""
+        node, what = self.node_of(node, "use_volume: the data is on"), f"use_volume {volume}"
+        if not accept_loss and (dangers := self.ask(DescribeVolumeChoice(volume=volume, node=node), what)["dangers"]):
+            refusal = Conflict(" ".join([danger["sentence"] for danger in dangers]))
+            raise StepFailed(f"{what}: {refusal} To continue with that, add `accept_loss: true`.") from refusal
+        self.ask(UseVolume(volume=volume, node=node, accept_loss=accept_loss), what)
 
     def _run_job(self, what: str, request: BackUpVolume | RestoreVolume, within: str | float | None) -> None:
         is_backup = isinstance(request, BackUpVolume)

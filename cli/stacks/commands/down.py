@@ -37,6 +37,7 @@ def down(client: Client, sources: Sources, name: str, deletes_volumes: bool, is_
 
     Afterwards, either `raftyard up` or `docker compose up -d` continues with that data.
     """
+    client.sit_out_elections()
     engine = find_local_engine(client)
     try:
         stack = client.ask("GET", f"stacks/{name}")

@@ -61,6 +61,7 @@ ARGUMENTS: dict[str, list[Any]] = {
     "stop_service": ["web", ["web", "db"]],
     "start_service": ["web", ["web", "db"]],
     "rollback_stack": ["shop", ["shop", "blog"]],
+    "use_volume": [{"volume": "shop_data", "node": "node_1", "accept_loss": True}],
     "run_now": ["mails", ["mails", "reports"]],
     "delete": ["web", ["web", "db"]],
     "rebalance": [10, {"max_moves": 10, "max_parallel": 2}],
