@@ -11,7 +11,7 @@ from .kinds import Cause
 
 FilterKind = Literal[
     "down", "broken", "draining", "paused", "runtime", "volume", "slots", "resource", "gpu", "gpu-model", "gpu-room",
-    "constraint", "constraints", "platform", "port", "limit", "passed",
+    "constraint", "constraints", "tie", "platform", "port", "limit", "passed",
 ]  # fmt: skip
 _FILTERS: dict[FilterKind, str] = {
     "down": "down",
@@ -26,6 +26,7 @@ _FILTERS: dict[FilterKind, str] = {
     "gpu-room": "{}",
     "constraint": "constraint {} not met",
     "constraints": "constraints not met",
+    "tie": "excluded by its tie to {}",
     "platform": "different platform",
     "port": "port {} in use",
     "limit": "maximum replicas per node reached",
@@ -35,7 +36,7 @@ _RUNTIMES = {"container": "no container engine", "process": "no processes enable
 
 
 class Filter(Cause, frozen=True):
-    """Why a node cannot take another replica. `subject` is the runtime, volume, resource, GPU, constraint or port."""
+    """Why a node cannot take another replica. `subject` is the runtime, volume, resource, GPU, rule or port."""
 
     kind: FilterKind
     subject: str = ""

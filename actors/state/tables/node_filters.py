@@ -93,6 +93,8 @@ class NodeFilters:
                 return f"{failed}: {os or 'unknown'}/{arch or 'unknown'}"
             case "constraint":
                 return "; ".join(_broken(nodes, placement, number))
+            case "tie":
+                return f"it is tied to {failed.subject} (placement.tied_to)"
             case "limit":
                 return f"{int(self._held[number])} replicas here, at most {placement.max_replicas_per_node} per node"
             case "gpu-model":
@@ -128,8 +130,10 @@ def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) ->
     if needs.gpus:
         yield from _gpu_filters(room, needs)
     if not nodes.meeting(placement).all():
-        for rule in placement.all_constraints:
+        for rule in placement.constraints:
             yield Filter("constraint", rule[:80]), nodes.meeting(Placement(constraints=(rule,)))
+        if placement.tied_to:
+            yield Filter("tie", ", ".join(placement.tied_to)[:80]), nodes.meeting(Placement(tied_to=placement.tied_to))
     yield Filter("platform"), nodes.on_platform(placement)
     for name in ports:
         yield Filter("port", _port(name)), room.free(name) >= 1
@@ -161,7 +165,7 @@ def _describe_free_gpus(room: Room, needs: Needs, number: int) -> str:
 
 
 def _broken(nodes: NodeTable, placement: Placement, number: int) -> Iterator[str]:
-    for rule in placement.all_constraints:
+    for rule in placement.constraints:
         parsed = constraints.parse(rule)
         codes, values = nodes.attribute(parsed.attribute)
         value = values[int(codes[number])]

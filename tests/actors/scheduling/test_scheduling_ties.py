@@ -111,6 +111,13 @@ def test_what_ends_them_is_reported_and_a_rollback_brings_them_back(first, keys,
     assert shop.spec == before
 
 
+def test_a_replica_that_waits_for_its_host_names_the_tie():
+    shop = Shop(FIELDS)
+    shop.status("n1", "down")
+    shop.settle()
+    assert "excluded by its tie to n1 on 1 node" in shop.state.why_waiting("shop_web")
+
+
 def test_a_tie_without_a_known_purpose_stays():
     shop = Shop(FIELDS | {"volumes": []})
     assert (shop.deploy({"volumes": []}), shop.settings) == ([], KEPT)
