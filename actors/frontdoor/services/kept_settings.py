@@ -30,7 +30,7 @@ class PredictedSpecs(NamedTuple):
 
 
 class KeptSettings(Part):
-    """From `Rules.TIES_ARE_KEPT` on, the state keeps these settings itself (`state/services/kept_settings.py`)."""
+    """From `Rules.TIES_ARE_KEPT` on, the state keeps these settings itself (`state/tables/kept_settings.py`)."""
 
     def adapt_to_rules(self, change: OfService | OfStack) -> Promise:
         """Promise the change itself or, under older rules, one that spells out what its services keep."""

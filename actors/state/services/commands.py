@@ -22,6 +22,7 @@ from ..specs.redaction import (
 from ..specs.service import ServiceSpec, in_notation_of, in_order_of, is_same_template, is_temporary
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables, Handlers
+from ..tables.kept_settings import complete_spec
 from ..tables.services import Service, with_count_of
 from ..values import commands as c
 from ..values.changes import Change
@@ -30,7 +31,6 @@ from . import image_lookups, nested, removals, stay_simulated as simulation, upd
 from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
 from .dependencies import find_circle, in_words
 from .earlier_images import remember_image
-from .kept_settings import complete_spec
 from .standby_checks import check_standbys
 from .stopping import start_replicas, stop_replicas
 from .volume_sharing import declare_volumes

@@ -11,6 +11,7 @@ from ..rules import Rules
 from ..specs.kept_settings import request_rollback
 from ..specs.service import ServiceSpec, is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
+from ..tables.kept_settings import complete_spec
 from ..tables.services import Service, version_of_stack, with_count_of
 from ..tables.volume_places import image_is_known
 from ..values import commands as c
@@ -19,7 +20,6 @@ from ..values.records import Outcome, Refused
 from ..values.removals import KEPT_DAYS, Definition, RemovedService
 from . import commands as service_commands
 from .image_lookups import replace_image
-from .kept_settings import complete_spec
 from .removals import keep_deployment
 from .stacks import put_stack
 from .volume_sharing import volumes_taken_over, withdraw_volumes

@@ -9,6 +9,7 @@ from ..domains.kept_guards import update_removed_guards
 from ..domains.publishing import check_ports
 from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
+from ..tables.kept_settings import complete_stack
 from ..tables.services import Service, version_of_stack
 from ..tables.volume_places import store_pool
 from ..values import commands as c
@@ -17,7 +18,6 @@ from ..values.records import Outcome, Refused
 from ..values.removals import PreviousDeployment
 from . import commands as service_commands, removals
 from .copy_checks import check_copied_once
-from .kept_settings import complete_stack
 from .standby_checks import check_standbys
 
 

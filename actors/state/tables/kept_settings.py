@@ -7,8 +7,8 @@ from msgspec.structs import replace
 from ..rules import Rules
 from ..specs.kept_settings import keep_settings
 from ..specs.service import ServiceSpec
-from ..tables.cluster_tables import ClusterTables
 from ..values.commands import PutStack
+from .cluster_tables import ClusterTables
 
 
 def complete_spec(tables: ClusterTables, name: str, spec: ServiceSpec, *, keeps_replicas: bool) -> ServiceSpec:
