@@ -177,7 +177,7 @@ def _values(
         file = Path(folder) / "variables.json"
         file.write_bytes(msgspec.json.encode({"services": {"variables": service}}))
         env_files = tuple(str(file) for file in variable_files(sources))
-        asking = Sources(files=(str(file),), env_files=env_files, url=sources.url)
+        asking = Sources(files=(str(file),), env_files=env_files, url=sources.url, home=sources.home)
         ran = _config(command, asking, stack, "--format", "json")
     if ran.returncode:
         raise WrongFile(f"{sources.label}: {_messages(ran.stderr)[1]}")

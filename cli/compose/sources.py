@@ -62,6 +62,10 @@ class Sources(msgspec.Struct, frozen=True, kw_only=True):
         pairs += [("--project-directory", self.project_directory)] if self.project_directory else []
         return [word for pair in pairs for word in pair]
 
+    def variable(self, name: str) -> str:
+        """The value of a variable that selects the files, on which the whole `environment` depends."""
+        return dict(self.variables).get(name, os.environ.get(name, ""))
+
     def environment(self) -> dict[str, str]:
         """The environment without the variables that are for this client only."""
         withheld = withheld_variables(os.environ, self.url)
@@ -181,9 +185,8 @@ def notes_on_unread_files(sources: Sources) -> tuple[str, ...]:
 
 def _listed_files(sources: Sources) -> list[Path]:
     """Return the files in COMPOSE_FILE."""
-    environment = sources.environment()
-    named = environment.get("COMPOSE_FILE") or _named_in_dotenv("COMPOSE_FILE", sources)
-    separator = environment.get("COMPOSE_PATH_SEPARATOR") or _named_in_dotenv("COMPOSE_PATH_SEPARATOR", sources)
+    named = sources.variable("COMPOSE_FILE") or _named_in_dotenv("COMPOSE_FILE", sources)
+    separator = sources.variable("COMPOSE_PATH_SEPARATOR") or _named_in_dotenv("COMPOSE_PATH_SEPARATOR", sources)
     return [Path(file) for file in named.split(separator or os.pathsep) if file]
 
 
@@ -240,7 +243,7 @@ def _named_in_dotenv(name: str, sources: Sources) -> str:
 
 def variable_files(sources: Sources) -> list[Path]:
     """The files from which Compose reads variables. Later ones take precedence."""
-    named = sources.env_files or tuple(filter(None, sources.environment().get("COMPOSE_ENV_FILES", "").split(",")))
+    named = sources.env_files or tuple(filter(None, sources.variable("COMPOSE_ENV_FILES").split(",")))
     if named:
         return [Path(file) for file in named]
     if sources.project_directory:
