@@ -14,11 +14,11 @@ from raftyard.api.client import Client
 
 from ..client.connection import TIMEOUT_S
 from ..client.installed_server import installed_client
-from ..client.polling import poll
 from ..errors import Failed, failed_by
 from ..output.health import ask_health, summary
 from ..output.screen import interruptible
 from ..output.volume_backups import follow_list, follow_restore, poll_backups
+from ..polling import poll
 from .gaps import start_without_backup
 
 START_S = 600.0

@@ -12,7 +12,7 @@ from raftyard.api.calling.http_client import Answer
 from raftyard.api.client import Client
 
 from ..errors import Failed
-from .polling import poll
+from ..polling import poll
 from .short_names import find_service, full_service_name
 
 _REPLICA = re.compile(r"(?P<service>.+)\.(?P<slot>[0-9]{1,9})")

@@ -17,9 +17,9 @@ from raftyard.actors.storage.text_files import decoded
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, shown_as, with_client
-from ..client.polling import poll
 from ..errors import Failed, Invalid
 from ..output.printing import Answer, Column, Rows, Table
+from ..polling import poll
 from ..settings_text import variables_in
 
 CHECK_S = 310.0

@@ -11,8 +11,8 @@ from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.api.client import Client
 from raftyard.server.user_engine import user_engine
 
-from ..client.polling import poll
 from ..errors import Invalid
+from ..polling import poll
 from .docker_build import build_with_docker, needs_docker_build
 from .docker_compose import find_compose, installation_advice
 from .plain import variables_of

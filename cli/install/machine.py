@@ -17,9 +17,9 @@ from raftyard.actors.runtimes.updated_code import find_replaced_code
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
 
 from ..client.installed_server import installed_client
-from ..client.polling import poll, wait_until
 from ..errors import Failed
 from ..installed_paths import CURRENT, HOME, PODMAN, SETTINGS, UNIT, USER
+from ..polling import poll, wait_until
 from ..system_command import run, succeeds
 from .dependencies import has_docker, has_podman
 

@@ -11,7 +11,6 @@ from raftyard.actors.storage.durable_files import replace_file
 from raftyard.server.setting_values import SettingError
 
 from ..client.installed_server import installed_client
-from ..client.polling import wait_until
 from ..commands.replicas import end_replicas
 from ..installed_paths import (
     ADDRESS,
@@ -28,6 +27,7 @@ from ..installed_paths import (
     UNIT,
     USER,
 )
+from ..polling import wait_until
 from ..system_command import run, succeeds
 from .hand_back import hand_back_stacks, list_installed_stacks
 from .settings_file import KEPT

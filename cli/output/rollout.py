@@ -26,7 +26,6 @@ _Command = TypeVar("_Command", bound=Callable[..., Any])
 
 FAILED = 1
 LATE = 5
-EVERY_S = 0.3
 
 
 class Standing(msgspec.Struct, frozen=True, kw_only=True):

@@ -10,8 +10,8 @@ import click
 from raftyard.actors.problems.words import span
 from raftyard.api.client import Client
 
-from ..client.polling import poll
 from ..errors import Failed
+from ..polling import poll
 from .printing import Answer, Rows
 from .screen import interruptible
 from .tables import BACKUPS

@@ -7,8 +7,8 @@ import click
 from raftyard.actors.problems.words import mebibytes, some
 from raftyard.api.client import Client
 
-from ..client.polling import poll
 from ..errors import Failed
+from ..polling import poll
 from .printing import Answer
 from .rollout import Screen, Standing
 from .screen import interruptible

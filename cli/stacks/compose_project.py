@@ -13,8 +13,8 @@ from raftyard.actors.runtimes.containers.compose_containers import (
     project_filter,
 )
 
-from ..client.polling import wait_until
 from ..errors import Failed
+from ..polling import wait_until
 from .local_engine import LocalEngine
 from .ordering import find_dependents, run_in_order
 

@@ -9,11 +9,11 @@ import click
 from raftyard.api.client import Client
 
 from ..client.declaring import with_client
-from ..client.polling import wait_until
 from ..client.short_names import find_service
 from ..errors import Failed
 from ..output.printing import Answer
 from ..output.rollout import follow_services, with_wait
+from ..polling import wait_until
 from .options import with_selection
 from .ordering import add_dependencies, find_dependents, run_in_order
 from .selection import Selection

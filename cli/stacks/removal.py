@@ -14,8 +14,8 @@ from raftyard.actors.runtimes.containers.compose_containers import ADOPTS, COMPO
 from raftyard.api.calling.http_client import Rejected
 from raftyard.api.client import Client
 
-from ..client.polling import wait_until
 from ..output.printing import Answer
+from ..polling import wait_until
 from .lifecycle import MAX_OVERTIME_S, still_running, stop_services
 from .local_engine import LocalEngine
 

@@ -3,7 +3,7 @@
 import pytest
 
 from raftyard.actors.errors import NotPermitted
-from raftyard.cli.client import polling
+from raftyard.cli import polling
 from raftyard.cli.compose import build as compose_build
 
 

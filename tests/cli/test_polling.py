@@ -5,8 +5,8 @@ import pytest
 from raftyard.actors import NoLeader
 from raftyard.actors.errors import NotFound
 from raftyard.api.calling.http_client import NoServer
-from raftyard.cli.client import polling
-from raftyard.cli.client.polling import MAX_SILENCE_S, poll, wait_until
+from raftyard.cli import polling
+from raftyard.cli.polling import MAX_SILENCE_S, poll, wait_until
 
 
 class Clock:

@@ -24,8 +24,7 @@ from raftyard.actors.scenarios import ScenarioFailed, WrongScenario, read_scenar
 from raftyard.actors.scenarios.running import play_step
 from raftyard.api import Client
 from raftyard.api.calling import http_client
-from raftyard.cli import main
-from raftyard.cli.client import polling
+from raftyard.cli import main, polling
 from raftyard.cli.compose import loader
 from raftyard.cli.output import rollout
 

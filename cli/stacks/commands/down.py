@@ -13,11 +13,11 @@ from raftyard.actors.state.specs.volumes import is_anonymous, slot_with
 from raftyard.api.client import Client
 
 from ...client.declaring import with_client
-from ...client.polling import wait_until
 from ...client.volume_list import list_volumes
 from ...compose.sources import Sources
 from ...errors import Failed
 from ...output.printing import Answer
+from ...polling import wait_until
 from ..lifecycle import MAX_OVERTIME_S
 from ..local_engine import LocalEngine, find_local_engine
 from ..options import with_project
