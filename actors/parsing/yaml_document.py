@@ -58,6 +58,11 @@ class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[mi
 class _Dumper(yaml.SafeDumper):
     """Quotes all texts that would have another meaning in YAML 1.1 or 1.2."""
 
+    def represent_scalar(self, tag: str, value: str, style: str | None = None) -> yaml.ScalarNode:
+        # Without double quotes, U+0085 would become a space, and odd spaces could be taken for mistakes.
+        needs_quotes = any(character in value for character in ("\x85", *INVISIBLE))
+        return super().represent_scalar(tag, value, '"' if needs_quotes else style)
+
 
 for _tag, _pattern, _first in (
     ("bool", r"true|True|TRUE|false|False|FALSE", "tTfF"),

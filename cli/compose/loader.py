@@ -25,7 +25,7 @@ from .included_variables import check_included_settings, included_variable_files
 from .limits import check_limits
 from .lines import located
 from .plain import read_plain, variables_of
-from .printed_config import parse_config
+from .printed_config import may_lack_line_breaks, parse_config, restore_line_breaks, without_escapes
 from .seccomp import add_profiles
 from .secrets import add_contents, add_included_contents, variables_in
 from .sources import (
@@ -97,6 +97,10 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
             _check_yaml(sources)
         raise WrongFile(f"{sources.label}: {_explained(errors, sources, stack)}")
     document = parse_config(ran.stdout, sources.label)
+    if may_lack_line_breaks(ran.stdout):
+        as_json = _config(command, sources, stack, "--no-consistency", "--format", "json")
+        if not as_json.returncode:
+            document = restore_line_breaks(document, msgspec.json.decode(without_escapes(as_json.stdout)))
     if not isinstance(document, dict) or not isinstance(document.get("services"), dict):
         raise WrongFile(f"{sources.label}: it contains no services")
     if not document["services"]:
@@ -181,8 +185,7 @@ def _values(
         ran = _config(command, asking, stack, "--format", "json")
     if ran.returncode:
         raise WrongFile(f"{sources.label}: {_messages(ran.stderr)[1]}")
-    found = msgspec.json.decode(ran.stdout)["services"]["variables"]["environment"]
-    return {name: value and value.replace("$$", "$") for name, value in found.items()}
+    return dict(msgspec.json.decode(without_escapes(ran.stdout))["services"]["variables"]["environment"])
 
 
 def _messages(stderr: str) -> tuple[tuple[str, ...], str, tuple[str, ...]]:

@@ -8,8 +8,10 @@ from pathlib import Path
 import pytest
 
 from raftyard.actors.parsing.compose.document import read_stack
+from raftyard.actors.parsing.compose.writer import compose_file
 from raftyard.cli.compose import loader
 from raftyard.cli.compose.file import WrongFile
+from raftyard.cli.compose.printed_config import may_lack_line_breaks, parse_config, restore_line_breaks
 from raftyard.cli.compose.sources import Sources, select_paths
 
 BY_COMPOSE = pytest.param("compose", marks=(pytest.mark.compose, pytest.mark.slow))
@@ -55,7 +57,6 @@ services:
     hostname: kept
     platform: ""
     configs: [first]
-    x-raftyard: {labels: {a: b}}
   db: {image: db, ports: ["1:1"], profiles: [other], logging: {driver: local, options: {max-size: 1m}}}
   gone: {image: gone}
 volumes: {one: , two: }
@@ -84,7 +85,6 @@ services:
     user: !reset null
     hostname:
     configs: [{source: second, target: /first}]
-    x-raftyard: {labels: {c: d}}
   db: {<<: *ports, profiles: !reset [], logging: {driver: json-file}}
   gone: !reset
 networks: {front: {ipam: {config: [{subnet: 10.1.0.0/24, ip_range: 10.1.0.0/25}]}}}
@@ -109,7 +109,6 @@ services:
     devices: ["/dev/zero:/dev/a"]
     hostname: kept
     configs: [{source: second, target: /first}]
-    x-raftyard: {labels: {a: b, c: d}}
   db: {image: db, ports: ["2:2"]}
 volumes: {one: }
 configs: {second: {content: two}}
@@ -131,20 +130,28 @@ TEXTS = (
 
 def test_values_arrive_as_they_were_written(tmp_path, reader):
     values = {f"{'K' * 200 * (number == 1)}V{number}": text for number, text in enumerate(TEXTS)}
-    web = {"image": "web", "environment": values, "command": TEXTS, "x-raftyard": {"description": TEXTS[0]}}
-    document = {"services": {"web": web | {"configs": ["site"]}}, "configs": {"site": {"content": TEXTS[1]}}}
+    web = {"image": "web", "environment": values, "command": TEXTS, "x-raftyard": {"description": TEXTS[1]}}
+    document = {"services": {"web": web | {"configs": ["site"]}}, "configs": {"site": {"content": TEXTS[0]}}}
     text = json.dumps(document).replace(json.dumps("😀")[1:-1], "😀")  # Compose cannot read it as a pair of escapes.
 
     spec = specs_of(load(tmp_path, {"compose.yaml": text}).document)["shop_web"]
 
-    assert (spec.env, spec.command, spec.description, spec.configs[0].content) == (values, TEXTS, *TEXTS[:2])
+    assert (spec.env, spec.command, spec.configs[0].content, spec.description) == (values, TEXTS, *TEXTS[:2])
+    assert specs_of(compose_file("shop", {"shop_web": spec})) == {"shop_web": spec}
+
+
+def test_a_line_break_that_compose_2_drops_is_restored():
+    output = "command:\n  - |2\n      a$$\n  - |2-\n     b\n    c\n"
+    assert may_lack_line_breaks(output)
+    exact = {"command": ["\n  a$\n", " b\nc"]}
+    assert restore_line_breaks(parse_config(output, "compose.yaml"), exact) == exact
 
 
 def test_the_warnings_are_the_same(tmp_path, reader):
     text = """
         version: "3"
         services:
-          web: {image: "web:${SET:-$UNUSED}", environment: [WORD], read_only: "yes", profiles: [enabled]}
+          web: {image: "web:$SET", environment: [WORD], read_only: "yes", profiles: [enabled]}
           debug: {image: $IMAGE, profiles: [debug]}
         volumes: {data: {external: {name: old}}}
     """

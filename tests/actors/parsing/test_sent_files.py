@@ -59,6 +59,11 @@ def test_variables_are_passed_on_to_environments_and_secrets():
     assert spec.secrets[0].content == "pa$word\n"
 
 
+def test_our_own_keys_are_merged_too():
+    files = [{"services": {"web": {"image": "a", "x-raftyard": {"labels": {name: "1"}}}}} for name in "ab"]
+    assert read({"document": files}).services[0][1].labels == {"a": "1", "b": "1"}
+
+
 def test_a_service_that_is_not_enabled_may_name_other_files():
     assert images(read("services: {web: {image: a}, test: {profiles: [test], env_file: test.env}}")) == {"web": "a"}
 
