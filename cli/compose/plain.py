@@ -60,8 +60,8 @@ def read_plain(
     for service in document["services"].values():
         if isinstance(service, dict):
             _resolve_paths(service, folder, variables, label)
-    for kind in ("secrets", "configs"):
-        for one in (document.get(kind) or {}).values():
+    for defined in (document.get("secrets"), document.get("configs")):
+        for one in defined.values() if isinstance(defined, dict) else ():
             if isinstance(one, dict) and isinstance(one.get("file"), str):
                 one["file"] = _absolute(one["file"], folder, variables)
     return document, relative_sources(document, written, folder)

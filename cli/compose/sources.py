@@ -208,7 +208,7 @@ def select_paths(sources: Sources, paths: Sequence[Path]) -> Sources:
     env_files = tuple(map(os.path.abspath, sources.env_files))
     sources = msgspec.structs.replace(sources, env_files=env_files)
     if len(paths) != 1 or not os.path.isdir(paths[0]):
-        for file in (*paths, *env_files):
+        for file in (*map(str, paths), *env_files):
             if not os.path.isfile(file):
                 raise WrongFile(f"{file} {'is not a file' if os.path.exists(file) else 'does not exist'}")
         return msgspec.structs.replace(sources, files=tuple(map(str, paths)))

@@ -9,17 +9,19 @@ from collections.abc import Iterator
 from typing import Any
 
 from raftyard.actors.errors import NotPermitted
+from raftyard.actors.parsing.compose.network import read_ports
+from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.problems.loopback import is_loopback
 from raftyard.actors.problems.visitors import checks_client_addresses
 from raftyard.actors.state.specs.direct_ports import needs_load_balancing
 from raftyard.api.client import Client
 
+from ..compose.binds import listed, target_of
 from ..compose.relative_paths import deployed_services
 from .host_access import read_specs
 from .host_ties import add_fields
 
 Service = dict[str, Any]
-"""As `docker compose config` prints it."""
 
 
 def publish_directly(client: Client, stack: str, document: dict[str, Any]) -> list[str]:
@@ -55,21 +57,16 @@ def _describe_ports(direct: list[str], proxied: list[str]) -> Iterator[str]:
 
 def _open_ports(service: object) -> list[dict[str, Any]]:
     """Return the ports with a fixed number that the proxy would open to other machines."""
-    ports = service.get("ports") if isinstance(service, dict) and service.get("image") else None
-    return [
-        port
-        for port in (ports if isinstance(ports, list) else ())
-        if isinstance(port, dict) and port.get("mode") == "ingress" and _port_number(port.get("published"))
-        if not is_loopback(str(port.get("host_ip")))
-    ]
-
-
-def _port_number(value: object) -> int:
-    return int(text) if (text := str(value)).isdecimal() and len(text) <= 5 else 0
+    try:
+        ports = read_ports(listed(service, "ports")) if isinstance(service, dict) and service.get("image") else []
+    except InvalidCall:
+        return []  # The server reports it, with its place in the file.
+    fixed = [port for port in ports if port["mode"] == "ingress" and port["published"]]
+    return [port for port in fixed if not is_loopback(str(port.get("host_ip")))]
 
 
 def _port_numbers(service: Service) -> list[tuple[int, int]]:
-    return [(_port_number(port["published"]), _port_number(port.get("target"))) for port in _open_ports(service)]
+    return [(port["published"], port["target"]) for port in _open_ports(service)]
 
 
 def _image_name(service: Service) -> str:
@@ -77,8 +74,8 @@ def _image_name(service: Service) -> str:
 
 
 def _names_of(name: str, service: Service) -> list[str]:
-    mounts = [mount for key in ("volumes", "configs") if isinstance(service.get(key), list) for mount in service[key]]
-    return [name, _image_name(service), *[str(mount.get("target")) for mount in mounts if isinstance(mount, dict)]]
+    mounts = [*listed(service, "volumes"), *[entry for entry in listed(service, "configs") if isinstance(entry, dict)]]
+    return [name, _image_name(service), *map(target_of, mounts)]
 
 
 def _has_single_host(client: Client) -> bool:

@@ -37,6 +37,8 @@ class Server:
         (8080, {"image": "docker.io/library/nginx:1.27"}, "host"),
         (8080, {"volumes": [{"type": "bind", "source": "/srv/a", "target": "/etc/caddy"}]}, "host"),
         (443, {"image": "traefik:3", "labels": {"traefik.enable": "true"}}, "host"),
+        (8080, {"ports": ["8080:80"], "volumes": ["/srv/a:/etc/caddy:ro"]}, "host"),
+        (8080, {"ports": ["8080:8080"]}, "ingress"),
         (8080, {"image": "traefik/whoami"}, "ingress"),
         (443, {"scale": 2}, "ingress"),
         (443, {"deploy": {"update_config": {"order": "start-first"}}}, "ingress"),

@@ -39,7 +39,10 @@ class Shared:
 
     def definition(self, kind: str, name: str) -> Mapping[str, Any]:
         """The definition of one of them. Empty if it only has a name. Each use counts towards the size of the stack."""
-        found = (self._top.get(kind) or {}).get(name)
+        defined = self._top.get(kind) or {}
+        if not isinstance(defined, Mapping):
+            raise InvalidCall(f"$.{kind}", f"expected an object, got {kind_of(defined)}", "write each name as a key")
+        found = defined.get(name)
         if found is not None and not isinstance(found, Mapping):
             raise InvalidCall(
                 f"$.{kind}.{name}", f"expected an object, got {kind_of(found)}", "write key: value pairs"
@@ -48,7 +51,8 @@ class Shared:
         return found or {}
 
     def names(self, kind: str) -> tuple[str, ...]:
-        return tuple([str(name) for name in self._top.get(kind) or {}])
+        defined = self._top.get(kind)
+        return tuple([str(name) for name in defined]) if isinstance(defined, Mapping) else ()
 
     def source(self, name: str) -> str:
         """The `source` of mounts of this volume."""

@@ -92,6 +92,7 @@ ALIASES = f"x-a: &a [{'1,' * 300}]\nx-b: [{'*a,' * 200}]"
         ({"document": [TEXT, "\nx-a: $B"]}, "$", "file 2, line 2: B has no value here", "variables"),
         ({"document": ["services:\n web:\n  imag: a", TEXT]}, "$.services.web.imag", "file 1, line 3: unknown", ""),
         ({"document": [TEXT, {"services": {"web": {"ports": 1}}}]}, "$.services.web.ports", "file 2: expected", ""),
+        ("services: {a: {volumes: [data:/a]}}\nvolumes: [data]", "$.volumes", "line 2: expected an object", "as a key"),
         ("services: {web: {image: a, profiles: [a]}}", "$.services", "line 1: every service belongs to", "profiles"),
     ],
 )
