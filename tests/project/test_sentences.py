@@ -30,6 +30,7 @@ ADAPTERS = {
     "actors/state/specs/secrets_in_text.py": "the output of replicas",
     "api/calling/trust.py": "OpenSSL",
     "cli/compose/loader.py": "Docker Compose",
+    "cli/compose/printed_config.py": "the YAML that Docker Compose prints",
     "cli/compose/docker_build.py": "the options of a build",
     "cli/install/firewall.py": "ufw and iptables",
 }
