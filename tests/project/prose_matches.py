@@ -14,6 +14,8 @@ from pathlib import PurePosixPath
 from typing import NamedTuple
 
 PROSE = re.compile(r"[a-z][.,:;]? [A-Za-z(]|[a-z] (?:$|\d)| [a-z]|^[;:.] $")
+WHOLE_PROSE = re.compile(f"(?:{PROSE.pattern})")
+"""The same, in a text that is compared as a whole."""
 PHRASE = re.compile(r"[a-z]{2}(?:[.,:]? [A-Za-z]| \(|\\s\+?[a-z])|; ")
 """Prose in a regular expression."""
 WORD = re.compile(r"[A-Za-z]{3}|[;:.]")
@@ -56,10 +58,11 @@ class Module:
             self._imports |= {alias.asname or alias.name: (str(module), alias.name) for alias in node.names}
 
     def matches(self, kinds: set[str]) -> Iterator[Match]:
-        """`kinds` are the values of Literal types. They may have spaces, because mypy checks them."""
+        """`kinds` are the values of Literal types. They may have spaces if they are compared as a whole."""
         for node, function in self._list(ast.Compare, ast.MatchValue, ast.Call):
             for operands, pattern in _suspects(node, partial(self._is_message, function)):
-                texts = [text for one in operands for text in self._texts(one, function) if text not in kinds]
+                codes = kinds if pattern is WHOLE_PROSE else ()
+                texts = [text for one in operands for text in self._texts(one, function) if text not in codes]
                 if pattern is None or any(map(pattern.search, texts)):
                     yield Match(node.lineno, function, tuple(texts))
                     break
@@ -151,15 +154,16 @@ def _suspects(node: ast.AST, is_message: Callable) -> Iterator[tuple[list[ast.AS
                 if is_message(owner):
                     yield [first], WORD
         case ast.Compare(left=left, ops=[ast.In() | ast.NotIn()], comparators=[whole]):
-            yield [left, whole], PROSE
+            yield [left], PROSE
+            yield [whole], WHOLE_PROSE
             # A problem or a message can also be a dict, with keys in lower case.
             may_be_dict = getattr(whole, "id", "") in ("problem", "message")
             if is_message(whole):
                 yield [left], re.compile(r"[^a-z_]") if may_be_dict else WORD
         case ast.Compare(left=left, ops=[ast.Eq() | ast.NotEq()], comparators=[right]):
-            yield [left, right], PROSE
+            yield [left, right], WHOLE_PROSE
         case ast.MatchValue(value=value):
-            yield [value], PROSE
+            yield [value], WHOLE_PROSE
 
 
 def _is_named_message(node: ast.AST) -> bool:

@@ -98,7 +98,7 @@ def test_every_exemption_is_needed(scanned) -> None:
 def matches_in(source: str) -> list[Match]:
     modules: dict[str, Module] = {}
     modules["actors/texts.py"] = Module("actors/texts.py", "FULL = 'is full'\nLACKS = {'a': 'no engine'}", modules)
-    return list(Module("actors/problems/x.py", source, modules).matches({"no leader"}))
+    return list(Module("actors/problems/x.py", source, modules).matches({"no leader", "waiting"}))
 
 
 @pytest.mark.parametrize(
@@ -118,6 +118,7 @@ def matches_in(source: str) -> list[Match]:
         "re.search(r'next\\s+attempt', text)",
         "match text:\n  case 'has failed': pass",
         "why.startswith('waiting')",
+        "'no leader' in text",
         "update.message.partition(';')",
         "view['reason'].strip().endswith('failed')",
         "'ALLOW_' in (last.get('reason') or '')",
