@@ -122,10 +122,12 @@ def lookups_of(services: dict[int, Service], node: int) -> tuple[ImageLookup, ..
 
 
 def _question(service: Service, lookup: Lookup) -> ImageLookup:
-    spec = service.spec
+    spec, pinned = service.spec, dict(service.images).get(service.next_template, "")
+    # A machine that lacks the name would pull it, although no registry has a build.
+    is_build = bool(spec.force_update) and pinned.startswith("sha256:") and spec.pull_policy == "missing"
     asked = ServiceSpec(
         image=spec.image,
-        pull_policy="always" if lookup.pulls else spec.pull_policy,
+        pull_policy="always" if lookup.pulls else "never" if is_build else spec.pull_policy,
         engine_options=spec.engine_options,
     )
     template = Template(
@@ -133,6 +135,6 @@ def _question(service: Service, lookup: Lookup) -> ImageLookup:
         number=service.number,
         version=service.template,
         spec=asked,
-        image=dict(service.images).get(service.next_template, ""),
+        image=pinned,
     )
     return ImageLookup(index=lookup.index, template=template)

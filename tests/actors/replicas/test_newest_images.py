@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from image_store import KINDS, ImageStore, Registry, digest
 
+from raftyard.actors.runtimes.containers.client.api import EngineFailure
 from raftyard.actors.runtimes.containers.images.names import build_mark
 from raftyard.actors.runtimes.containers.images.store import Images
 from raftyard.actors.runtimes.interface import EngineRefused, WantedImage
@@ -341,3 +342,13 @@ def test_the_stored_list_of_holds_stays_readable(tmp_path: Path, registry: Regis
     (tmp_path / "images-holds.json").write_text(f'{{"{digest("one")}":["sha256:1"],"{digest("two")}":["sha256:2"]}}')
     machine.images.prune(frozenset({"sha256:2"}))
     assert machine.store.contents() == {"two"}
+
+
+def test_an_image_that_cannot_be_held_is_still_pinned(tmp_path: Path, registry: Registry, caplog: Any) -> None:
+    def refuse(*_: str) -> None:
+        raise EngineFailure(500, "no space left on device")
+
+    machine = Machine("containerd", tmp_path, registry)
+    machine.store.tag = refuse
+    assert machine.pin(APP) == f"registry.example/app@{digest('one')}"
+    assert "cannot be kept for rollbacks" in caplog.text

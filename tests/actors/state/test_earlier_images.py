@@ -1,4 +1,4 @@
-"""A rollback gets the image that its version had, also from stored data, but not by older rules."""
+"""Which image a rollback gets, also from stored data and by older rules, and where builds are looked for."""
 
 from base64 import b64decode
 from pathlib import Path
@@ -52,3 +52,14 @@ def test_a_rollback_that_keeps_a_new_guard_still_gets_the_previous_image(force_u
     state = deploy({"domains": [domain], "ports": [port]}, guarded | {"force_update": force_update})
     assert image_after_rollback(state) == "sha256:1"
     assert state.service("web").spec.ports[0].host_ip == "127.0.0.1"
+
+
+@pytest.mark.parametrize(
+    ("force_update", "pulls", "policy"), [(7, False, "never"), (0, False, "missing"), (7, True, "always")]
+)
+def test_deploying_a_build_again_asks_no_registry_unless_the_user_says_so(force_update, pulls, policy):
+    state = deploy({"force_update": force_update})
+    apply(state, c.Observe(node="n0", runtimes=("container",)))
+    apply(state, c.PutService(name="web", spec=state.service("web").spec, looks_up=True, pulls=pulls))
+    [lookup] = state.assignments("n0").lookups
+    assert lookup.template.spec.pull_policy == policy

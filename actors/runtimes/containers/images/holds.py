@@ -31,14 +31,12 @@ class ImageHolds:
         """Keep the image with this ID for as long as `pinned` is needed. Replicas can start even if this fails."""
         if not self._api.has_containerd_store:
             return
-        # Recorded first, so that a crash leaves no tag that is never removed.
-        self._records.add_hold(id, pinned)
         try:
+            self._records.add_hold(id, pinned)  # First, so that a crash leaves no tag that is never removed.
             with self._api.client() as client:
                 client.tag(id, REPOSITORY, _tag_of(id))
-        except EngineFailure as failure:
-            if failure.status != 404:
-                _logger.warning("image cannot be kept for rollbacks image=%s reason=%s", pinned, failure)
+        except (EngineFailure, OSError) as error:
+            _logger.warning("image cannot be kept for rollbacks image=%s reason=%s", pinned, error)
 
     def release_others(self, needed: Collection[str]) -> set[str]:
         """Release the images that are not needed by their ID or pinned name, and return the IDs of those that stay.
