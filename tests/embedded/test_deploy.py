@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -9,6 +10,7 @@ from raftyard import Yard
 from raftyard.actors import InvalidRequest
 from raftyard.actors.scenarios import Simulation
 from raftyard.api import Client
+from raftyard.cli import embedded_up
 
 pytestmark = pytest.mark.slow
 SHOP = {
@@ -81,3 +83,14 @@ def test_what_is_no_project_is_refused(yard, tmp_path: Path):
     for document, message in ((tmp_path, "contains no compose.yaml"), ([], "is empty"), ([tmp_path] * 2, "not a file")):
         with pytest.raises(InvalidRequest, match=message):
             yard.deploy(document)
+
+
+def test_a_project_that_docker_compose_runs_is_left_to_up(yard, tmp_path: Path, monkeypatch):
+    running = SimpleNamespace(is_running=True, is_placeholder=False)
+    engine = SimpleNamespace(list_compose_containers=lambda project: [running] * (project == "shop"))
+    monkeypatch.setattr(embedded_up, "find_local_engine", lambda _: engine)
+    (tmp_path / "compose.yaml").write_text("services: {db: {image: postgres}}")
+
+    with pytest.raises(InvalidRequest, match="Docker Compose is running the project shop"):
+        yard.deploy(tmp_path, name="shop")
+    assert yard.ask("GET", "stacks")["results"] == []
