@@ -184,6 +184,8 @@ class Client(HttpClient):
     def rollback_stack(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Answer]:
         """Return stacks to their previous deployment, or undo their removal."""
         changed = [self.ask("POST", f"stacks/{name}/rollback") for name in _listed(stacks)]
+        for stack in changed:
+            self._report_deployment(stack)
         return self._until_there("rollback", changed, within)
 
     def wait(self, changed: Answer | list[Answer], *, within: str | float) -> None:

@@ -123,7 +123,7 @@ class Verbs(Client, ABC):
     # -- services
 
     def _report_deployment(self, deployed: Answer) -> None:
-        for warning in deployed["warnings"]:
+        for warning in deployed.get("warnings", ()):
             log_notice(f"stack {deployed['name']}: {warning['path']}: {warning['message']}")
         for danger in deployed.get("dangers", ()):
             log_notice(danger["sentence"])

@@ -93,6 +93,18 @@ TABLES = {
 }
 
 
+def test_a_rollback_tells_every_interface_what_it_destroys(caplog):
+    with open_cluster() as yard:
+        yard.deploy({"services": {"web": app("web:1")}}, name="shop")
+        yard.deploy({"services": {"web": app("web:1"), "db": DB}, "volumes": {"data": None}}, name="shop")
+        previewed = yard.ask("GET", "stacks/shop/rollback")["dangers"]
+
+        [answer] = yard.rollback_stack("shop")
+
+    assert answer["dangers"] == previewed
+    assert "shop_data is left behind" in caplog.text
+
+
 @pytest.mark.parametrize("interface", INTERFACES)
 @pytest.mark.parametrize("table", TABLES)
 def test_requests_have_the_same_effect_through_every_interface(table, interface, tmp_path, monkeypatch):

@@ -127,9 +127,13 @@ class Stacks(Part):
             specs = msgspec.convert(preview["specs"], dict[str, ServiceSpec])
             return self._others.check(stack, specs.items(), request.by)
 
+        def send(_: object) -> Promise:
+            previewed = self._questions.ask_any_leader(STACK_ROLLBACK(stack), ELECTION_S)
+            return self._send_with_dangers(command, request.by, previewed.then(lambda preview: preview.get("dangers")))
+
         is_limited = stack in (request.by.stacks or ())
         checked = self._preview_rollback(stack).then(check_others) if is_limited else kept(None)
-        return checked.then(lambda _: self._sender.change(command, request.by, about=STACK(stack)))
+        return checked.then(send)
 
     def _preview_rollback(self, stack: str) -> Promise:
         def raise_refusal(preview: dict[str, Any]) -> dict[str, Any]:
@@ -140,11 +144,17 @@ class Stacks(Part):
         return self._questions.ask_leader(STACK_ROLLBACK(stack)).then(raise_refusal)
 
     def _deploy(self, command: commands.PutStack, by: Author) -> Promise:
-        """Ask the leader what the command destroys, and send it. The answer is the stack, with these `dangers`."""
+        """Ask the leader what the command destroys, and send it."""
         self._sender.check_host(command)
         deployment = StackPlanRequest(
             name=command.name, services=command.services, keeps=command.keeps, keeps_replicas=command.keeps_replicas
         )
+        return self._send_with_dangers(command, by, self._questions.ask_any_leader(DANGERS(of=deployment), ELECTION_S))
+
+    def _send_with_dangers(
+        self, command: commands.PutStack | commands.RollBackStack, by: Author, asked: Promise
+    ) -> Promise:
+        """Send a command once its dangers were `asked`. The answer is the stack, with `dangers` if any are known."""
         listed = self._door.context.promise()
 
         def answered(answer: Promise) -> None:
@@ -153,7 +163,7 @@ class Stacks(Part):
         def send(dangers: dict[str, Any]) -> Promise:
             return self._sender.change(command, by, about=STACK(command.name)).then(lambda stack: stack | dangers)
 
-        self._questions.ask_any_leader(DANGERS(of=deployment), ELECTION_S).on_settled(answered)
+        asked.on_settled(answered)
         return listed.then(send)
 
     def _kept(self, stack: str, body: object, read: StackSpec, variables: Mapping[str, str]) -> str:
