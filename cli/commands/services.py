@@ -114,7 +114,10 @@ def _scale(client: Client, sizes: tuple[str, ...], is_waiting: bool, timeout_s: 
     scaled = []
     for name, replicas in wanted:
         scaled += client.scale({name: replicas})
-        click.echo(f"{name} scaled to {counted(replicas, 'replica')}")
+        bounds = scaled[-1].get("autoscale", {"min": replicas, "max": replicas})
+        allowed = min(max(replicas, bounds["min"]), bounds["max"])
+        why = "" if allowed == replicas else f", because it is autoscaled from {bounds['min']} to {bounds['max']}"
+        click.echo(f"{name} scaled to {counted(allowed, 'replica')}{why}")
     if is_waiting:
         raise click.exceptions.Exit(follow_services(client, scaled, timeout_s))
 

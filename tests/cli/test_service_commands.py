@@ -88,6 +88,12 @@ def test_followed_lines_come_once_and_in_order(client: Client):
     assert texts == ["started", *(f"line {number}" for number in range(1, 40))]
 
 
+def test_scaling_beyond_the_bounds_of_the_autoscaler_says_so(run: Run, client: Client):
+    make(client, "auto", command=["sleep", "1000"], autoscale={"max": 1, "target": 50, "metric": "cpu_milli"})
+    assert run("scale", "auto=3").stdout == "auto scaled to 1 replica, because it is autoscaled from 1 to 1\n"
+    client.delete("auto")
+
+
 def test_a_service_is_scaled_shown_listed_and_removed(run: Run, client: Client):
     make(client, "api", command=["sleep", "1000"])
     assert run("scale", "api=3").stdout == "api scaled to 3 replicas\n"
