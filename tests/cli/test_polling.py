@@ -6,6 +6,7 @@ from raftyard.actors import NoLeader
 from raftyard.actors.errors import NotFound
 from raftyard.api.calling.http_client import NoServer
 from raftyard.cli import polling
+from raftyard.cli.backups import progress
 from raftyard.cli.polling import MAX_SILENCE_S, poll, wait_until
 
 
@@ -59,3 +60,17 @@ def test_other_errors_are_not_retried(clock):
     with pytest.raises(NotFound):
         wait_until(lambda: fail(NotFound("no such volume")))
     assert clock.now_s == 0
+
+
+def test_a_restored_cluster_is_waited_for_until_its_errors_have_lasted(clock, monkeypatch):
+    class Server:
+        def services(self):
+            return [{"name": "web", "placed": 1, "running": int(clock.now_s > 100), "pending": 0}]
+
+    errors = []
+    monkeypatch.setattr(progress, "time", clock)
+    monkeypatch.setattr(progress, "ask_health", lambda _: {"problems": errors})
+    assert progress._wait_for_services(Server()) and 100 < clock.now_s < 102
+
+    errors.append({"severity": "error"})
+    assert not progress._wait_for_services(Server()) and 100 < clock.now_s - progress.PROBLEM_S < 104
