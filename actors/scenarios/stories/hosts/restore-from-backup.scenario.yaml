@@ -22,7 +22,7 @@ steps:
   - eventually: "'volume-away' in status.problems"
     within: 30s
   - expect: not served('shop_db')
-  - restore: {volume: shop_data, on: node_1}
+  - restore: {volume: shop_data, 'on': node_1}
     within: 1m
   - eventually: served('shop_db')
     within: 30s
