@@ -118,25 +118,30 @@ def test_a_response_is_sent_in_one_piece(server, monkeypatch):
 
 def test_data_that_was_sent_is_not_kept():
     """Otherwise, each event stream would occupy up to 16 MiB."""
-    chunk = b"x" * 100_000
+    chunk, all_read = b"x" * 100_000, threading.Semaphore()
 
     def app(environ, start_response):
-        start_response("200 OK", [("Content-Length", str(100 * len(chunk)))])
-        return (chunk for _ in range(100))
+        start_response("200 OK", [("Content-Length", str(5 * len(chunk)))])
+        return (chunk for _ in range(5) if all_read.acquire())
 
     server = Server(app)
     server.start()
     with connect(server.open(0)) as client:
         client.sendall(REQUEST % b"/")
-        unread = 100 * len(chunk)
-        while unread > 0:
-            unread -= len(client.recv(1 << 20))
-        (channel,) = [thing for thing in server._loop.values() if isinstance(thing, Channel)]
-        files = [buffer.getfile() for buffer in channel.outbufs]
-        kept = sum(len(file.getvalue()) for file in files if isinstance(file, BytesIO))
+        with client.makefile("rb") as stream:
+            while stream.readline().strip():
+                pass
+            (channel,) = [thing for thing in server._loop.values() if isinstance(thing, Channel)]
+            channel.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 32_768)  # Chunks are sent in parts.
+            for _ in range(5):  # Like a stream's, this client keeps up.
+                assert stream.read(len(chunk)) == chunk
+                all_read.release()
+        with channel.outbuf_lock:
+            files = [buffer.getfile() for buffer in channel.outbufs]
+            kept = sum(len(file.getvalue()) for file in files if isinstance(file, BytesIO))
     server.stop()
 
-    assert kept <= 10 * len(chunk)
+    assert kept <= 2 * len(chunk)
 
 
 def test_requests_that_arrive_during_another_are_answered_in_order(server, slow):
