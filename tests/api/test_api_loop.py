@@ -121,8 +121,8 @@ def test_data_that_was_sent_is_not_kept():
     chunk, all_read = b"x" * 100_000, threading.Semaphore()
 
     def app(environ, start_response):
-        start_response("200 OK", [("Content-Length", str(5 * len(chunk)))])
-        return (chunk for _ in range(5) if all_read.acquire())
+        start_response("200 OK", [("Content-Length", str(10 * len(chunk)))])
+        return (chunk for _ in range(10) if all_read.acquire())
 
     server = Server(app)
     server.start()
@@ -133,7 +133,7 @@ def test_data_that_was_sent_is_not_kept():
                 pass
             (channel,) = [thing for thing in server._loop.values() if isinstance(thing, Channel)]
             channel.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 32_768)  # Chunks are sent in parts.
-            for _ in range(5):  # Like a stream's, this client keeps up.
+            for _ in range(10):  # Like a stream's, this client keeps up.
                 assert stream.read(len(chunk)) == chunk
                 all_read.release()
         with channel.outbuf_lock:
@@ -141,7 +141,7 @@ def test_data_that_was_sent_is_not_kept():
             kept = sum(len(file.getvalue()) for file in files if isinstance(file, BytesIO))
     server.stop()
 
-    assert kept <= 2 * len(chunk)
+    assert kept <= len(chunk)
 
 
 def test_requests_that_arrive_during_another_are_answered_in_order(server, slow):

@@ -96,9 +96,10 @@ def test_a_host_catches_up_by_itself_once_its_disk_is_repaired(fault: DiskFault)
 def test_a_disk_is_named_once_by_whoever_knows_most() -> None:
     def probed(host: str, words: str) -> ProblemView:
         fault = f"the disk of /data {words}"
-        return problem("disk-failing", nodes=(f"node_{host}",), where=f" on {host}", fault=fault, path="/data")
+        return problem("disk-failing", host=host, where=f" on {host}", fault=fault, path="/data")
 
-    read_only, of_engine = probed("a", "is read-only"), problem("disk-full", what="/var/lib/docker", where=" on b")
+    read_only = probed("a", "is read-only") | {"nodes": ["node_a"]}
+    of_engine = problem("disk-full", what="/var/lib/docker", host="b", where=" on b")
     failure = StorageFailure("node_a", "a", "node_a.sqlite could not be written: disk I/O error")
 
     assert with_storage_problems([read_only], [failure]) == [read_only]

@@ -167,7 +167,7 @@ def test_a_demand_in_steps_begins_when_the_clock_is_next_told():
         ({"autoscale": AUTO | {"every_s": 0}}, "$.autoscale.every_s", "0 is too small"),
         ({"autoscale": AUTO | {"stabilisation_s": {"down": -1}}}, "$.autoscale.stabilisation_s.down", "too small"),
         ({"autoscale": AUTO | {"maxx": 3}}, "$.autoscale.maxx", "unknown field maxx"),
-        ({"autoscale": {"target": 3}}, "$.autoscale", "`max`"),
+        ({"autoscale": {"target": 3}}, "$.autoscale", '"max"'),
         ({"simulate": {"usage": {"cpu": 3}}}, "$.simulate.usage.cpu", "cpu has no unit"),
         ({"simulate": {"usage": {"a b": 3}}}, "$.simulate.usage.a b", "is not a valid name"),
         ({"simulate": {"usage": {"a": -3}}}, "$.simulate.usage.a", "too small"),
