@@ -35,7 +35,7 @@ services:
     image: redis:7
     command: redis-server --requirepass ${PASSWORD:-example}
     environment: [EMPTY=, MISSING, "PRICE=5$$"]
-    ports: ["127.0.0.1:16390-16399:6379", "6379"]
+    ports: ["127.0.0.1:16390:6379", "6379"]
     volumes: [./files:/files/, named:/named, bound:/bound, /cache, "./settings.conf:/etc/settings.conf:ro"]
     secrets: [settings]
     tmpfs: [/scratch]
