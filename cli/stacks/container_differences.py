@@ -131,13 +131,15 @@ class Comparison(NamedTuple):
             for port in self.spec.ports
             if port.published
         ]
+        # Podman records which free port it has selected.
+        at_any_port = [f"{port.target}/{port.protocol}" for port in self.spec.ports if not port.published]
         before = []
         for inside, bindings in (self.container["HostConfig"].get("PortBindings") or {}).items():
             for binding in [binding for binding in bindings or () if binding["HostPort"] not in ("", "0")]:
                 first, _, last = binding["HostPort"].partition("-")
                 numbers = range(int(first), int(last or first) + 1)
                 choices = [_describe_port(binding.get("HostIp") or "", number, inside) for number in numbers]
-                before += [port for port in choices if port in after] or choices[:1]
+                before += [port for port in choices if port in after] or ([] if inside in at_any_port else choices[:1])
         yield from (Difference(f"the port {port} would be closed") for port in before if port not in after)
         yield from (Difference(f"the port {port} would be opened") for port in after if port not in before)
 

@@ -72,6 +72,7 @@ def compare(number: int = 1, **keys: str) -> list[str]:
     ("keys", "differences"),
     [
         ({}, []),
+        ({"ports": "['6379']"}, []),
         ({"command": "serve --requirepass ${PASSWORD:-s3cret}", "entrypoint": "enter"}, []),
         ({"command": "serve --fast --requirepass ${PASSWORD:-s3cret}"}, ["the command would change"]),
         ({"image": "redis:8"}, ["the image redis:7 would be redis:8"]),
