@@ -294,6 +294,10 @@ class ServiceSummary(TypedDict):
     image_check: NotRequired[ImageCheck]
     is_stopped: NotRequired[bool]
     """Only while it is stopped. `replicas` is then 0, and its spec is unchanged."""
+    like_compose: NotRequired[bool]
+    """Only if its containers are like those of Docker Compose, as after `raftyard up`."""
+    stopped_replicas: NotRequired[int]
+    """Only while replicas wait because somebody has stopped or removed their containers."""
     image_has_volumes: NotRequired[bool]
     """Only if its image declares volumes, which is known once that has been pulled."""
     stack: NotRequired[str]

@@ -7,16 +7,18 @@ from pathlib import Path
 from typing import Any
 
 from raftyard.actors.errors import InvalidRequest
+from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.api.client import Client
 from raftyard.server.notices import log_notice
 
 from .compose.file import WrongFile
+from .compose.labels import find_compose_labels
 from .compose.project_names import find_project_name
 from .compose.sources import Sources, select_paths
 from .errors import Failed
 from .stacks.document import compose_document
 from .stacks.host_access import AccessOptions
-from .stacks.local_engine import find_local_engine
+from .stacks.local_engine import LocalEngine, find_local_engine
 
 
 def read_for_program(
@@ -37,18 +39,20 @@ def read_for_program(
         sources = select_paths(sources, [Path(path) for path in paths])
         name = name or find_project_name(sources)
         access = AccessOptions(is_up=Path(paths[0]).is_dir(), may_ask=False, tell=log_notice)
-        if access.is_up:
-            _refuse_takeover(client, name)
+        engine = find_local_engine(client) if access.is_up else None
+        if engine is not None:
+            _refuse_takeover(engine, name)
         document, _ = compose_document(client, sources, name, access, build=True)
+        if access.is_up:
+            document[COMPOSE_LABELS] = find_compose_labels(sources, name) if engine else {}
     except (WrongFile, Failed) as error:
         raise InvalidRequest(str(error)) from None
     return name, document
 
 
-def _refuse_takeover(client: Client, name: str) -> None:
+def _refuse_takeover(engine: LocalEngine, name: str) -> None:
     """Raise InvalidRequest if replicas would use the project's data beside the containers of Docker Compose."""
-    engine = find_local_engine(client)
-    containers = engine.list_compose_containers(name) if engine else ()
+    containers = engine.list_compose_containers(name)
     if any(container.is_running and not container.is_placeholder for container in containers):
         hint = "run `raftyard up` once in its directory, which replaces these containers and keeps their data"
         raise InvalidRequest(f"Docker Compose is running the project {name}", hint=hint)

@@ -170,6 +170,19 @@ class OtherWriter(Cause, frozen=True, kw_only=True):
         return f"its data is in use: {self.conflict}; {self.remedy}; {self.to_share}"
 
 
+class SecondWriter(Cause, frozen=True, kw_only=True):
+    """Another program's container has begun to write to the data of a running replica."""
+
+    writer: str
+    volume: str
+    sentence = "it is not alone with its data: the container {writer} also writes to {volume}"
+
+
+class RunByCompose(Cause, frozen=True, kw_only=True):
+    container: str
+    sentence = "Docker Compose runs it, as {container}"
+
+
 class WriterIsEnding(Cause, frozen=True, kw_only=True):
     writer: str
     volume: str

@@ -35,6 +35,8 @@ FORMATS: dict[type[Cause], tuple[str, ...]] = {
         "its data is in use: the {runtime} {writer} writes to {volume}; {remedy}; "
         "if both are meant to use it, mount it read-only, or set shared: true in its x-raftyard",
     ),
+    kinds.SecondWriter: ("it is not alone with its data: the container {writer} also writes to {volume}",),
+    kinds.RunByCompose: ("Docker Compose runs it, as {container}",),
     kinds.WriterIsEnding: ("starting once {writer} has ended, which still writes to {volume}",),
     kinds.WaitsForDisk: ("waiting for the disk of its host, which is full or read-only",),
     kinds.WaitsForImage: ("waiting for its image: {problem}",),

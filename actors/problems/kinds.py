@@ -374,6 +374,28 @@ KINDS: Mapping[str, Kind] = {
     "volume-in-use": Kind(
         severity="error", sentence="{service} cannot start: {problem}.", command=INSPECT, fails_after_s=10
     ),
+    "second-writer": Kind(
+        severity="error",
+        sentence="{service} is not alone with its data: the container {container} also writes to {volume}.",
+        reason="Run `docker stop {container}` on its host. If both are meant to use the data, mount it read-only in "
+        "that container, or set shared: true in the volume's x-raftyard.",
+        command=INSPECT,
+    ),
+    "run-by-compose": Kind(
+        severity="warning",
+        sentence="Docker Compose has taken {service} over, with the container {container}.",
+        reason="Raftyard starts no second one, and neither monitors it nor sends it visitors of domains. To take it "
+        "back with its data, deploy it again from the project's directory.",
+        command="raftyard up",
+        fails_after_s=40,
+    ),
+    "stopped": Kind(
+        severity="warning",
+        sentence="{replicas} been stopped or removed with Docker.",
+        reason="Raftyard leaves {them} stopped until you start {them}, with either program.",
+        command="raftyard start {service}",
+        fails_after_s=10,
+    ),
     "volume-undecided": Kind(
         severity="error",
         sentence="{replicas} cannot start: the volume {volume} has different data {where}.",

@@ -18,6 +18,8 @@ from ..causes.kinds import (
     PausedByRequest,
     Quote,
     ReplicasFailed,
+    RunByCompose,
+    SecondWriter,
     VolumeVanished,
     Wait,
     WriterIsEnding,
@@ -91,6 +93,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     pool_wait_s: float = 0.0
     data: DataProblem | None = None
     """What is wrong with its volumes."""
+    stopped: int = 0
+    """How many replicas wait because somebody has stopped or removed their containers."""
     broken_node: str = ""
     """The node whose replica cannot be updated, because the node is broken and has its data."""
     image_problem: str = ""
@@ -244,6 +248,19 @@ def _other_writer(service: ServiceFacts) -> Found:
     return problem("volume-in-use", service=service.name, problem=notice.conflict, reason=advice)
 
 
+def _habit(service: ServiceFacts) -> Found:
+    """What somebody has done with Docker's own commands."""
+    match service.notice:
+        case SecondWriter(writer=writer, volume=volume):
+            return problem("second-writer", service=service.name, container=writer, volume=volume)
+        case RunByCompose(container=container):
+            return problem("run-by-compose", service=service.name, container=container)
+    if not service.stopped:
+        return None
+    which, them = has(service.stopped, service.replicas, service.name), "it" if service.stopped == 1 else "them"
+    return problem("stopped", service=service.name, replicas=which, them=them)
+
+
 def _waits_for_node(data: DataProblem, other: str) -> str:
     """A host that is away usually returns with its data, so what discards data comes last."""
     volume = quote(data.volume)
@@ -292,6 +309,7 @@ def _image(service: ServiceFacts) -> Found:
 
 FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
     _vanished,
+    _habit,
     _other_writer,
     _update,
     _blocked,
@@ -318,7 +336,7 @@ def problem_of(service: ServiceFacts) -> Found:
     return found
 
 
-_ENDED = ("exited", "ends-repeatedly")
+_ENDED = ("exited", "ends-repeatedly", "stopped")
 """These are only warnings, because the replicas may be meant to end."""
 
 
@@ -370,6 +388,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,
         runs_once=record.spec.restart.condition == "none" and not record.spec.is_job,
         notice=None if noticed is None else noticed.notice,
+        stopped=state.count_stopped(name),
         broken_node=_blocking_node(state, record),
     )
     facts = _with_ends(facts, state, record, now_ms)

@@ -114,6 +114,7 @@ def _replicas(
             is_job=template.is_job,
             expected_volumes=template.expected_volumes,
             allowed_writers=template.allowed_writers,
+            like_compose=template.like_compose if kind == "container" else None,
         )
         for offset in range(run.count)
     ]

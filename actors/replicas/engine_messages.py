@@ -11,6 +11,7 @@ from ..runtimes.interface import DesiredReplica, Kind, PullProgress
 from ..standbys.driver import MemberOrder
 from ..state.specs.service import ServiceSpec
 from ..state.values.commands import Ended, Notice
+from ..state.values.like_compose import KeptSlot
 from ..state.values.records import ImageLookup
 from ..state.values.registry_logins import RegistryLogin
 
@@ -50,6 +51,7 @@ class RunReplicas(Message, frozen=True, kw_only=True, gc=False):
     kept_images: tuple[str, ...] = ()
     """Images that a rollback would need."""
     jobs: tuple[VolumeJob, ...] = ()
+    kept_slots: tuple[KeptSlot, ...] = ()
 
 
 class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
@@ -68,6 +70,8 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     newest: tuple[ImageAnswer, ...] = ()
     notices: tuple[Notice, ...] = ()
     """About assigned replicas that have not ended."""
+    hostnames: tuple[tuple[int, str], ...] = ()
+    """See `Observe`."""
     images: tuple[ImageStatus, ...] = ()
     """Those of versions that will run here soon."""
     lost: str = ""

@@ -57,6 +57,7 @@ class EngineReplicas:
                 next=tuple([one for one in next_replicas(assignments, self.offer) if one.kind == kind]),
                 lookups=assignments.lookups if kind == "container" else (),
                 kept_images=assignments.kept_images,
+                kept_slots=assignments.kept_slots if kind == "container" else (),
             )
 
     def _have_run(self, kind: Kind, by_log: tuple[int, ...]) -> tuple[int, ...]:
@@ -201,8 +202,9 @@ class EngineReplicas:
         ended = [one for message in known for one in message.ended if one.task in self._tasks]
         ended += [Ended(task=task, reason=_CANNOT_RUN) for task in self._impossible]
         notices = [one for message in known for one in message.notices if one.task in self._tasks]
+        hostnames = [named for message in known for named in message.hostnames]
         return msgspec.structs.replace(
-            self.offers(), pins=tuple(pins), ended=tuple(ended), notices=tuple(notices)
+            self.offers(), pins=tuple(pins), ended=tuple(ended), notices=tuple(notices), hostnames=tuple(hostnames)
         )
 
 

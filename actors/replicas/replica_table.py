@@ -34,7 +34,13 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     end: Ended | None = None
     """Why it has ended. None while the engine is being asked."""
     was_interrupted: bool = False
-    """It has not ended by itself, but because the engine or its machine stopped."""
+    """It has not ended by itself, but because somebody stopped it, its engine or its machine."""
+    was_listed: bool = False
+    """The engine had its container while this program was watching."""
+    is_stopping: bool | None = None
+    """Whether it is unhealthy because somebody is stopping it. None until the engine has answered."""
+    second_writer: Cause | None = None
+    """Which container of another program writes to its data while it runs."""
     started_ns: int | None = None
     """When it was first seen running. None if it was ready before this program started."""
     ready_after_ns: dict[str, int] = {}
@@ -83,7 +89,8 @@ class ReplicaTable:
                 continue
             tracked = self.tracked[one.key]
             if tracked.current is None:
-                tracked.current, tracked.has_run = one, True
+                tracked.current = one
+                tracked.has_run = tracked.was_listed = True
                 if one.state == "running":
                     self.running[one.id] = one
 
@@ -100,6 +107,11 @@ class ReplicaTable:
         """Whether the node uses this engine, or may do so."""
         cluster, node = place
         return cluster not in self.here or node in self.here[cluster]
+
+    def knows_node_of(self, replica: ObservedReplica) -> bool:
+        """Whether the assignments of the replica's node are known."""
+        place = (replica.key.cluster, replica.node)
+        return place in self.assignments or not self.is_here(place)
 
     def incomplete_clusters(self) -> list[str]:
         """Those with a node here whose assignments are not known yet."""

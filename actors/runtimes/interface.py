@@ -18,6 +18,7 @@ from ..messages.drills import HostOutage
 from ..state.specs.backups import VolumeBackup
 from ..state.specs.containers import Healthcheck
 from ..state.specs.service import ServiceSpec
+from ..state.values.like_compose import LikeCompose
 from ..state.values.registry_logins import RegistryLogin
 from ..state.values.volume_backups import BackupJobKind, Snapshot, SshKey
 from ..state.values.volume_sharing import AllowedWriters
@@ -71,6 +72,17 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     allowed_writers: tuple[AllowedWriters, ...] = ()
     expected_volumes: tuple[str, ...] = ()
     """For both, see `Template`."""
+    like_compose: LikeCompose | None = None
+
+    @property
+    def is_kept(self) -> bool:
+        """Whether its container is started again after an end."""
+        return self.like_compose is not None and self.like_compose.is_kept
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether somebody has stopped or removed the container of its slot."""
+        return self.like_compose is not None and self.slot in self.like_compose.stopped_slots
 
     @property
     def service_version(self) -> tuple[str, str, int]:
@@ -127,6 +139,22 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     is_member: bool = False
     """Whether it belongs to a database with standbys. The other members reach it at `member_address`."""
     member_address: str = ""
+    version: int = 0
+    name: str = ""
+    """That of a container."""
+    hostname: str = ""
+    is_unchecked: bool = False
+    """Whether the engine runs a health check, too, which has not passed yet. Proxies that read the engine wait for it.
+    """
+    has_lost_network: bool = False
+    """Whether the container whose network it shares has ended since it was started."""
+
+
+class ComposeRival(msgspec.Struct, frozen=True, kw_only=True):
+    """A container that Docker Compose runs for a service, or is about to start."""
+
+    name: str
+    is_running: bool = True
 
 
 class PortCheck(msgspec.Struct, frozen=True, kw_only=True):
@@ -344,9 +372,19 @@ class Runtime(Protocol):
     """Set by the caller: the members of services with standbys by ID. A member that does not serve has "", and a later
     primary has a text that sorts higher. A member that is missing keeps its previous rank, if it had one."""
 
+    compose_stacks: frozenset[str]
+    """Set by the caller: the stacks whose containers are like those of Docker Compose."""
+    rivals: Mapping[str, ComposeRival]
+    """What Docker Compose had of these stacks at the last list, by the full name of the service."""
+
     @property
     def answered_s(self) -> float:
         """When the engine last answered any request about replicas, on a clock of the runtime. Does not block."""
+        ...
+
+    @property
+    def foreign_changes(self) -> int:
+        """A number that changes with the next list if other programs may have started containers. Does not block."""
         ...
 
     @property
@@ -400,6 +438,15 @@ class Runtime(Protocol):
         """Start a complete replica that has never run."""
         ...
 
+    def resume(self, id: str, wanted: DesiredReplica) -> None:
+        """Give the container of an earlier task to this one, and start it unless it runs. If it no longer fits its
+        host, remove it and raise EngineConflict."""
+        ...
+
+    def rename(self, id: str, name: str) -> None:
+        """Give a container this name, unless another one has it."""
+        ...
+
     def stop(self, id: str, signal: str) -> None:
         """Send the signal (empty: that of the image, or SIGTERM) without waiting for the replica to end.
 
@@ -423,6 +470,14 @@ class Runtime(Protocol):
     def was_interrupted(self, id: str) -> bool:
         """Whether it has ended because the engine or its machine stopped, and not by itself. Such a replica has not
         finished, even if its exit code is 0."""
+        ...
+
+    def was_stopped(self, id: str) -> bool:
+        """Whether it has ended because a client of the engine stopped it."""
+        ...
+
+    def is_stopping(self, id: str) -> bool:
+        """Whether a client of the engine has paused it, or has recently begun to stop it."""
         ...
 
     def is_healthy(self, seen: ObservedReplica, check: Healthcheck) -> str:

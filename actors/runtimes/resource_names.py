@@ -102,3 +102,16 @@ def _full_name(wanted: DesiredReplica, part: Mount | Network, name: str) -> str:
 
 def content_of(file: MountedFile) -> bytes:
     return base64.b64decode(file.content) if file.is_base64 else file.content.encode()
+
+
+def compose_name(wanted: DesiredReplica) -> str:
+    """Return the name that Compose would give the container: `shop-db-1`. Empty unless it is like Compose's, which only
+    cluster 0 can be, because the volumes of others have other names."""
+    if wanted.like_compose is None or name_on_engine("", wanted.key.cluster):
+        return ""
+    return f"{wanted.stack}-{wanted.service.removeprefix(f'{wanted.stack}_')}-{compose_number(wanted)}"
+
+
+def compose_number(wanted: DesiredReplica) -> int:
+    """Return the number of a container among those of its service. Each host has one member of a database, too."""
+    return 1 if wanted.like_compose is not None and wanted.like_compose.is_single else wanted.slot

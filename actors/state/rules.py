@@ -153,3 +153,5 @@ class Rules(IntEnum):
     """A service call finds a service by its description if that has more than ASCII (`services/call_names.py`)."""
     VERSIONS_KEEP_IMAGES = 16
     """A rollback to any earlier version of a service gets the image that it had (`services/earlier_images.py`)."""
+    CONTAINERS_ARE_LIKE_COMPOSE = 16
+    """A stack can ask for containers like those of Docker Compose (`services/like_compose.py`)."""

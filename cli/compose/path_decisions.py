@@ -34,6 +34,8 @@ class PathOptions(NamedTuple):
 
     folder: Path
     is_in_place: bool = False
+    is_alone: bool = False
+    """Whether this is the only server."""
     elsewhere: frozenset[str] = frozenset()
     """The services that cannot use this machine's files in place."""
     send: frozenset[str] = frozenset()
@@ -107,10 +109,16 @@ class Decision(NamedTuple):
 
 
 def decide_in_place(
-    path: RelativePath, deployed: Deployed, binds: Sequence[Bind], others: Mapping[str, Sequence[str]]
+    path: RelativePath,
+    deployed: Deployed,
+    binds: Sequence[Bind],
+    others: Mapping[str, Sequence[str]],
+    *,
+    is_alone: bool = False,
 ) -> Decision | None:
     """Decide on the server, where the content does not matter. `binds` are those of all services. None if the stack has
-    something else for this path, which `decide` protects."""
+    something else for this path, which `decide` protects. is_alone: on a single server, files stay mounted, so that
+    programs can reload them."""
     mounted, is_file = _mounted_from(path, deployed), os.path.isfile(path.source)
     if path.volume in deployed.volumes and not is_file and not mounted:
         return None
@@ -121,13 +129,28 @@ def decide_in_place(
     if earlier and (path.is_writable or is_missing):
         text = f"stays the mount of {earlier[0]} that the stack has (to change that, run `raftyard down` first)"
         return Decision("bind", text, source=earlier[0])
-    if is_file and not mounted and _can_travel(path, binds, others):
+    stays_mounted = is_alone and not _was_sent(path, deployed, others)
+    if is_file and not mounted and not stays_mounted and _can_travel(path, binds, others):
         content = local_content(Path(path.source))
         if content.files and not content.files[0].is_data:
             return Decision("configs", "is sent as a config by each `raftyard up`", content)
     if is_missing and _FILE_NAME.fullmatch(posixpath.basename(path.written)):
         return Decision("bind", "does not exist, so it becomes a directory, as in Compose", source=path.source)
     return Decision("bind", source=path.source)
+
+
+def decide_to_deliver(
+    path: RelativePath, deployed: Deployed, binds: Sequence[Bind], others: Mapping[str, Sequence[str]]
+) -> Decision | None:
+    """Decide on a file of which `up` has mounted the server's copy. Only a config can deliver this one. None for all
+    other paths."""
+    mounted = _mounted_from(path, deployed)
+    is_copy = mounted and path.source not in mounted.values() and os.path.isfile(path.source)
+    if is_copy and all(deployed.services[name].get("like_compose") for name in mounted):
+        content = local_content(Path(path.source)) if _can_travel(path, binds, others) else None
+        if content is not None and content.files and not content.files[0].is_data:
+            return Decision("configs", "is sent as a config from now on, in place of the file on the server", content)
+    return None
 
 
 def _can_travel(path: RelativePath, binds: Sequence[Bind], others: Mapping[str, Sequence[str]]) -> bool:

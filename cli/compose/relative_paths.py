@@ -26,6 +26,7 @@ from .path_decisions import (
     RelativePath,
     decide,
     decide_in_place,
+    decide_to_deliver,
     decide_to_send,
     decide_with_copies,
     importer_of,
@@ -80,9 +81,12 @@ def replace_relative_paths(
         if must_follow_stack(document, path):
             return decide_with_copies(path, deployed, stack, targets, options)
         is_here = options.is_in_place and options.elsewhere.isdisjoint(bind.service for bind in path.binds)
-        in_place = decide_in_place(path, deployed, binds, targets) if is_here else None
+        if is_here:
+            decision = decide_in_place(path, deployed, binds, targets, is_alone=options.is_alone)
+        else:
+            decision = decide_to_deliver(path, deployed, binds, targets)
         is_allowed = path.source in mountable and path.source not in answer["refused"]
-        return in_place or decide(path, is_allowed, deployed, stack, targets, options)
+        return decision or decide(path, is_allowed, deployed, stack, targets, options)
 
     decisions = {path: decide_path(path) for path in paths}
     for path in paths:

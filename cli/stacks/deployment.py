@@ -10,12 +10,14 @@ import msgspec
 from msgspec.structs import replace
 
 from raftyard.actors.errors import InvalidRequest
+from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.api.client import Client
 
 from ..client.short_names import find_stack
 from ..client.volume_import import IMAGE, import_directories
 from ..compose.copies import has_copies
+from ..compose.labels import find_compose_labels
 from ..compose.sources import Sources
 from ..errors import Invalid
 from ..output.deployment_notes import finish
@@ -79,6 +81,8 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
             warn_of_unadopted_volumes(engine, name)
     else:
         deployment = _ask_about_dangers(client, deployment, document)
+    if deployment.is_up:
+        document[COMPOSE_LABELS] = find_compose_labels(sources, name) if engine else {}
     takeover = Takeover(client, engine, sources, name, document) if engine and deployment.is_up else None
     if takeover and takeover.containers:
         if has_copies(document):

@@ -63,6 +63,7 @@ def prepare_access(
     paths = PathOptions(
         folder=folder,
         is_in_place=is_on_server and not options.import_data,
+        is_alone=host.is_alone,
         elsewhere=elsewhere,
         send=frozenset([os.path.normpath(folder / path) for path in options.send]),
         import_data=options.import_data,

@@ -47,7 +47,7 @@ def start(client: Client, selection: Selection, is_waiting: bool, timeout_s: flo
     """
     services = [match.service for match in selection.resolve_services(client)]
     for service in services:
-        if not service.get("is_stopped"):
+        if not _has_stopped(service):
             name = service["name"]
             advice = "" if service["spec"].get("replicas", 1) else f", but has no replicas: raftyard scale {name}=1"
             click.echo(f"{name} is not stopped{advice}")
@@ -73,6 +73,11 @@ def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: f
             click.echo(f"{service['name']} restarts, version {changed[-1]['version']}")
     if is_waiting and changed:
         raise click.exceptions.Exit(follow_services(client, changed, timeout_s))
+
+
+def _has_stopped(service: Answer) -> bool:
+    """Check whether somebody has stopped the service, or some of its containers with Docker."""
+    return bool(service.get("is_stopped") or service.get("stopped_replicas"))
 
 
 def can_restart(service: Answer) -> bool:
@@ -118,7 +123,7 @@ def _start_services(client: Client, services: Sequence[Answer]) -> list[Answer]:
 
     started = []
     for name in reversed(add_dependencies(known, read_dependencies)):
-        if known[name].get("is_stopped"):
+        if _has_stopped(known[name]):
             started.append(client.ask("POST", f"services/{name}/start"))
             click.echo(f"{name} starts")
     return started

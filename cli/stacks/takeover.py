@@ -53,7 +53,7 @@ class Takeover:
             self._check_running_containers()
         else:
             # A deployed service has newer data than a stopped container, unless its takeover was interrupted.
-            deployed = [service["name"] for service in self._stack["services"]] if self._stack else []
+            deployed = self._list_unreplaced(self._stack) if self._stack else []
             containers = [
                 container
                 for container in containers
@@ -164,8 +164,22 @@ class Takeover:
         """A directory that no longer exists has probably been renamed."""
         return os.path.isdir(container.folder) and not os.path.samefile(container.folder, project_folder(self._sources))
 
+    def _list_unreplaced(self, stack: Answer) -> list[str]:
+        """List the services of the stack, except those whose containers `docker compose up` may have replaced."""
+        present = {row["Labels"]["raftyard.service"] for row in list_stack_containers(self._engine, self._name)}
+        return [
+            service["name"]
+            for service in stack["services"]
+            if service["name"] in present
+            or not service.get("like_compose")
+            or not (service.get("stopped_replicas") or (self._running and service["replicas"] > service["running"]))
+        ]
+
     def _was_stack_first(self, stack: Answer) -> bool:
         """Tell whether the stack may have newer data, because it ran before Compose's containers were started."""
+        unreplaced = self._list_unreplaced(stack)
+        if not any(f"{self._name}_{container.service}" in unreplaced for container in self._running):
+            return False
         replicas = list_stack_containers(self._engine, self._name)
         if not replicas:
             return any(service.get("is_stopped") or service["running"] for service in stack["services"])

@@ -37,6 +37,8 @@ STORED = {
     "read-only, or set shared: true in its x-raftyard": k.OtherWriter(
         runtime="container", writer="db-1", volume="/srv/my data", remedy="stop it"
     ),
+    "it is not alone with its data: the container db-1 also writes to a": k.SecondWriter(writer="db-1", volume="a"),
+    "Docker Compose runs it, as shop-db-1": k.RunByCompose(container="shop-db-1"),
     "starting once db-1 has ended, which still writes to data": k.WriterIsEnding(writer="db-1", volume="data"),
     "waiting for the disk of its host, which is full or read-only": k.WaitsForDisk(),
     "waiting for its image: image app:9 cannot be pulled: manifest unknown": k.WaitsForImage(NO_IMAGE),

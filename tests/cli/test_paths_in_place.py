@@ -89,15 +89,32 @@ def advised(result: Result, purpose: str) -> str:
 
 
 def test_the_directories_of_the_project_need_no_question_and_tie_their_services(project: Project) -> None:
-    files = {"data/db/table": "rows", "app.log": "", "nginx.conf": "a"}
-    project.write(files, app=["./data:/data", "./app.log:/log"], db=["./data/db:/db"], web=["./nginx.conf:/n:ro"])
+    files = {"data/db/table": "rows", "app.log": ""}
+    project.write(files, app=["./data:/data", "./app.log:/log"], db=["./data/db:/db"], web=[])
 
     assert "app, db are tied to this host" in project.run(UP).stderr
 
     assert project.sources("app") + project.sources("db") == project.granted() == ["./data", "./app.log", "./data/db"]
     assert project.spec("db")["placement"] == TIE
-    assert project.spec("web")["configs"] == [{"target": "/n", "content": "a", "mode": 0o644}]
     assert "placement" not in project.spec("web")
+
+
+def test_a_file_stays_mounted_until_another_checkout_sends_it(project: Project, tmp_path: Path, monkeypatch) -> None:
+    project.write({"nginx.conf": "a"}, web=["./nginx.conf:/n:ro"])
+    project.run(UP)
+    assert project.sources("web") == ["./nginx.conf"]
+
+    (tmp_path / "ci/shop").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / "ci/shop")
+    project.write({"nginx.conf": "b"}, web=["./nginx.conf:/n:ro"])
+    project.is_on_server = False
+    project.run(UP)
+    assert (project.sources("web"), project.spec("web")["configs"][0]["content"]) == ([], "b")
+
+    monkeypatch.chdir(tmp_path / "shop")
+    project.is_on_server = True
+    project.run(UP)
+    assert (project.sources("web"), project.spec("web")["configs"][0]["content"]) == ([], "a")
 
 
 def test_a_tie_does_not_make_a_script_restart(project: Project) -> None:

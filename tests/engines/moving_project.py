@@ -9,7 +9,7 @@ from pathlib import Path
 
 from raftyard.cli.compose.loader import reference_loader
 
-COLUMNS = "{{.ID}} {{.Names}} {{.State}}"
+COLUMNS = "{{.ID}} {{.Names}} {{.State}} home={{.Label \"raftyard.home\"}}"
 
 
 class MovingProject:
@@ -42,9 +42,10 @@ class MovingProject:
         return output.strip()
 
     def compose_containers(self) -> list[str]:
-        """List the ID, name and state of Compose's containers."""
+        """List the ID, name and state of Compose's containers. Those of Raftyard have the same label."""
         label = f"com.docker.compose.project={self.folder.name}"
-        return sorted(self.run(f"docker ps -a -f label={label} --format '{COLUMNS}'").splitlines())
+        lines = self.run(f"docker ps -a -f label={label} --format '{COLUMNS}'").splitlines()
+        return sorted(line.removesuffix(" home=") for line in lines if line.endswith("home="))
 
     def close(self) -> None:
         self.run("raftyard down")

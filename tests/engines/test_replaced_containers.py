@@ -44,6 +44,29 @@ def test_the_next_replica_in_a_slot_has_the_data_of_the_previous_one(containers:
     assert told(containers, replica(6, "cat /data/a")) == ["a"]
 
 
+def test_a_container_that_is_started_again_belongs_to_the_next_task_and_has_its_files(containers: DockerRuntime):
+    first = replica(1, "echo run >> /etc/runs; wc -l < /etc/runs")
+    id = containers.create(first)
+    assert output(containers, id) == ["1"]
+    assert not containers.was_stopped(id)
+    containers.resume(id, msgspec.structs.replace(first, key=ReplicaKey(HOME, "0", 2)))
+    assert output(containers, id) == ["2"]
+    assert [(one.id, one.key.task) for one in containers.list_replicas()] == [(id, 2)]
+
+
+@pytest.mark.parametrize("containers", ["docker"], indirect=True)
+def test_docker_stop_is_told_from_a_reload_and_from_a_kill(containers: DockerRuntime):
+    stopped, killed = (containers.create(replica(slot, "sleep 1000", slot=slot)) for slot in (1, 2))
+    with containers._api.client() as client:
+        client.kill(killed, "SIGHUP")
+        client.kill(stopped, "SIGTERM")  # The first process of a container ignores both.
+        assert (containers.is_stopping(stopped), containers.is_stopping(killed)) == (True, False)
+        for id in (stopped, killed):
+            client.kill(id)
+            output(containers, id)
+    assert (containers.was_stopped(stopped), containers.was_stopped(killed)) == (True, False)
+
+
 def test_a_volume_that_exists_with_other_options_is_reported(containers: DockerRuntime):
     def outdated(task: int, **options: str) -> tuple[str, ...]:
         mount = Mount(target="/files", source="files", driver_opts=options)

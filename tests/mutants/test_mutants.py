@@ -6,6 +6,7 @@ A mutant whose line is gone from the product is skipped, and listed at the end o
 import pytest
 from careless_mutants import CARELESS
 from client_mutants import CLIENTS
+from compose_mutants import KEPT_CONTAINERS
 from copy_mutants import COPIES
 from noticing import Check, Mutant, Simulation, name_of, notice
 from notification_mutants import NOTIFICATIONS
@@ -23,6 +24,7 @@ ALL: dict[str, Mutant] = {**MUTANTS, **STORAGE, **CODE_VERSIONS, **VOLUMES, **NO
 ALL |= CARELESS
 ALL |= CLIENTS
 ALL |= COPIES
+ALL |= KEPT_CONTAINERS
 ALL |= STATUS
 ALL |= STANDBYS
 CASES = [(name, check) for name, (_, _, _, *checks) in ALL.items() for check in checks]

@@ -3,7 +3,14 @@
 from __future__ import annotations
 
 from raftyard.actors.causes.delays import DataDivided, Filter, NodeAway, NodeCounts, NoOtherHost
-from raftyard.actors.causes.kinds import BrokenCheck, CheckFailed, OtherWriter, VolumeVanished
+from raftyard.actors.causes.kinds import (
+    BrokenCheck,
+    CheckFailed,
+    OtherWriter,
+    RunByCompose,
+    SecondWriter,
+    VolumeVanished,
+)
 from raftyard.actors.messages import conditions
 from raftyard.actors.problems.conditions import TroubledHost, condition_problems
 from raftyard.actors.problems.crashes import Loop
@@ -196,6 +203,13 @@ EXAMPLES = {
     "shop_db cannot start: the container shop-db-1 writes to shop_data.": service(
         "shop_db", 1, notice=OtherWriter(runtime="container", writer="shop-db-1", volume="shop_data", remedy="stop it")
     ),
+    "shop_db is not alone with its data: the container old-db also writes to shop_data.": service(
+        "shop_db", 1, running=1, notice=SecondWriter(writer="old-db", volume="shop_data")
+    ),
+    "Docker Compose has taken shop_db over, with the container shop-db-1.": service(
+        "shop_db", 1, notice=RunByCompose(container="shop-db-1")
+    ),
+    "shop_db has been stopped or removed with Docker.": service("shop_db", 1, stopped=1),
     "The latest backup of shop_data failed its weekly check.": problem(
         "backup-broken", **BACKUP, reason="Wrong password."
     ),

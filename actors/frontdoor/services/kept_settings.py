@@ -32,11 +32,15 @@ class PredictedSpecs(NamedTuple):
 class KeptSettings(Part):
     """From `Rules.TIES_ARE_KEPT` on, the state keeps these settings itself (`state/tables/kept_settings.py`)."""
 
-    def adapt_to_rules(self, change: OfService | OfStack) -> Promise:
-        """Promise the change itself or, under older rules, one that spells out what its services keep."""
+    def lacks(self, needed: Rules) -> bool:
+        """Check whether older rules are known to be in effect. A new cluster gets the newest ones at once."""
         view = self._door.view
         rules = self._directory.hosts.hosts.rules if view is None else view.rules
-        if not rules or rules >= Rules.TIES_ARE_KEPT or self._sender.has_rules(Rules.TIES_ARE_KEPT):
+        return 0 < rules < needed and not self._sender.has_rules(needed)
+
+    def adapt_to_rules(self, change: OfService | OfStack) -> Promise:
+        """Promise the change itself or, under older rules, one that spells out what its services keep."""
+        if not self.lacks(Rules.TIES_ARE_KEPT):
             return kept(change)
 
         def spell_out(predicted: PredictedSpecs) -> OfService | OfStack:

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from ...leader import check_schedules
 from ...leader.answers.stacks import DANGERS, STACK, STACK_DOCUMENT, STACK_ROLLBACK, STACKS
@@ -25,7 +26,7 @@ from ...requests import (
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.rules import Rules
 from ...state.specs.credentials import hidden_values
-from ...state.specs.service import ServiceSpec
+from ...state.specs.service import ServiceSpec, tidied
 from ...state.values import commands
 from ...system import Promise
 from ..access.other_clusters import OtherClusters
@@ -42,6 +43,15 @@ ELECTION_S = 1.5
 def warnings(ignored: Iterable[tuple[str, str]]) -> list[dict[str, str]]:
     """The parts of a document that have no effect, ready for JSON."""
     return [{"path": path, "message": message} for path, message in ignored]
+
+
+def _for_older_hosts(command: commands.PutStack) -> commands.PutStack:
+    """Omit what only concerns containers like Compose's, so that deployments also work during an upgrade."""
+    services = [
+        (name, tidied(replace(spec, expose=(), restart=replace(spec.restart, unless_stopped=False))))
+        for name, spec in command.services
+    ]
+    return replace(command, services=tuple(services), like_compose=None, compose_labels={})
 
 
 class Stacks(Part):
@@ -105,6 +115,8 @@ class Stacks(Part):
             keeps=read.inactive if can_keep or read.is_partial else (),
             document=text,
             variables=shown if text else {},
+            like_compose=read.like_compose,
+            compose_labels=read.compose_labels,
         )
         checked = self._others.check(request.stack, read.services, request.by)
         adapted = checked.then(lambda _: self._settings.adapt_to_rules(command))
@@ -161,7 +173,8 @@ class Stacks(Part):
             listed.keep({"dangers": answer.value} if answer.error is None and answer.value else {})
 
         def send(dangers: dict[str, Any]) -> Promise:
-            return self._sender.change(command, by, about=STACK(command.name)).then(lambda stack: stack | dangers)
+            sent = _for_older_hosts(command) if self._settings.lacks(Rules.CONTAINERS_ARE_LIKE_COMPOSE) else command
+            return self._sender.change(sent, by, about=STACK(command.name)).then(lambda stack: stack | dangers)
 
         asked.on_settled(answered)
         return listed.then(send)

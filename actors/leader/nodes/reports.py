@@ -67,7 +67,9 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
         volumes = None if observed.volumes == known else observed.volumes
     machine = None if observed.machine == record.machine or state.rules < Rules.SWARM_NOTATION else observed.machine
     news, pins = (runtimes, engine, notices, volumes, machine), _new_pins(observed.pins, state)
-    if all(one is None for one in news) and not pins and not ended:
+    hostnames = observed.hostnames if state.rules >= Rules.CONTAINERS_ARE_LIKE_COMPOSE else ()
+    hostnames = tuple([named for named in hostnames if state.is_new_hostname(*named)])
+    if all(one is None for one in news) and not pins and not ended and not hostnames:
         return None
     since = 0 if runtimes is None or state.rules < Rules.SIMULATIONS_STAY else since
     return msgspec.structs.replace(
@@ -81,6 +83,7 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
         pins=pins,
         volumes=volumes,
         machine=machine,
+        hostnames=hostnames,
     )
 
 

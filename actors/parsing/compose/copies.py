@@ -21,11 +21,12 @@ def read_copies(document: object) -> int:
         return 1
     if not isinstance(ours, Mapping):
         raise InvalidCall("$.x-raftyard", f"expected an object, got {kind_of(ours)}", _HOW)
-    for key in [str(key)[:100] for key in ours if key != "copies"]:
+    for key in [str(key)[:100] for key in ours if key not in ("copies", "like_compose")]:
         if key.lower().startswith("cop"):
             raise unknown("key", key, ("copies",), "$.x-raftyard")
         hint = f"put an x-raftyard with {key} below the name of its service or volume"
-        raise InvalidCall(f"$.x-raftyard.{key}", f"the only setting of a whole stack is copies, not {key}", hint)
+        what = f"the only settings of a whole stack are copies and like_compose, not {key}"
+        raise InvalidCall(f"$.x-raftyard.{key}", what, hint)
     given = ours.get("copies", 1)
     if not (type(given) is int and given in _COUNTS) and given not in map(str, _COUNTS):
         hint = "write `copies: 2` to keep the data on two hosts, 3 for three hosts, or 1 for no copies"

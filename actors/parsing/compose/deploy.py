@@ -215,8 +215,10 @@ def _short_restart(restart: str, path: str) -> dict[str, Any]:
         case "on-failure":
             most = {"max_attempts": whole(attempts, path)} if colon else {}
             return {"condition": "on-failure"} | most
-        case "always" | "unless-stopped":
+        case "always":
             return {"condition": "any"}
+        case "unless-stopped":
+            return {"condition": "any", "unless_stopped": True}
         case "" | "no" | "false":
             return {"condition": "none"}
     hint = "use no, always, unless-stopped, on-failure or on-failure:3"

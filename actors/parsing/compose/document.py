@@ -34,6 +34,7 @@ from . import (
 )
 from .copies import read_copies
 from .exposed_port import use_exposed_port
+from .like_compose import read_compose_labels, read_likeness
 from .mounts import Shared
 from .notes import Draft, Notes
 from .places import check_places
@@ -82,6 +83,9 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the user has named the services to deploy. The others are `inactive`, too."""
     leaves_labels: bool = False
     """As given to `read_stack`."""
+    like_compose: bool | None = None
+    compose_labels: dict[str, dict[str, str]] = {}
+    """For both, see `PutStack`."""
 
 
 def read_stack(
@@ -115,6 +119,7 @@ def _read(stack: str, document: object, leaves_labels: bool) -> StackSpec:
     services = tuple([(name, draft.spec()) for name, draft in drafts.items()])
     reader.refuse_circles(dict(services))
     inactive = _inactive_services(stack, document)
+    assert isinstance(document, Mapping), "the reader has checked it"
     return StackSpec(
         services=tuple([(name, spec) for name, spec in services if name not in inactive]),
         ignored=tuple(dict.fromkeys(reader.notes.ignored)),
@@ -123,6 +128,8 @@ def _read(stack: str, document: object, leaves_labels: bool) -> StackSpec:
         inactive=inactive,
         is_partial=not drafts.keys().isdisjoint(inactive),
         leaves_labels=leaves_labels,
+        like_compose=read_likeness(document),
+        compose_labels=read_compose_labels(stack, document),
     )
 
 
@@ -392,6 +399,7 @@ _PLAIN: dict[str, tuple[str, Callable[[object, str], Any]]] = {
     "user": ("user", plain),
     "working_dir": ("working_dir", text),
     "hostname": ("hostname", text),
+    "expose": ("expose", lambda value, path: texts(value if isinstance(value, list) else [], path)),
     "stop_signal": ("stop_signal", text),
     "stop_grace_period": ("stop_grace_period_s", seconds),
     "init": ("init", boolean),
@@ -423,7 +431,7 @@ _REFUSED = {
     "credential_spec": "Windows credentials are not supported",
 }
 _KNOWN = (
-    *("build", "expose", OURS, *_PLAIN, *_SPECIAL, *_REFUSED, *compose_relations.KEYS),
+    *("build", OURS, *_PLAIN, *_SPECIAL, *_REFUSED, *compose_relations.KEYS),
     *(*compose_deploy.KEYS, *compose_mounts.KEYS, *compose_network.KEYS),
 )
 _NO_TUNING = "the engine's default applies"

@@ -24,7 +24,7 @@ _HEAD = "# Written by Raftyard from the settings of the services.\n"
 _SAME = (
     *("image", "entrypoint", "user", "working_dir", "hostname", "container_name", "stop_signal"),
     *("init", "read_only", "tty", "stdin_open", "privileged", "pull_policy"),
-    *("cap_add", "cap_drop", "group_add", "security_opt", "sysctls", "dns"),
+    *("cap_add", "cap_drop", "group_add", "security_opt", "sysctls", "dns", "expose"),
 )
 """Fields with the same name and value in Compose."""
 _CONDITIONS = {
@@ -78,10 +78,14 @@ def _service(stack: str, spec: ServiceSpec, specs: Mapping[str, ServiceSpec]) ->
             for other, how in others.items()
         },
         "healthcheck": _timed(said.get("healthcheck", {})) if spec.healthcheck and spec.healthcheck.test else {},
-        "restart": "" if spec.is_job else _RESTARTS[spec.restart.condition],
+        "restart": "" if spec.is_job else _restart(spec),
         "deploy": _deploy(spec, said),
     }
     return {key: value for key, value in keys.items() if value or key == "entrypoint"}
+
+
+def _restart(spec: ServiceSpec) -> str:
+    return "unless-stopped" if spec.restart.unless_stopped else _RESTARTS[spec.restart.condition]
 
 
 def _command(words: tuple[str, ...]) -> str | list[str]:

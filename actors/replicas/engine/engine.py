@@ -44,9 +44,12 @@ from ..images.engine_images import EngineImages
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 from ..volumes.engine_volumes import EngineVolumes
+from ..volumes.second_writers import SecondWriters
 from ..volumes.vanished import check_volumes_exist
 from ..volumes.writer_checks import WriterChecks
 from .cleanup import Cleanup
+from .compose_habits import ComposeHabits
+from .kept_containers import KeptContainers
 from .members import EngineMembers
 from .monitor import ReplicaMonitor
 from .outage import Outage
@@ -116,15 +119,23 @@ class Engine(Actor):
         self._writers = WriterChecks(self)
         self._members = EngineMembers(self)
         self._pools = EnginePools(self, hosts, self._volumes.storage)
-        self._ports = EnginePorts(self)
+        self._kept = KeptContainers(self, self._pools.has_stopped, self._store_output)
+        self._habits = ComposeHabits(self)
+        self._second_writers = SecondWriters(self)
+        self._ports = EnginePorts(self, self._habits.yields_ports)
         self._monitor = ReplicaMonitor(self, self._volumes.pauses, self._members.has_served, self._pools.has_stopped)
         self._channels = EngineChannels(self)
         self._cleanup = Cleanup(self, self._images, self._volumes.storage)
         checks = self._monitor.checks
         self._outage = Outage(self, checks, lost_after_s, self._follow_outage)
-        self._reports = AgentReports(self, self._images, self._volumes, checks, self._predecessors, self._outage)
+        self._reports = AgentReports(
+            self, self._images, self._volumes, checks, self._predecessors, self._outage, self._habits
+        )
         questions = EngineQuestions(self, self._images, self._volumes, self._ports, checks, self._last_output)
-        self._parts = self._monitor, questions, self._volumes, self._images, self._cleanup, self._members, self._pools
+        self._parts = (
+            *(self._monitor, questions, self._volumes, self._images, self._cleanup, self._members, self._pools),
+            self._second_writers,
+        )
 
     def on_start(self) -> None:
         """Start the workers, and read the list."""
@@ -213,12 +224,8 @@ class Engine(Actor):
     def _update_wanted(self) -> None:
         self.table.want(newest({one.key: one for node in self.table.assignments.values() for one in node.wanted}))
         self._images.assigned()
+        self._habits.assigned()
         self.refresh()
-
-    def _knows_node_of(self, replica: ObservedReplica) -> bool:
-        """Whether the assignments of the replica's node are known."""
-        place = (replica.key.cluster, replica.node)
-        return place in self.table.assignments or not self.table.is_here(place)
 
     # -- the list of the engine ------------------------------------------------------------------------------
 
@@ -283,8 +290,9 @@ class Engine(Actor):
     def _reconcile(self, replicas: tuple[ObservedReplica, ...]) -> None:
         """Compare the list with the assignments, correct the differences, and report the states."""
         wanted = self.table.wanted
-        known = self._ports.listening.redirected(filter(self._knows_node_of, replicas))
-        self._predecessors.see(replicas)
+        reassigned = self._kept.reassign(replicas, self._touched)
+        known = self._ports.listening.redirected(filter(self.table.knows_node_of, reassigned))
+        self._predecessors.see(reassigned)
         self.table.observe(known)
         self._members.watch(replicas)
         self._pools.watch(replicas)
@@ -312,6 +320,8 @@ class Engine(Actor):
         self._monitor.run_checks()
         self._cleanup.run_if_due(is_busy=bool(self._busy))
         self._volumes.listed(replicas)
+        self._habits.listed(replicas)
+        self._second_writers.listed()
 
     def _store(self, states: dict[ReplicaKey, TaskState], replicas: list[ObservedReplica]) -> None:
         """Store the current states. Those of tasks with a call in progress stay unchanged."""
@@ -338,7 +348,7 @@ class Engine(Actor):
     ) -> bool:
         if call.kind in ("create", "start"):
             wanted = self.table.wanted[call.key]
-            if self.table.tracked[call.key].refusal is not None:
+            if self.table.tracked[call.key].refusal is not None or self._kept.is_storing(call.id):
                 return False
             if call.kind == "create" and not self._images.keeper.has(wanted):
                 states[call.key] = TaskState.PREPARING
@@ -348,13 +358,15 @@ class Engine(Actor):
             return True
         if call.id in self._deadlines:
             return self.context.now_ns() >= self._deadlines[call.id]
-        return self._ports.may_stop(one)
+        return self._habits.may_stop(one) and self._ports.may_stop(one)
 
     def _call(self, call: EngineCall, one: ObservedReplica | None) -> None:
         self._busy[call.key] = self._touched[call.key] = None
         if one is None or call.kind == "start":
             self._start_replica(self.table.wanted[call.key], one)
-        elif call.kind == "remove":
+            return
+        self._kept.dismiss(one.id)
+        if call.kind == "remove":
             self._remove(one)
         elif one.id in self._deadlines:
             self.calls.run(Runtime.kill, one.id, lane="call", then=self._when_done(one, "kill"))
@@ -365,7 +377,19 @@ class Engine(Actor):
             self.calls.run(Runtime.stop, one.id, "", lane="call", then=self._when_done(one, "stop"))
 
     def _start_replica(self, wanted: DesiredReplica, existing: ObservedReplica | None) -> None:
-        """Start a replica, unless its data has vanished or is in use. In that case, the next list tries again."""
+        """Start a replica, unless it is meant to stay stopped, or its data has vanished or is in use. In that case,
+        the next list tries again."""
+        kept = None if existing is None else self._kept.find(existing.id)
+        if kept is not None:
+            self._kept.note_resume(kept.id, wanted)
+
+        def check_data(may_start: bool) -> None:
+            if not may_start:
+                wait(None)
+            elif obstacle := self._pools.find_obstacle(wanted):
+                decide(obstacle)
+            else:
+                check_volumes_exist(self.calls, wanted, check_writers)
 
         def check_writers(obstacle: Cause | None) -> None:
             if obstacle:
@@ -373,24 +397,28 @@ class Engine(Actor):
             else:
                 self._writers.check_writers(wanted, decide)
 
-        def decide(obstacle: Cause | None) -> None:
+        def wait(obstacle: Cause | None) -> None:
             if wanted.key not in self.table.wanted:
                 self._release(wanted.key, has_run=False)
                 return
             self.table.tracked[wanted.key].data_obstacle = obstacle
-            if obstacle:
-                del self._busy[wanted.key]
-                self._touched.pop(wanted.key, None)
-                self.report()
-            elif existing is None:
-                self._create(wanted)
-            else:
-                self.calls.run(Runtime.start, existing.id, lane="call", then=self._when_done(existing, "start"))
+            del self._busy[wanted.key]
+            self._touched.pop(wanted.key, None)
+            self.report()
 
-        if obstacle := self._pools.find_obstacle(wanted):
-            decide(obstacle)
-        else:
-            check_volumes_exist(self.calls, wanted, check_writers)
+        def decide(obstacle: Cause | None) -> None:
+            if obstacle or wanted.key not in self.table.wanted:
+                wait(obstacle)
+                return
+            self.table.tracked[wanted.key].data_obstacle = None
+            if existing is None:
+                self._create(wanted)
+            elif kept is None:
+                self.calls.run(Runtime.start, existing.id, lane="call", then=self._when_done(existing, "start"))
+            else:
+                self.calls.run(Runtime.resume, kept.id, wanted, lane="call", then=self._when_done(existing, "start"))
+
+        self._habits.check_start(wanted, kept, check_data)
 
     def _create(self, wanted: DesiredReplica) -> None:
         def done(result: CallResult[str]) -> None:
@@ -410,15 +438,18 @@ class Engine(Actor):
         def remove() -> None:
             self.calls.run(Runtime.remove, one.id, lane="call", then=self._when_done(one, "remove"))
 
-        def saved(result: CallResult[tuple[OutputLine, ...]]) -> None:
-            if not result.problem:
-                self._last_output.keep(one, result.value, self.context.now_ns())
-            remove()
-
         if one.has_run:
-            self.calls.run(Runtime.keep_output, one, lane="save", then=saved)
+            self._store_output(one, remove)
         else:
             remove()
+
+    def _store_output(self, one: ObservedReplica, then: Callable[[], None]) -> None:
+        def stored(result: CallResult[tuple[OutputLine, ...]]) -> None:
+            if not result.problem:
+                self._last_output.keep(one, result.value, self.context.now_ns())
+            then()
+
+        self.calls.run(Runtime.keep_output, one, lane="save", then=stored)
 
     def _when_done(self, one: ObservedReplica, method: str) -> Callable[[CallResult[None]], None]:
         """The function that receives the result of a call about an existing replica."""
@@ -445,4 +476,4 @@ class Engine(Actor):
 
 def _needs_of(message: RunReplicas) -> tuple[object, ...]:
     """The parts that change what the engine has to do."""
-    return message.wanted, message.next, message.lookups
+    return message.wanted, message.next, message.lookups, message.kept_slots

@@ -42,6 +42,7 @@ class ReplicaMonitor:
         self._slow_starts = SlowStarts()
         self._disk_waits = DiskWaits(engine)
         self._timer: Timer | None = None
+        self._asking: set[str] = set()
         self.checks = HealthChecks()
 
     def receive(self, message: object) -> bool:
@@ -106,12 +107,21 @@ class ReplicaMonitor:
         if tracked.refusal is not None:
             return self._disk_waits.state_of_refused(key, tracked.refusal)
         if tracked.end is not None and state == TaskState.RUNNING:
-            return TaskState.FAILED  # It was unhealthy before.
+            # It was unhealthy before, or somebody has started it again.
+            return TaskState.SHUTDOWN if tracked.was_interrupted else TaskState.FAILED
         if state == TaskState.RUNNING and tracked.current is not None:
+            if tracked.current.has_lost_network and self._has_network_again(key):
+                tracked.has_ended = tracked.was_interrupted = True
+                tracked.end = Ended(task=key.task, reason="the service whose network it shares has restarted")
+                return TaskState.SHUTDOWN
             if tracked.current.is_member:
                 return state if self._has_served(tracked.current.id) else TaskState.STARTING
             is_healthy = self.checks.is_healthy(tracked.current.id)
-            if is_healthy is False:
+            if is_healthy:
+                tracked.is_stopping = None
+            elif is_healthy is False and self._may_be_stopping(tracked.current):
+                return None
+            elif is_healthy is False:
                 tracked.has_ended, tracked.end = True, self._unhealthy(tracked.current)
                 return TaskState.FAILED
             return state if is_healthy else TaskState.STARTING
@@ -125,6 +135,29 @@ class ReplicaMonitor:
         # For `reconcile`, a replica that has to be started is starting.
         return TaskState.READY if state == TaskState.STARTING else state
 
+    def _may_be_stopping(self, one: ObservedReplica) -> bool:
+        """Ask whether an unhealthy replica is only slow to follow `docker stop`, and return what is known so far."""
+        tracked = self._table.tracked[one.key]
+        if not self._table.wanted[one.key].is_kept or tracked.is_stopping is False:
+            return False
+
+        def answered(result: CallResult[bool]) -> None:
+            self._asking.discard(one.id)
+            tracked.is_stopping = result.problem == "away" or result.value is True
+            if not tracked.is_stopping:
+                self._engine.refresh()
+
+        if one.id not in self._asking:
+            self._asking.add(one.id)
+            self._engine.calls.run(Runtime.is_stopping, one.id, lane="call", then=answered)
+        return True
+
+    def _has_network_again(self, key: ReplicaKey) -> bool:
+        """Check whether the service runs whose network a replica shares."""
+        kind, _, owner = self._table.wanted[key].spec.network_mode.partition(":")
+        running = self._table.running.values()
+        return kind == "service" and any((one.key.cluster, one.service) == (key.cluster, owner) for one in running)
+
     def _unhealthy(self, one: ObservedReplica) -> Ended:
         reason = f"unhealthy: {self.checks.problem(one.id)}"
         started_s = self.checks.started_for_s(one.id, self._engine.context.now_ns())
@@ -136,9 +169,24 @@ class ReplicaMonitor:
         """Ask the engine why a replica has ended."""
         tracked, calls = self._table.tracked[key], self._engine.calls
         tracked.has_ended, one = True, tracked.current
+        can_be_stopped = self._table.wanted[key].is_kept and not self._is_fenced(key)
         if one is None:
-            tracked.end = Ended(task=key.task, reason=f"the {self._engine.kind} was removed by another program")
+            # What vanished while nobody watched may have been lost with a disk.
+            tracked.was_interrupted = is_stopped = can_be_stopped and tracked.was_listed
+            reason = f"the {self._engine.kind} was removed by another program"
+            tracked.end = Ended(task=key.task, reason=reason, is_stopped=is_stopped)
             return
+
+        def examined(result: CallResult[bool]) -> None:
+            if result.problem == "away":
+                tracked.has_ended = False
+            elif result.value:
+                tracked.was_interrupted = True
+                reason = "stopped by another program"
+                tracked.end = Ended(task=key.task, exit_code=one.exit_code, reason=reason, is_stopped=True)
+                self._engine.refresh()
+            else:
+                calls.run(Runtime.was_interrupted, one.id, lane="call", then=found)
 
         def found(result: CallResult[bool]) -> None:
             if result.problem == "away":  # It may be stopping, and be the reason for the end.
@@ -157,4 +205,7 @@ class ReplicaMonitor:
                 tracked.end = Ended(task=key.task, exit_code=one.exit_code, reason=reason)
                 self._engine.refresh()
 
-        calls.run(Runtime.was_interrupted, one.id, lane="call", then=found)
+        if can_be_stopped:
+            calls.run(Runtime.was_stopped, one.id, lane="call", then=examined)
+        else:
+            calls.run(Runtime.was_interrupted, one.id, lane="call", then=found)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ...ingress.ports.failing_ports import FailingPort
 from ...ingress.ports.publisher import PORT_PUBLISHER, PortsServed, PortStatus, ServePorts
 from ...ingress.ports.serving_replicas import ServingReplicas, published_ports
@@ -18,9 +20,10 @@ FIRST_KNOWN_S = 60.0
 
 
 class EnginePorts:
-    """Part of an Engine."""
+    """Part of an Engine. `yields_ports` says whether a replica leaves its ports to Docker Compose."""
 
-    def __init__(self, engine: EngineCore) -> None:
+    def __init__(self, engine: EngineCore, yields_ports: Callable[[DesiredReplica], bool]) -> None:
+        self._yields_ports = yields_ports
         self._engine = engine
         self._table = engine.table
         self._serving = ServingReplicas(0)
@@ -46,6 +49,7 @@ class EnginePorts:
             return
         unknown = self._table.incomplete_clusters() if context.now_ns() < self._waits_until_ns else []
         wanted = [one for one in self._table.wanted.values() if one.spec.ports and one.key.cluster not in unknown]
+        wanted = [one for one in wanted if not self._yields_ports(one)]
         ports = published_ports([(one, self._server(one)) for one in wanted], self._engine.runtime.ranks)
         # Nothing is known until the first cluster has reported which of its nodes run here.
         is_complete = bool(self._table.here) and not unknown

@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
-from ...causes.kinds import BrokenCheck, Cause, Quote, WaitsForDisk, WaitsForImage, WaitsForPredecessor
+from ...causes.kinds import (
+    BrokenCheck,
+    Cause,
+    Quote,
+    RunByCompose,
+    WaitsForDisk,
+    WaitsForImage,
+    WaitsForPredecessor,
+)
 from ...causes.stored import encode
 from ...runtimes.interface import DesiredReplica, ReplicaKey
 from ...state.values.commands import Ended, Notice
@@ -15,6 +23,7 @@ from ..engine_replicas import NOTHING_YET
 from ..images.engine_images import EngineImages
 from ..replica_table import Place
 from ..volumes.engine_volumes import EngineVolumes
+from .compose_habits import ComposeHabits
 from .health import HealthChecks
 from .outage import Outage
 from .predecessors import Predecessors
@@ -31,7 +40,9 @@ class AgentReports:
         checks: HealthChecks,
         predecessors: Predecessors,
         outage: Outage,
+        habits: ComposeHabits,
     ) -> None:
+        self._habits = habits
         self._engine = engine
         self._table = engine.table
         self._images = images
@@ -57,6 +68,7 @@ class AgentReports:
             pins=self._images.keeper.pins(assigned.cluster),
             newest=self._images.newest.answers(assigned.cluster),
             notices=tuple([notice for one in assigned.wanted for notice in self._notices(one)]),
+            hostnames=tuple(self._list_hostnames(assigned.wanted)),
             images=self._images.list_statuses(assigned),
             lost=table.away if table.is_lost else "",
             outage=outage,
@@ -76,6 +88,12 @@ class AgentReports:
         state = self._table.states.get(place, {}).get(key.task, TaskState.READY)
         return Ended(task=key.task, reason=tracked.refusal) if state >= TaskState.COMPLETE else None
 
+    def _list_hostnames(self, wanted: Iterable[DesiredReplica]) -> Iterator[tuple[int, str]]:
+        for one in wanted:
+            current = self._table.tracked[one.key].current
+            if current is not None and current.hostname and one.stack and not one.spec.hostname:
+                yield one.key.task, current.hostname
+
     def _notices(self, one: DesiredReplica) -> Iterator[Notice]:
         """What the user should know about a replica that has not ended."""
         tracked, task = self._table.tracked[one.key], one.key.task
@@ -86,12 +104,16 @@ class AgentReports:
             return
         current = tracked.current
         if current is None:
-            if (refusal := self._images.keeper.refusal(one)) is not None:
+            if (rival := self._habits.find_rival(one)) is not None:
+                yield _notice(task, RunByCompose(container=rival.name))
+            elif (refusal := self._images.keeper.refusal(one)) is not None:
                 yield _notice(task, WaitsForImage(Quote(refusal.reason)), refusal.pause_s)
             elif self._predecessors.are_writing(one):
                 yield _notice(task, WaitsForPredecessor())
             elif tracked.data_obstacle:
                 yield _notice(task, tracked.data_obstacle)
+        elif current.state == "running" and tracked.second_writer:
+            yield _notice(task, tracked.second_writer)
         elif current.state == "running" and self._checks.is_broken(current.id):
             yield _notice(task, BrokenCheck(Quote(self._checks.problem(current.id))))
 

@@ -24,6 +24,8 @@ _ASKED_S = 7.9
 """Meanwhile, a short list is requested after this long without any answer, so that an engine that hangs is noticed."""
 _OF_COMMANDS = ("exec", "health_status")
 """How the events begin that each health check causes. They never change the list."""
+_TURNED_HEALTHY = "health_status: healthy"
+"""Except for this one, which Docker only sends for a change."""
 
 
 class ContainerList:
@@ -33,6 +35,8 @@ class ContainerList:
         self._api = api
         self._label = label
         self.last_rows: list[Mapping[str, Any]] = []
+        self.reads = 0
+        """How often the engine was asked, which it is after the events of any container."""
         self._listed_s = -math.inf
         self._event_s = math.inf
         """When the engine last reported a change. Infinite while nobody listens."""
@@ -50,7 +54,7 @@ class ContainerList:
         if not self.is_current():
             self._listed_s = -math.inf  # After a failure, the next call asks again.
             self.last_rows = client.containers(all=True, filters={"label": [self._label]})
-            self._listed_s = now_s
+            self._listed_s, self.reads = now_s, self.reads + 1
         elif now_s > api.answered_s + _ASKED_S:
             client.containers(limit=1)
         return self.last_rows
@@ -65,7 +69,8 @@ class ContainerList:
         def listen() -> None:
             try:
                 for event in stream:
-                    if not str(event.get("Action") or event.get("status")).startswith(_OF_COMMANDS):
+                    action = str(event.get("Action") or event.get("status"))
+                    if action == _TURNED_HEALTHY or not action.startswith(_OF_COMMANDS):
                         self._event_s = time.monotonic()
                         news.put(True)
             except Exception:

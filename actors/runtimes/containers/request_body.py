@@ -118,12 +118,24 @@ def endpoints(
         older = names_for_older(name, own)
         if name not in resolvers:
             return {"Aliases": own + older + _other_aliases(wanted, network)} | named
-        return {"Aliases": own + older} | named if name in aliased else {"Aliases": older}
+        if name in aliased:
+            return {"Aliases": own + older} | named
+        return _names_for_visitors(wanted, older) if wanted.like_compose else {"Aliases": older}
 
     return {
         name: known_names(name, network) | _fixed_address(network)
         for name, network in networks_of(wanted).items()
     }
+
+
+def _names_for_visitors(wanted: DesiredReplica, older: list[str]) -> dict[str, Any]:
+    """Containers of `docker run` only ask the engine, so it has to know the short name of the service. For replicas,
+    links turn the short names into full ones, which the engine does not know and asks the connector for."""
+    assert wanted.like_compose is not None
+    prefix = f"{wanted.stack}_"
+    links = [f"{name}:{name.removeprefix(prefix)}" for name in wanted.like_compose.siblings]
+    own = [] if wanted.spec.standbys else [wanted.service.removeprefix(prefix)]
+    return {"Aliases": older + own, "Links": links} if links else {"Aliases": older}
 
 
 def links_of(wanted: DesiredReplica) -> dict[str, str]:
@@ -277,6 +289,19 @@ def _host_config(wanted: DesiredReplica, *, publish_at: str, host_ip: str) -> di
             | ({"VolumeOptions": {"NoCopy": True}} if mount.owner else {})
         )
     return {name: value for name, value in config.items() if value}
+
+
+def still_fits(details: Mapping[str, Any], wanted: DesiredReplica) -> bool:
+    """Check whether an existing container has the host paths, networks and namespaces that a new one would get."""
+    config, spec, options = details["HostConfig"], wanted.spec, wanted.spec.engine_options
+    if not networks_of(wanted).keys() <= (details["NetworkSettings"].get("Networks") or {}).keys():
+        return False
+    given = {bind.partition(":")[0] for bind in config.get("Binds") or ()}
+    given |= {mount.get("Source") for mount in config.get("Mounts") or ()}
+    modes = {"NetworkMode": spec.network_mode, "IpcMode": options.ipc_of, "PidMode": options.pid_of}
+    return all(mount.source in given for mount in spec.volumes if mount.type == "bind") and all(
+        config.get(key) == mode for key, mode in modes.items() if mode.startswith("container:")
+    )
 
 
 def _device(device: str) -> dict[str, str]:

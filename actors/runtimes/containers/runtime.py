@@ -32,6 +32,7 @@ from ..channels.port_end import connect
 from ..channels.transfer import Transfer
 from ..full_disks import full_disks
 from ..interface import (
+    ComposeRival,
     DesiredReplica,
     EndedOutput,
     EngineConflict,
@@ -48,17 +49,21 @@ from ..machine_usage import MachineMeter
 from ..output_store import LINES, OUTPUT, OutputStore
 from ..permissions import HostAccess, Policy
 from ..reasons import why_ended
+from ..resource_names import compose_name
 from .access_checks import AccessChecks
 from .client.api import EngineApi, EngineFailure, Identity, refusing
 from .commands.health import ContainerChecks
 from .commands.hooks import POST_START, ContainerHooks, hook_labels, time_to_stop_s
 from .commands.interactive import ContainerCommand
+from .compose_likeness import HOSTNAME, like_compose, needs_lasting_hostname, with_hostname
+from .compose_rivals import ComposeRivals
 from .container_list import ContainerList
 from .copies.access import PoolAccess
 from .disk_usage import EngineDisks
-from .engine_stops import ended_with_engine
+from .engine_stops import ended_ns, ended_with_engine, is_being_stopped, started_before, stopped_by_client
 from .host_outage import block_traffic
 from .images.store import Images
+from .later_tasks import LaterTask, LaterTasks
 from .listening import check_ports
 from .logs.frames import read_logs
 from .logs.podman import PodmanLogs
@@ -75,14 +80,18 @@ from .request_body import (
     endpoints,
     image_of,
     networks_of,
+    still_fits,
 )
 from .shared_namespaces import resolve_namespaces
 from .signs_of_life import probe_containers
 from .stack_resources import StackResources
 from .usage import ContainerUsage
+from .volumes.adopted import find_hostname
 from .volumes.store import ContainerVolumes
 
 _TRIES = 5
+_OF_HOST = ("address already in use", "port is already allocated", "no space left", "read-only file system")
+"""Why a start fails although nothing is wrong with the container."""
 _NEVER = "0001-01-01"
 """An unset time in Go."""
 
@@ -122,7 +131,12 @@ class DockerRuntime:
         # The engines of single nodes share the folder, and differ in the name of `images`.
         self._pools = PoolAccess(self._api, home, self._folder / Path(images).stem.replace("images", "pools"))
         self.pools = None if self._api.is_remote else self._pools
-        self.volumes = ContainerVolumes(self._api, home, self._folder, self._access.permit_spec, self._pools)
+        self._later = LaterTasks(self._folder / images.replace("images", "tasks"))
+        permit = self._access.permit_spec
+        self.volumes = ContainerVolumes(self._api, home, self._folder, permit, self._pools, self._later)
+        self.compose_stacks: frozenset[str] = frozenset()
+        self.rivals: Mapping[str, ComposeRival] = {}
+        self._rivals = ComposeRivals()
         self._checks = ContainerChecks(self._api)
         self._usage = ContainerUsage(self._api)
         self._hooks = ContainerHooks(self._api)
@@ -134,6 +148,7 @@ class DockerRuntime:
         self._list = ContainerList(self._api, f"{LABEL}home={home}")
         self._seen: tuple[object, tuple[ObservedReplica, ...]] = None, ()
         """The last list of the engine, and the replicas in it."""
+        self._seen_later = self._later.known
 
     @property
     def health(self) -> Mapping[str, bool | None]:
@@ -157,6 +172,11 @@ class DockerRuntime:
     def answered_s(self) -> float:
         """See `Runtime`."""
         return self._api.answered_s
+
+    @property
+    def foreign_changes(self) -> int:
+        """See `Runtime`."""
+        return self._list.reads
 
     def describe(self) -> str:
         with refusing(self._api):
@@ -189,14 +209,17 @@ class DockerRuntime:
                 self._gateway = self._gateway_of(client)
                 self.volumes.backups.clear()
             rows = self._list.rows(client)
+            with_rivals = self._rivals.look(client, rows, self.compose_stacks)
         if is_first:
             self.images.hold_images_of(rows)
-        if not self.networks.tell(rows) and self._is_unchanged(rows):
+        self.rivals = self._rivals.by_service()
+        if not self.networks.tell(with_rivals) and self._is_unchanged(rows):
             return self._seen[1]
+        self._seen_later = self._later.known
         if self._api.is_podman:
             self._resume_removals(rows)
         by_id = {row["Id"]: row for row in rows}
-        found = [self._see(row, by_id) for row in rows if row["State"] != "removing"]
+        found = [self._see(self._later.relabelled(row), by_id) for row in rows if row["State"] != "removing"]
         replicas = tuple(sorted((one for one in found if one is not None), key=lambda one: (one.key, one.id)))
         self._seen = rows, replicas
         return replicas
@@ -206,6 +229,7 @@ class DockerRuntime:
         known, replicas = self._seen
         return (
             rows is known
+            and self._seen_later is self._later.known
             and all(row["State"] != "created" for row in rows)
             and all(one.start_problem == self._hooks.problem(one.id) for one in replicas)
         )
@@ -259,7 +283,17 @@ class DockerRuntime:
             is_cut_off=self.networks.is_cut_off(row),
             is_member=MEMBER in row["Labels"],
             member_address=member_address(row) if MEMBER in row["Labels"] else "",
+            version=int(labels.get("version", 0)),
+            name=min(row["Names"] or [""], key=lambda name: name.count("/")).lstrip("/"),
+            hostname=labels.get("hostname", id[:12]),
+            is_unchecked="(health: starting)" in row.get("Status", ""),
+            has_lost_network=kind == "container" and state == "running" and self._has_lost_network(id, owner),
         )
+
+    def _has_lost_network(self, id: str, owner: str) -> bool:
+        """Check whether the container whose network this one shares has been removed or started again."""
+        own, theirs = self._inspect_state(id), self._inspect_state(owner)
+        return own is not None and (theirs is None or started_before(own, theirs))
 
     def _inspect_state(self, id: str) -> dict[str, Any] | None:
         """The engine's description of the container's state, or None if it no longer exists."""
@@ -328,6 +362,8 @@ class DockerRuntime:
                 wanted = as_member(wanted, self.images.config(image_of(wanted)))
             check = None if wanted.spec.healthcheck else self.images.healthcheck(image_of(wanted))
             wanted = self.volumes.slots.provided(wanted, self.images.volumes(image_of(wanted)))
+            if needs_lasting_hostname(wanted):
+                wanted = with_hostname(wanted, find_hostname(self._api, wanted))
             with self._shared.ensured(wanted, new_in_pools) as (wanted, outdated):
                 resolvers = self.networks.resolvers(networks_of(wanted))
                 aliased = self.networks.aliased(networks_of(wanted))
@@ -339,6 +375,11 @@ class DockerRuntime:
                     resolvers=resolvers,
                     aliased=aliased,
                 )
+                if wanted.like_compose is not None:
+                    image_id = client.inspect_image(image_of(wanted))["Id"]
+                    body = like_compose(body, wanted, image_id, runs_checks=not self._api.is_podman)
+                if wanted.spec.hostname:
+                    body["Labels"][HOSTNAME] = wanted.spec.hostname
                 body["Labels"][f"{LABEL}folder"] = str(self._folder)
                 body["Labels"] |= hook_labels(wanted.spec.engine_options)
                 body["Labels"] |= self.networks.labels(wanted)
@@ -391,7 +432,7 @@ class DockerRuntime:
     def _give_own_name(self, id: str, wanted: DesiredReplica) -> None:
         """Give the container the name in the spec, which its predecessor may still have. If another program's container
         or another replica has it, this one keeps its unique name."""
-        name = wanted.spec.container_name
+        name = wanted.spec.container_name or compose_name(wanted)
         for is_last in (False, True) if name else ():
             try:
                 with self._api.client() as client:
@@ -442,6 +483,40 @@ class DockerRuntime:
                 labels = client.inspect_container(id)["Config"]["Labels"] or {}
             self._start(id, labels.get(POST_START, ""))
 
+    def resume(self, id: str, wanted: DesiredReplica) -> None:
+        spec = self._access.permit_spec(wanted.spec, wanted.key.cluster, wanted.stack)
+        wanted = resolve_namespaces(msgspec.structs.replace(wanted, spec=spec), self.list_replicas)
+        if pooled := self._pools.volumes_if_any():
+            pooled.provide_for_replica(wanted)
+        try:
+            with self._api.client() as client:
+                details = client.inspect_container(id)
+        except EngineFailure as failure:
+            raise EngineConflict(f"container {id[:12]} cannot be inspected: {failure}") from failure
+        if not details["State"]["Running"]:
+            # The connector has to run first, for example after a reboot.
+            with refusing(self._api), self._shared.ensured(wanted) as (wanted, _):
+                self._start_again(details, wanted)
+        later = LaterTask(task=wanted.key.task, node=wanted.node, since_ns=ended_ns(details["State"]))
+        self._later.record(id, later, {row["Id"] for row in self._list.last_rows})
+
+    def _start_again(self, details: Mapping[str, Any], wanted: DesiredReplica) -> None:
+        """Start a container that has ended. One that can no longer work is removed, so that a new one is created."""
+        id, error = details["Id"], "its mounts or networks have changed"
+        if still_fits(details, wanted):
+            self._forget(id)
+            self._start(id, details["Config"]["Labels"].get(POST_START, ""))
+            error = self._start_errors.pop(id, "")
+        if any(words in error for words in _OF_HOST):
+            raise EngineRefused(encode(NotStarted(error)))
+        if error:
+            self.remove(id)
+            raise EngineConflict(f"container {id[:12]} cannot be started again: {error}")
+
+    def rename(self, id: str, name: str) -> None:
+        with refusing(self._api) as client:
+            client.rename(id, name)
+
     def _start(self, id: str, commands: str) -> None:
         """`commands` are those for the time after the start."""
         try:
@@ -489,10 +564,14 @@ class DockerRuntime:
                     raise EngineRefused(str(failure)) from failure
             finally:
                 self._removing.discard(id)
+        self._forget(id)
+        self._podman_logs.forget(id)
+
+    def _forget(self, id: str) -> None:
+        """Forget what is known about the last run of a container."""
         self._start_errors.pop(id, None)
         self._usage.forget(id)
         self._hooks.forget(id)
-        self._podman_logs.forget(id)
 
     def why_ended(self, id: str) -> str:
         details = self._inspect_state(id)
@@ -509,6 +588,17 @@ class DockerRuntime:
     def was_interrupted(self, id: str) -> bool:
         details = self._inspect_state(id)
         return details is not None and id not in self._start_errors and ended_with_engine(self._api, details)
+
+    def was_stopped(self, id: str) -> bool:
+        try:
+            with self._api.client() as client:
+                return stopped_by_client(self._api, client.inspect_container(id))
+        except EngineFailure as failure:
+            return failure.status == 404  # Somebody has removed it, too.
+
+    def is_stopping(self, id: str) -> bool:
+        with refusing(self._api) as client:
+            return is_being_stopped(self._api, client.inspect_container(id))
 
     def is_healthy(self, seen: ObservedReplica, check: Healthcheck) -> str:
         with self.volumes.backups.pauses.checking(seen.id) as may_run:
@@ -528,6 +618,8 @@ class DockerRuntime:
     def logs(self, id: str, since_ns: int, tail: int | None) -> tuple[OutputLine, ...]:
         details = self._inspect_state(id)
         has_ended = details is not None and not details["Running"]
+        if (later := self._later.known.get(id)) is not None:
+            since_ns = max(since_ns, later.since_ns)
         with refusing(self._api) as client:
             if self._api.is_podman:
                 lines = self._podman_logs.read(id, since_ns, tail, None if has_ended else time.time_ns())

@@ -15,6 +15,7 @@ from ...state.specs.containers import Mount, Network, is_exact
 from ..interface import DesiredReplica, EngineRefused
 from ..resource_names import check_cluster, volume_name
 from .client.api import EngineApi, EngineFailure
+from .compose_likeness import network_labels
 from .copies.labels import is_pointer
 from .network_names import original_name
 from .networks.connector_request import LABEL as CONNECTOR
@@ -184,7 +185,7 @@ class StackResources:
                 settings: dict[str, Any] = {
                     "options": options,
                     "ipam": _addresses(network) if place is None else place.ipam(network.subnets),
-                    "labels": self._labels(wanted),
+                    "labels": self._labels(wanted) | network_labels(wanted, here),
                     "internal": network.internal,
                     "enable_ipv6": network.enable_ipv6,
                 }

@@ -54,6 +54,7 @@ from ..channels.port_end import connect
 from ..channels.transfer import Transfer
 from ..full_disks import full_disks
 from ..interface import (
+    ComposeRival,
     DesiredReplica,
     EndedOutput,
     EngineAway,
@@ -119,6 +120,9 @@ class ProcessRuntime:
     ) -> None:
         self.health: Mapping[str, bool | None] = {}
         self.ranks: Mapping[str, str] = {}
+        self.compose_stacks: frozenset[str] = frozenset()
+        self.rivals: Mapping[str, ComposeRival] = {}
+        self.foreign_changes = 0
         self.images = NoImages()
         self._home = home
         self._host = host
@@ -381,6 +385,19 @@ class ProcessRuntime:
         _, exit_code = _state(folder)
         lines = self._log(id, replica).lines(tail=10, has_ended=True)
         return why_ended(exit_code, lines, is_out_of_memory=(folder / "oom").exists())
+
+    def resume(self, id: str, wanted: DesiredReplica) -> None:
+        raise EngineRefused("only containers can be started again")
+
+    def rename(self, id: str, name: str) -> None:
+        raise EngineRefused("only containers have names")
+
+    def was_stopped(self, id: str) -> bool:
+        """Processes have no engine that others could ask to stop them."""
+        return False
+
+    def is_stopping(self, id: str) -> bool:
+        return False
 
     def was_interrupted(self, id: str) -> bool:
         folder = self._folder / id

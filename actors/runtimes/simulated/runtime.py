@@ -29,6 +29,7 @@ from ...storage.host_disk import SimulatedDisk
 from ...units import NS_PER_MS, NS_PER_S
 from ..channel_buffers import ChannelBuffers
 from ..interface import (
+    ComposeRival,
     DesiredReplica,
     EndedOutput,
     EngineAway,
@@ -102,6 +103,10 @@ class _Replica(msgspec.Struct, kw_only=True, eq=False):
     output: tuple[OutputLine, ...] = ()
     """Writes a line when it starts, and another one with the reason when it ends."""
     member_address: str = ""
+    is_stopped: bool = False
+    """Whether a user has stopped it."""
+    ends_ns: int | None = None
+    """When its current run ends by itself."""
 
 
 class SimulatedEngine:
@@ -113,6 +118,8 @@ class SimulatedEngine:
         self.answered_s = 0.0
         self.health: Mapping[str, bool | None] = {}
         self.ranks: Mapping[str, str] = {}
+        self.compose_stacks: frozenset[str] = frozenset()
+        self.rivals: Mapping[str, ComposeRival] = {}
         self.faults = faults
         self.good = faults
         """The behaviour without faults."""
@@ -163,6 +170,11 @@ class SimulatedEngine:
         self._sequence = 0
         self._now_ns = 0
 
+    @property
+    def foreign_changes(self) -> int:
+        """See `Runtime`."""
+        return len(self.volumes.outsiders)
+
     # -- the client: each call as a sequence of requests ----------------------------------------------------------
 
     def steps(self, method: Any, arguments: tuple[Any, ...]) -> Steps[Any]:
@@ -192,6 +204,12 @@ class SimulatedEngine:
                 return _single(Step(kind="test", id=arguments[0].id))
             case "why_ended":
                 return _single(Step(kind="why", id=arguments[0]))
+            case "was_stopped":
+                return _single(Step(kind="stopped", id=arguments[0]))
+            case "is_stopping":
+                return _single(Step(kind="stopping", id=arguments[0]))
+            case "resume":
+                return _single(Step(kind="resume", id=arguments[0], wanted=arguments[1]))
             case "was_interrupted":
                 return _single(Step(kind="interrupted", id=arguments[0]))
         return _single(Step(kind=method, id=arguments[0]))
@@ -291,8 +309,8 @@ class SimulatedEngine:
             while self._due and self._due[0][0] <= now_ns:
                 self._now_ns, _, thing = heappop(self._due)
                 if isinstance(thing, _Replica):
-                    if thing.state == "running":
-                        self._end(thing, thing.exit_code or 0)
+                    if thing.state == "running" and thing.ends_ns == self._now_ns:
+                        self._end(thing, thing.wanted.spec.simulate.exit_code)
                         thing.ended_ns = None
                 elif thing.error is None:
                     self.answered_s = self._now_ns / NS_PER_S
@@ -336,6 +354,11 @@ class SimulatedEngine:
                 replica.whole = True
             case "start":
                 self._begin_to_run(replica)
+            case "resume":
+                assert step.wanted is not None
+                replica.wanted = msgspec.structs.replace(replica.wanted, key=step.wanted.key, node=step.wanted.node)
+                self._begin_to_run(replica)
+                self._emit_event()
             case "stop" if replica.state == "running" and not replica.ignores_stop:
                 self.databases.end(replica.id, is_clean=True)
                 self._end(replica, 0, "it was told to stop")
@@ -347,6 +370,10 @@ class SimulatedEngine:
                 del self._replicas[replica.id]
             case "why":
                 return replica.why
+            case "stopping":
+                return replica.is_stopped
+            case "stopped":
+                return replica.is_stopped or replica.state == "running"
             case "interrupted":
                 return self._was_interrupted(replica)
             case "logs":
@@ -382,7 +409,7 @@ class SimulatedEngine:
         if self.starts.get(key):
             self.broken.append(f"task {key.task} was started again")
         self.starts[key] = self.starts.get(key, 0) + 1
-        replica.state, replica.started_ns = "running", self._now_ns
+        replica.state, replica.started_ns, replica.is_stopped = "running", self._now_ns, False
         if uses := self.volumes.begin_writing(replica.wanted):
             self._writes[replica.id] = uses
         if replica.wanted.spec.standbys:
@@ -392,8 +419,8 @@ class SimulatedEngine:
         if replica.wanted.is_job:
             run_s = self.start_times_s.get(replica.wanted.service, self.job_s if run_s is None else run_s)
         if run_s is not None:
-            replica.exit_code = behaviour.exit_code
-            self._at(self._now_ns + round(run_s * NS_PER_S), replica)
+            replica.ends_ns = self._now_ns + round(run_s * NS_PER_S)
+            self._at(replica.ends_ns, replica)
         self._emit_event()
 
     def _end(self, replica: _Replica, exit_code: int, why: str = "") -> None:
@@ -412,7 +439,7 @@ class SimulatedEngine:
         self.news += self._random.random() >= self.faults.lost_events
 
     def _test(self, replica: _Replica) -> str:
-        if replica.state != "running":
+        if replica.state != "running" or replica.is_stopped:
             return "it does not run"
         return "" if self._has_started(replica, self._now_ns) else "it is not ready yet"
 
@@ -421,7 +448,9 @@ class SimulatedEngine:
         return replica.state == "running" and now_ns >= replica.started_ns + round(start_s * NS_PER_S)
 
     def _was_interrupted(self, replica: _Replica) -> bool:
-        """Whether it was ended while the engine stopped, which takes a moment."""
+        """Whether it was ended while the engine stopped, which takes a moment, or by a user before that."""
+        if replica.is_stopped and replica.ended_ns is not None:
+            return any(replica.ended_ns <= stopped_ns for stopped_ns in self._stopped_ns)
         return replica.ended_ns is not None and any(
             -STOPS_WITHIN_NS <= replica.ended_ns - stopped_ns <= 0 for stopped_ns in self._stopped_ns
         )
@@ -498,6 +527,21 @@ class SimulatedEngine:
             replica.state = "ended"
             return replica.wanted.key
 
+    def stop_container(self, now_ns: int, id: str, *, is_slow: bool = False) -> None:
+        """Stop a replica, as `docker stop` does. A slow one only fails its checks, until it is stopped again."""
+        with self._lock:
+            self.advance(now_ns)
+            if not is_slow:
+                self._end(self._replicas[id], 0, "it was told to stop")
+            self._replicas[id].is_stopped = True
+
+    def start_container(self, now_ns: int, id: str) -> None:
+        """Start a replica again, as `docker start` does."""
+        with self._lock:
+            self.advance(now_ns)
+            self.starts.pop(self._replicas[id].wanted.key, None)
+            self._begin_to_run(self._replicas[id])
+
     def set_cut_off(self, stacks: set[str]) -> None:
         """List the replicas of these stacks as cut off from now on."""
         self.news += stacks != self._cut_off
@@ -552,6 +596,7 @@ def _seen(replica: _Replica, cut_off: Collection[str] = ()) -> ObservedReplica:
         node=wanted.node,
         service=wanted.service,
         slot=wanted.slot,
+        version=wanted.version,
         stack=wanted.stack,
         address="127.0.0.1",
         ports=tuple(

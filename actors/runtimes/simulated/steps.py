@@ -20,6 +20,7 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
         "new",
         "rename",
         "start",
+        "resume",
         "stop",
         "kill",
         "remove",
@@ -27,6 +28,8 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
         "test",
         "why",
         "interrupted",
+        "stopped",
+        "stopping",
         "logs",
         "usage",
     ]

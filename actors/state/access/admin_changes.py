@@ -31,6 +31,8 @@ def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> 
             raise _refused(f"{name} {what}, which needs the right admin; this token lacks it")
         if part.controls_machine and not _runs_the_same(before[name], after[name]):
             raise _refused(f"{name} {part.text}, so changing its replicas needs the right admin; this token lacks it")
+    if rules >= Rules.CONTAINERS_ARE_LIKE_COMPOSE:
+        old = _parts({name: _without_sent_files(spec, after.get(name)) for name, spec in before.items()})
     for key, (name, part) in old.items():
         if key not in new and not part.is_reference:
             raise _not_removable(name, part, "this token lacks it, so keep that in the file")
@@ -49,6 +51,13 @@ def _check_machine_mounts(before: Specs, after: Specs) -> None:
                 f"{name} mounts {path}, which gives control of the machine, so changing its replicas needs the right "
                 "admin; this token lacks it"
             )
+
+
+def _without_sent_files(spec: ServiceSpec, wanted: ServiceSpec | None) -> ServiceSpec:
+    """Omit the read-only files of the host that configs replace. That is how a token delivers edits of them."""
+    sent = {config.target for config in wanted.configs} if wanted is not None else set()
+    files = [mount for mount in spec.volumes if mount.type == "bind" and mount.read_only and mount.target in sent]
+    return replace(spec, volumes=tuple([mount for mount in spec.volumes if mount not in files]))
 
 
 def _check_nested_mounts(before: Specs, after: Specs) -> None:

@@ -202,7 +202,7 @@ FREE = frozenset(
         *("image", "command", "entrypoint", "env", "user", "working_dir", "hostname"),
         *("reservations", "limits", "ulimits", "shm_size_mib", "logging", "pull_policy", "runtime"),
         *("secrets", "configs", "extra_hosts", "dns", "healthcheck", "stop_signal", "stop_grace_period_s"),
-        *("init", "read_only", "tty", "stdin_open", "cap_drop"),
+        *("init", "read_only", "tty", "stdin_open", "cap_drop", "expose"),
         # Only those that no other stack has (ownership.py), with the guards of administrators (domain_guards.py).
         "domains",
     }

@@ -9,7 +9,7 @@ import msgspec
 
 from ...causes.delays import Delay, Noticed
 from ...causes.kinds import Cause
-from ..services import nested
+from ..services import like_compose, nested
 from ..services.dependencies import is_waiting, unmet, unmet_for_update
 from ..services.earlier_images import list_rollback_builds
 from ..services.rollbacks import RollbackPreview, preview_rollback
@@ -231,6 +231,20 @@ class ServiceQueries:
         if found is None or version is None:
             return None
         return assignments.template_of_version(self._tables.services.all, found, version)
+
+    def count_stopped(self, service: str) -> int:
+        """Count the replicas that wait because somebody has stopped or removed their containers."""
+        found = self._tables.services.find(service)
+        return 0 if found is None else like_compose.count_stopped(self._tables, found)
+
+    def find_kept_nodes(self, service: str) -> dict[int, int]:
+        """Return the numbers of the nodes that keep a container for the next replica of a slot, by slot."""
+        found = self._tables.services.find(service)
+        return {} if found is None else like_compose.find_kept_nodes(found)
+
+    def is_new_hostname(self, task: int, hostname: str) -> bool:
+        """Check whether the state has yet to record this host name of a running replica."""
+        return like_compose.is_new_hostname(self._tables, task, hostname)
 
     def notice_about(self, service: str) -> Noticed | None:
         """Return the first notice about a replica of the service."""

@@ -31,6 +31,7 @@ from . import image_lookups, nested, removals, stay_simulated as simulation, upd
 from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
 from .dependencies import find_circle, in_words
 from .earlier_images import remember_image
+from .like_compose import tell_hosts
 from .standby_checks import check_standbys
 from .stopping import start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
@@ -62,7 +63,8 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
 def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, stack: str = "") -> Outcome:
     """Create a service, or replace its spec, after all checks have passed. `stack` is being deployed with it."""
     service = tables.services.find(command.name)
-    is_started = service is not None and start_replicas(tables, change, service)
+    had_stops = service is not None and bool(service.stopped_slots)
+    is_started = (service is not None and start_replicas(tables, change, service)) or had_stops
     before = None if service is None else service.spec
     spec = with_secrets_of(command.spec, before)
     if tables.rules >= Rules.CREDENTIALS_ARE_HIDDEN:
@@ -92,8 +94,10 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, s
         is_changed = is_looking or is_started
         return Outcome(duplicate=not is_changed, services=is_changed, version=service.version)
     service.keeps_on_nodes = True
+    # Exposed ports are not in the template, which would have changed with the first version that knew them.
+    only_exposes = service.like_compose and spec.expose != service.spec.expose and is_same_template(service.spec, spec)
     set_spec(tables, change, service, spec, scales=command.scales)
-    if simulation.is_kept(tables, service) and not command.scales:
+    if only_exposes or (simulation.is_kept(tables, service) and not command.scales):
         restart(tables, change, service)
     if command.looks_up:
         image_lookups.begin(tables, change, service, pulls=command.pulls)
@@ -254,7 +258,8 @@ def stop_or_start_service(tables: ClusterTables, change: Change, command: c.Stop
         reason = f"{command.name} is a cluster, which would lose its data"
         raise Refused("invalid", f"{reason}; stop the services in it instead")
     switch = stop_replicas if isinstance(command, c.StopService) else start_replicas
-    is_changed = switch(tables, change, service)
+    stopped_slots = service.stopped_slots
+    is_changed = switch(tables, change, service) or stopped_slots != service.stopped_slots
     return Outcome(duplicate=not is_changed, services=is_changed, version=service.version)
 
 
@@ -367,6 +372,8 @@ def _only_scales(before: ServiceSpec, spec: ServiceSpec) -> bool:
 
 def finish_change(tables: ClusterTables, change: Change, service: Service) -> None:
     service.date(change.at_ms, change.author)
+    if service.like_compose:
+        tell_hosts(tables, change)
     if not service.is_looking:
         service.lookup = None  # The problem of an earlier deployment does not concern this change.
     if len(service.templates) > TEMPLATES_UNUSED:

@@ -60,6 +60,8 @@ def _definition_of(tables: ClusterTables, service: Service) -> Definition:
         has_volumes=service.has_volumes,
         token_guards=service.token_guards,
         withdrawn_volumes=withdrawn_volumes(tables.services, service, spec),
+        like_compose=service.like_compose,
+        hostnames=service.hostnames,
     )
 
 

@@ -121,6 +121,7 @@ def _restore_details(tables: ClusterTables, change: Change, definition: Definiti
     """Restore what is not part of the spec, above all the exact image."""
     service = tables.services.known(definition.name)
     service.token_guards = tuple(dict.fromkeys([*service.token_guards, *definition.token_guards]))
+    service.like_compose |= definition.like_compose
     withdraw_volumes(service, definition.withdrawn_volumes)
     service.lookup = None  # The undone deployment may still be looking for its image.
     pinned = dict(service.images).get(service.next_template)

@@ -18,6 +18,7 @@ from ..values.records import Outcome, Refused
 from ..values.removals import PreviousDeployment
 from . import commands as service_commands, removals
 from .copy_checks import check_copied_once
+from .like_compose import tell_hosts
 from .standby_checks import check_standbys
 
 
@@ -56,6 +57,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     after = tables.services.of_stack(command.name)
     for service in after:
         update_removed_guards(tables.removed, service)
+    _set_likeness(tables, change, command, was_like_compose=any(service.like_compose for service in before))
     if change.is_limited:
         domain_guards.note_own(after, guards)
     version = version_of_stack(after)
@@ -65,6 +67,16 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
         return Outcome(duplicate=True, version=version)
     change.emit("stack-set", stack=command.name, services=tuple(named), version=version)
     return Outcome(services=True, version=version)
+
+
+def _set_likeness(tables: ClusterTables, change: Change, command: c.PutStack, *, was_like_compose: bool) -> None:
+    """Record whether the containers of a stack are like Compose's. It stays so unless a deployment says otherwise."""
+    is_like = was_like_compose if command.like_compose is None else command.like_compose
+    for service in tables.services.of_stack(command.name):
+        labels = command.compose_labels.get(service.name, service.compose_labels)
+        if (service.like_compose, service.compose_labels) != (is_like, labels):
+            service.like_compose, service.compose_labels = is_like, labels
+            tell_hosts(tables, change)
 
 
 def _keep_previous(tables: ClusterTables, change: Change, previous: PreviousDeployment) -> None:

@@ -7,6 +7,7 @@ import msgspec
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, desired
 from ..values.changes import Change
+from .like_compose import forget_stops
 
 
 def stop_replicas(tables: ClusterTables, change: Change, service: Service) -> bool:
@@ -25,6 +26,7 @@ def stop_replicas(tables: ClusterTables, change: Change, service: Service) -> bo
 
 def start_replicas(tables: ClusterTables, change: Change, service: Service) -> bool:
     """Start a service, which waits for its dependencies like a new one. Returns False if it was not stopped."""
+    forget_stops(tables, change, service)
     if not service.is_stopped:
         return False
     service.is_stopped = service.has_begun = False

@@ -176,7 +176,8 @@ class RestartPolicy(_Spec, frozen=True, kw_only=True):
 
     max_attempts: the maximum number of restarts for each slot, 0 = no limit. With window_s, within this many seconds.
     The delay doubles with each attempt up to max_delay_s, if that is larger. After a replica has run for reset_s,
-    attempts and delay start over; 0 = never.
+    attempts and delay start over; 0 = never. unless_stopped: after `docker stop`, a container that is like Compose's
+    also stays stopped when Docker starts.
     """
 
     condition: Literal["any", "on-failure", "none"] = "any"
@@ -185,6 +186,7 @@ class RestartPolicy(_Spec, frozen=True, kw_only=True):
     max_attempts: Count = 0
     window_s: Seconds = 0.0
     reset_s: Seconds = 0.0
+    unless_stopped: bool = False
 
 
 class UpdatePolicy(_Spec, frozen=True, kw_only=True):
@@ -363,6 +365,8 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     engine_options: EngineOptions = EngineOptions()
     container_name: str = ""
     """The name of the container for other programs, such as `docker exec`. Of several replicas, one has it."""
+    expose: tuple[str, ...] = ()
+    """Ports that containers like Compose's declare, for proxies that read the engine: `3000`, `53/udp`, `7000-7009`."""
     backups: tuple[VolumeBackup, ...] = ()
     """Those of the volumes that it mounts."""
     standbys: Annotated[int, between(0, 9), msgspec.Meta(extra_json_schema={"enum": [0, 2]})] = 0
@@ -440,6 +444,7 @@ NEWER_IN_SPECS = {
     "ServiceSpec.standbys": 10,
     "ServiceSpec.copies": 15,
     **dict.fromkeys(("Placement.tied_to", "ServiceSpec.direct_ports"), 16),
+    **dict.fromkeys(("ServiceSpec.expose", "RestartPolicy.unless_stopped"), 16),
 }
 """The `commands.RULES` that newer parts of a spec need. A spec with one of them waits until all hosts know it."""
 

@@ -123,6 +123,7 @@ class ClusterTables:
         if removed is not None:
             service.inherited_number, service.has_volumes = removed.data_number, removed.definition.has_volumes
             service.declared_volumes = tuple([DeclaredVolume(name=volume) for volume in removed.shared_volumes])
+            service.hostnames = removed.definition.hostnames
             volume_places.forget_lost_slots(self, name)
         return service
 

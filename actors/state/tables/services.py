@@ -107,6 +107,14 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """Whether it has no replicas, whatever its spec says (`state/services/stopping.py`)."""
     earlier_images: tuple[tuple[int, str], ...] = ()
     """(version, pinned image) of the `earlier` specs (`state/services/earlier_images.py`)."""
+    like_compose: bool = False
+    """Whether its containers are like those of Docker Compose (`state/services/like_compose.py`)."""
+    compose_labels: dict[str, str] = {}
+    """See `PutStack`."""
+    hostnames: dict[int, str] = {}
+    """By slot: the host name under which its data was last used."""
+    stopped_slots: tuple[int, ...] = ()
+    """Those whose containers somebody has stopped or removed."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""
@@ -357,6 +365,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             dates=self.dates,
             authors=self.authors,
             is_stopped=self.is_stopped,
+            like_compose=self.like_compose,
+            stopped_slots=self.stopped_slots,
         )
 
 

@@ -7,6 +7,7 @@ import msgspec
 
 from ..services import stay_simulated as simulation
 from ..services.image_lookups import take_answer
+from ..services.like_compose import record_hostname, set_stopped
 from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, with_exits
 from ..tables.volume_places import engine_is_known, image_is_known
@@ -47,7 +48,8 @@ def observe(tables: ClusterTables, change: Change, command: Observe) -> Outcome:
         tables.nodes.engine_of(record.number), command.volumes
     )
     is_noticed = command.notices is not None and take_notices(tables, record.number, command.notices)
-    if not is_other and not pinned and not ended and not is_noticed and not is_found:
+    named = [task for task, hostname in command.hostnames if record_hostname(tables, task, hostname)]
+    if not is_other and not pinned and not ended and not is_noticed and not is_found and not named:
         return Outcome(duplicate=True)
     return Outcome(nodes=is_other, services=bool(pinned or ended or is_noticed or is_found))
 
@@ -79,6 +81,7 @@ def _take_exit(tables: ClusterTables, change: Change, node: int, ended: Ended) -
     if exit in service.exits:
         return False
     service.exits = with_exits(service.exits, (exit,))
+    set_stopped(tables, change, service, slot, is_stopped=ended.is_stopped)
     change.emit(
         "replica-exited", service=service.name, slot=slot, id=ended.task, exit_code=ended.exit_code, reason=reason
     )

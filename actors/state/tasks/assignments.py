@@ -6,6 +6,7 @@ import msgspec
 
 from ..services.earlier_images import may_be_local_image
 from ..services.image_lookups import lookups_of
+from ..services.like_compose import describe_likeness, list_kept_slots
 from ..services.volume_sharing import VolumeSharing
 from ..specs.domains import domain_ports
 from ..specs.service import ServiceSpec, Simulated, runtime_of, wanted_runtime
@@ -53,6 +54,7 @@ def assignments(tables: ClusterTables, node: str) -> Assignments:
         templates=_templates(record, tables, runs, tasks),
         lookups=lookups_of(services, record.number) if record.runtimes else (),
         kept_images=_kept_images(record, tables, runs),
+        kept_slots=list_kept_slots(tables, record.number) if "container" in record.runtimes else (),
     )
 
 
@@ -95,6 +97,7 @@ def template_of_version(services: dict[int, Service], service: Service, version:
         domain_ports=domain_ports(service.spec),
         is_job=service.spec.is_job,
         inherited_number=service.inherited_number,
+        like_compose=describe_likeness(service, _siblings(services, service)) if service.like_compose else None,
     )
 
 

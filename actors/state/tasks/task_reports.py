@@ -7,7 +7,7 @@ import msgspec
 import numpy as np
 
 from ..rules import Rules
-from ..services import updates
+from ..services import like_compose, updates
 from ..specs.service import restart_of
 from ..tables import exit_history, restarts, volume_places
 from ..tables.cluster_tables import ClusterTables
@@ -37,6 +37,8 @@ def take_reports(tables: ClusterTables, change: Change, reports: list[tuple[int,
         volume_places.take_report(tables, reported)
         volume_move_commands.take_report(tables, change, reported)
         known_data.record_data(tables, reported)
+    if tables.rules >= Rules.CONTAINERS_ARE_LIKE_COMPOSE and tables.nodes.has_real:
+        like_compose.note_running(tables, change, reported.desired().running())
     is_failed = (states >= _ENDED) & (reported.desired_states == RUNNING)
     failed = reported[is_failed]
     if failed:

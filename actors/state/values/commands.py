@@ -40,6 +40,10 @@ RULES = int(max(Rules))
 NEWER: dict[str, int] = {
     **NEWER_IN_SPECS,
     **dict.fromkeys(("RecordHistory", "HistoryEntry", "ProblemChange", "Authored.at_ms"), int(Rules.HISTORY_IS_KEPT)),
+    **dict.fromkeys(
+        ("PutStack.like_compose", "PutStack.compose_labels", "Ended.is_stopped", "Observe.hostnames"),
+        int(Rules.CONTAINERS_ARE_LIKE_COMPOSE),
+    ),
     "SetNodeStatus.health": int(Rules.HOSTS_HAVE_CONDITIONS),
     **dict.fromkeys(("RecordClusterBackup", "StopClusterBackups"), int(Rules.CLUSTERS_HAVE_BACKUPS)),
     **dict.fromkeys(("StoreDnsZone", "ForgetDnsZone", "ClaimDnsRecords", "DnsZone"), int(Rules.DNS_IS_MANAGED)),
@@ -439,6 +443,10 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     """Their values in that text."""
     keeps: tuple[str, ...] = ()
     """Services that stay as they are although they are omitted, because their profile is not enabled."""
+    like_compose: bool | None = None
+    """Whether its containers are like those of Docker Compose. None: as before."""
+    compose_labels: dict[str, dict[str, str]] = {}
+    """By service: labels of Compose that only the user's files reveal, without their prefix."""
 
 
 class RollBackStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="roll-back-stack"):
@@ -496,6 +504,8 @@ class Ended(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     task: int
     exit_code: int | None = None
     reason: str = ""
+    is_stopped: bool = False
+    """Somebody has stopped or removed a container that is like Compose's."""
 
 
 class Notice(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -543,6 +553,8 @@ class Observe(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="o
     """The names of all named volumes on its engine, in order. None if unchanged."""
     machine: Machine | None = None
     """None if unchanged."""
+    hostnames: tuple[tuple[int, str], ...] = ()
+    """(task, host name) of running containers whose spec has none."""
 
 
 class RebalanceMove(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -12,6 +12,7 @@ from ..specs.constraints import Machine
 from ..specs.service import ServiceSpec, Simulated
 from ..specs.volumes import Owner, located
 from .commands import Availability, ClusterNode, Notice, ServiceRequest
+from .like_compose import KeptSlot, LikeCompose
 from .needs import Needs
 from .task_states import TaskState
 from .volume_sharing import AllowedWriters
@@ -178,6 +179,9 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     with_directories: bool = False
     """Whether its replicas stay with the directories of their host."""
     is_stopped: bool = False
+    like_compose: bool = False
+    stopped_slots: tuple[int, ...] = ()
+    """For both, see `Service`."""
 
     @property
     def owner(self) -> Owner:
@@ -282,6 +286,7 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Replaces `number` in the names of anonymous volumes, if these are from a removed service."""
     expected_volumes: tuple[str, ...] = ()
     """The volumes that have data, so that a replica waits instead of creating them."""
+    like_compose: LikeCompose | None = None
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -316,6 +321,8 @@ class Assignments(msgspec.Struct, frozen=True, kw_only=True):
 
     kept_images: tuple[str, ...] = ()
     """Images that are not needed now, but by a rollback."""
+    kept_slots: tuple[KeptSlot, ...] = ()
+    """Those on the node's engine."""
 
     @property
     def replicas(self) -> int:

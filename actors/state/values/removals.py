@@ -20,6 +20,8 @@ class Definition(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     token_guards: tuple[str, ...] = ()
     withdrawn_volumes: tuple[str, ...] = ()
     """Volumes that the spec only has because an update without them has failed."""
+    like_compose: bool = False
+    hostnames: dict[int, str] = {}
 
 
 class RemovedService(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -165,7 +165,13 @@ FIELDS = [
     # restarts
     ({}, "restart", on_failure(condition="none")),
     ({"restart": "no"}, "restart", on_failure(condition="none")),
-    ({"restart": "unless-stopped"}, "restart", {"delay_s": 0.1, "max_delay_s": 60.0, "reset_s": 10.0}),
+    ({"restart": "always"}, "restart", {"delay_s": 0.1, "max_delay_s": 60.0, "reset_s": 10.0}),
+    (
+        {"restart": "unless-stopped"},
+        "restart",
+        {"delay_s": 0.1, "max_delay_s": 60.0, "reset_s": 10.0, "unless_stopped": True},
+    ),
+    ({"expose": [3000, "53/udp"]}, "expose", ["3000", "53/udp"]),
     ({"restart": "on-failure:3"}, "restart",
      {"condition": "on-failure", "delay_s": 0.1, "max_delay_s": 60.0, "max_attempts": 3}),
     ({"restart": "no", "deploy": {"restart_policy": {"condition": "any", "delay": "7s"}}}, "restart",

@@ -279,3 +279,11 @@ def test_a_wildcard_cannot_cover_the_domain_of_another_stack() -> None:
     log = Log()
     log.deploy("blog", with_domain(name="blog.example.com"))
     assert log.deploy("shop", with_domain(name="*.example.com")) == refusal("domain *.example.com", "shop")
+
+
+def test_a_token_can_replace_a_read_only_file_of_the_host_by_a_config_but_not_drop_it() -> None:
+    app, log = {"image": "app"}, Log()
+    assert not log.deploy("shop", {"services": {"app": app | {"volumes": ["/srv/shop/a.conf:/a:ro"]}}}, as_admin=True)
+    assert "needs the right admin" in log.deploy("shop", {"services": {"app": app}})
+    sent = app | {"configs": [{"source": "a", "target": "/a"}]}
+    assert not log.deploy("shop", {"services": {"app": sent}, "configs": {"a": {"content": "edited"}}})

@@ -9,7 +9,7 @@ import re
 import sys
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from threading import Lock
 from typing import Any
 
@@ -146,6 +146,12 @@ class EngineApi:
             raise EngineAway(
                 f"the container engine at {self.url} does not answer: {_cause(error)}"
             ) from error
+
+    @contextmanager
+    def new_connection(self) -> Iterator[Any]:
+        """The same with a connection of its own, which an engine that is shutting down refuses."""
+        with self.client() as usual, closing(open_client(self._address, usual._version)) as client:
+            yield client
 
     def _connect(self) -> Any:
         with self._lock:

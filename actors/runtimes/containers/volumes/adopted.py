@@ -35,6 +35,13 @@ def find_predecessors(api: EngineApi, wanted: DesiredReplica) -> list[ComposeCon
     return [container for container in containers if (container.service, container.number) == slot]
 
 
+def find_hostname(api: EngineApi, wanted: DesiredReplica) -> str:
+    """Return the host name of the container that a replica takes over from Compose. Empty if there is none."""
+    offers = [one for one in find_predecessors(api, wanted) if one.is_offer and not one.is_placeholder]
+    with api.client() as client:
+        return str(client.inspect_container(offers[-1].id)["Config"]["Hostname"]) if offers else ""
+
+
 def provide_volume(
     client: Any, mount: Mount, labels: dict[str, str], predecessors: list[ComposeContainer]
 ) -> tuple[Mount, ...]:

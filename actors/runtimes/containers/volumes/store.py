@@ -18,6 +18,7 @@ from ...mirror_program import MirrorProgram
 from ...volume_writers import check_no_writer
 from ..client.api import EngineApi, refusing
 from ..copies.access import PoolAccess
+from ..later_tasks import LaterTasks
 from .anonymous import SlotVolumes
 from .backups import VolumeBackups
 from .copies import VolumePrograms, check_is_own_data
@@ -37,7 +38,9 @@ class ContainerVolumes:
         folder: Path,
         permitted: Callable[[ServiceSpec], ServiceSpec],
         pools: PoolAccess,
+        later: LaterTasks,
     ) -> None:
+        self._later = later
         self._api = api
         self._pools = pools
         self._permitted = permitted
@@ -54,7 +57,7 @@ class ContainerVolumes:
 
     def writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
         with refusing(self._api):
-            return container_writers(self._api, mounts)
+            return container_writers(self._api, mounts, self._later)
 
     def remove(self, name: str) -> None:
         with refusing(self._api) as client:

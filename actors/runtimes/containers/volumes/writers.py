@@ -12,16 +12,20 @@ from ...interface import DataMount, ReplicaKey, VolumeWriter
 from ...volume_writers import select_writers
 from ..client.api import EngineApi
 from ..helper_containers import IMAGE
+from ..later_tasks import LaterTasks
 from ..request_body import LABEL
 
 _MAY_WRITE = ("running", "paused", "restarting", "stopping")
 
 
-def container_writers(api: EngineApi, mounts: Sequence[DataMount]) -> tuple[VolumeWriter, ...]:
+def container_writers(
+    api: EngineApi, mounts: Sequence[DataMount], later: LaterTasks | None = None
+) -> tuple[VolumeWriter, ...]:
     """See `RuntimeVolumes.writers`. Raftyard's helpers, which copy and back up data, do not count."""
     with api.client() as client:
         # Podman omits paused and stopping containers by default.
         rows = [row for row in client.containers(all=api.is_podman) if row["State"] in _MAY_WRITE]
+        rows = rows if later is None else [later.relabelled(row) for row in rows]
         paths = {volume["Name"]: _path_of(volume) for volume in client.volumes()["Volumes"] or ()}
 
     @cache

@@ -1,0 +1,35 @@
+"""Reads whether a document asks for containers like those of Docker Compose."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from .values import boolean
+
+COMPOSE_LABELS = "x-compose-labels"
+"""The top-level key with which `raftyard up` says which labels Compose would give the containers of each service."""
+MAX_LABEL_CHARACTERS = 4_096
+_LABELS = ("config-hash", "project.config_files", "project.working_dir")
+"""Those that a client may set. The others say which project and service a container belongs to."""
+
+
+def read_likeness(document: Mapping[str, object]) -> bool | None:
+    """Read `x-raftyard: {like_compose: true}`, which is the default for `raftyard up`. None if it is not given."""
+    ours = document.get("x-raftyard")
+    if isinstance(ours, Mapping) and ours.get("like_compose") is not None:
+        return boolean(ours["like_compose"], "$.x-raftyard.like_compose")
+    return True if COMPOSE_LABELS in document else None
+
+
+def read_compose_labels(stack: str, document: Mapping[str, object]) -> dict[str, dict[str, str]]:
+    """Read the labels that `raftyard up` has determined, by the full names of their services. Others are ignored."""
+    given = document.get(COMPOSE_LABELS)
+    return {
+        f"{stack}_{service}": {
+            name: value
+            for name in _LABELS
+            if isinstance(value := labels.get(name), str) and len(value) <= MAX_LABEL_CHARACTERS
+        }
+        for service, labels in (given.items() if isinstance(given, Mapping) else ())
+        if isinstance(labels, Mapping)
+    }

@@ -1,0 +1,129 @@
+"""Keeps containers that have ended for the next task in their slot, in stacks that are like Compose's.
+
+A kept container is hidden from `reconcile` until that task arrives. It then appears as the task's own, complete and not
+started yet, so its start passes the same checks as that of a new one. Whatever this program stops itself is removed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+
+from msgspec.structs import replace
+
+from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
+from ..engine_part import EngineCore
+
+_Slot = tuple[str, str, int, int]
+"""The cluster, the service, the slot, and the version."""
+
+
+class KeptContainers:
+    """Part of an Engine. `store_output` stores the output of a task whose container is kept, and then calls back."""
+
+    def __init__(
+        self,
+        engine: EngineCore,
+        is_fenced: Callable[[ReplicaKey], bool],
+        store_output: Callable[[ObservedReplica, Callable[[], None]], None],
+    ) -> None:
+        self._engine = engine
+        self._table = engine.table
+        self._is_fenced = is_fenced
+        self._store_output = store_output
+        self._kept: dict[str, ObservedReplica] = {}
+        """By ID, as the engine has listed them."""
+        self._ended: set[tuple[str, ReplicaKey]] = set()
+        """The containers that were seen to have ended. If one of them runs, somebody has started it again."""
+        self._dismissed: set[str] = set()
+        """Those that are being stopped or removed."""
+        self._resuming: dict[str, DesiredReplica] = {}
+        self._is_stored: dict[tuple[str, ReplicaKey], bool] = {}
+        """Whether the output of the last task of each kept container has been stored."""
+
+    def reassign(self, replicas: tuple[ObservedReplica, ...], busy: Collection[ReplicaKey]) -> list[ObservedReplica]:
+        """Return the engine's list with kept containers as those of their next tasks, or without them. `busy`: the
+        tasks that had a call in progress while the list was read."""
+        wanted, kept_slots = self._table.wanted, self._list_kept_slots()
+        if not (kept_slots or self._kept or self._resuming or self._engine.runtime.compose_stacks):
+            self._dismissed.clear()
+            return list(replicas)
+        self._forget_others(replicas, busy)
+        listed = {one.key for one in replicas}
+        successors = {_slot_of(one): one for one in wanted.values() if one.is_kept}
+        self._kept, shown = {}, []
+        for one in replicas:
+            if one.state == "ended":
+                self._ended.add((one.id, one.key))
+            successor = successors.get(_slot_of(one))
+            if one.id in self._resuming:
+                shown.append(_as_created(one, self._resuming[one.id]))
+            elif one.key in wanted or not self._can_keep(one, successor):
+                shown.append(one)
+            elif successor is not None and successor.key not in listed and self._fits(one, successor):
+                listed.add(successor.key)
+                self._keep(one)
+                shown.append(_as_created(one, successor))
+            elif successor is None and _slot_of(one) in kept_slots:
+                self._keep(one)
+            else:
+                shown.append(one)
+        return shown
+
+    def _list_kept_slots(self) -> set[_Slot]:
+        """All nodes of an engine are told the same slots, but only when their own assignments change."""
+        by_age = sorted(self._table.assignments.values(), key=lambda assigned: assigned.version)
+        newest = {assigned.cluster: assigned for assigned in by_age}
+        return {(cluster, *slot) for cluster, assigned in newest.items() for slot in assigned.kept_slots}
+
+    def _forget_others(self, replicas: Iterable[ObservedReplica], busy: Collection[ReplicaKey]) -> None:
+        runs = {(one.id, one.key) for one in replicas}
+        self._ended &= runs
+        self._dismissed &= {id for id, _ in runs}
+        self._is_stored = {run: is_stored for run, is_stored in self._is_stored.items() if run in runs}
+        self._resuming = {id: wanted for id, wanted in self._resuming.items() if wanted.key in busy}
+
+    def _can_keep(self, one: ObservedReplica, successor: DesiredReplica | None) -> bool:
+        """A running container that has never ended is one that the leader wants stopped."""
+        if one.id in self._dismissed or one.state == "created" or self._is_fenced(one.key):
+            return False
+        if not self._table.knows_node_of(one):
+            return False  # That node may still want it.
+        return (one.id, one.key) in self._ended or (successor is not None and successor.is_stopped)
+
+    def _fits(self, one: ObservedReplica, successor: DesiredReplica) -> bool:
+        return one.digest == successor.digest and not self._table.tracked[successor.key].has_run
+
+    def _keep(self, one: ObservedReplica) -> None:
+        self._kept[one.id], run = one, (one.id, one.key)
+
+        def stored() -> None:
+            self._is_stored[run] = True
+            self._engine.refresh()
+
+        if run not in self._is_stored:
+            self._is_stored[run] = False
+            self._store_output(one, stored)
+
+    def find(self, id: str) -> ObservedReplica | None:
+        """Return a kept container as the engine has listed it. None for all others."""
+        return self._kept.get(id)
+
+    def is_storing(self, id: str) -> bool:
+        """Check whether a kept container must not run yet, because its output is being stored."""
+        return id in self._kept and not self._is_stored.get((id, self._kept[id].key))
+
+    def note_resume(self, id: str, wanted: DesiredReplica) -> None:
+        """Note that a container is being given to a task. Until that is over, lists may show it with either task."""
+        self._resuming[id] = wanted
+
+    def dismiss(self, id: str) -> None:
+        """Note that a container is being stopped or removed, so that no task gets it."""
+        self._dismissed.add(id)
+
+
+def _slot_of(one: DesiredReplica | ObservedReplica) -> _Slot:
+    return one.key.cluster, one.service, one.slot, one.version
+
+
+def _as_created(one: ObservedReplica, wanted: DesiredReplica) -> ObservedReplica:
+    return replace(one, key=wanted.key, node=wanted.node, state="created", has_run=False, exit_code=None)

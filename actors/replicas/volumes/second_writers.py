@@ -1,0 +1,88 @@
+"""Notices containers of other programs that begin to write to the data of a running replica."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from ...causes.kinds import SecondWriter
+from ...messages import Message
+from ...runtimes.interface import DataMount, EngineRefused, ReplicaKey, RuntimeVolumes, VolumeWriter
+from ...runtimes.volume_writers import data_mounts
+from ...units import ns_from_s
+from ..engine_messages import CallResult
+from ..engine_part import EngineCore
+
+LOOK_S = 5.0
+"""The time from a change in the engine to the next look, and between looks while there is a second writer."""
+TOLERATED_S = 15.0
+"""A container that ends within this time, such as one that makes a backup, is not reported."""
+
+
+class _LookForWriters(Message, frozen=True, kw_only=True, gc=False):
+    """To the Engine itself."""
+
+
+class SecondWriters:
+    """Part of an Engine. It does nothing while the engine's containers do not change."""
+
+    def __init__(self, engine: EngineCore) -> None:
+        self._engine = engine
+        self._table = engine.table
+        self._changes = 0
+        self._is_due = False
+        self._since_ns: dict[str, int] = {}
+        """When each container was first seen writing, by name."""
+
+    def listed(self) -> None:
+        """Look soon if the engine may have new containers. It has just listed its replicas."""
+        changes = self._engine.runtime.foreign_changes
+        if changes != self._changes and self._table.running:
+            self._changes = changes
+            self._look_soon()
+
+    def receive(self, message: object) -> bool:
+        """Handle its own timer. Returns False for all other messages."""
+        if not isinstance(message, _LookForWriters):
+            return False
+        self._is_due, exclusive = False, self._list_exclusive()
+
+        def found(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
+            if not result.problem:
+                self._note_writers(exclusive, [writer for writer in result.value if writer.key is None])
+
+        if mounts := tuple(dict.fromkeys([mount for own in exclusive.values() for mount in own])):
+            self._engine.calls.run(RuntimeVolumes.writers, mounts, lane="read", then=found)
+        else:
+            self._note_writers({}, [])
+        return True
+
+    def _look_soon(self) -> None:
+        if not self._is_due:
+            self._is_due = True
+            self._engine.context.after(LOOK_S, _LookForWriters())
+
+    def _list_exclusive(self) -> dict[ReplicaKey, list[DataMount]]:
+        """List the data of running replicas that is not declared as shared."""
+        exclusive = {}
+        for wanted in [self._table.wanted.get(one.key) for one in self._table.running.values()]:
+            targets = [one.target for one in wanted.allowed_writers if not one.includes_outsiders] if wanted else []
+            if wanted is not None and targets:
+                with suppress(EngineRefused):
+                    exclusive[wanted.key] = [mount for mount in data_mounts(wanted) if mount.target in targets]
+        return exclusive
+
+    def _note_writers(self, exclusive: dict[ReplicaKey, list[DataMount]], writers: list[VolumeWriter]) -> None:
+        now_ns = self._engine.context.now_ns()
+        self._since_ns = {writer.name: self._since_ns.get(writer.name, now_ns) for writer in writers}
+        lasting = [writer for writer in writers if now_ns - self._since_ns[writer.name] >= ns_from_s(TOLERATED_S)]
+        for key, tracked in self._table.tracked.items():
+            facts = [
+                SecondWriter(writer=writer.name, volume=mount.source)
+                for writer in lasting
+                for mount in writer.mounts
+                if mount in exclusive.get(key, ())
+            ]
+            tracked.second_writer = facts[0] if facts else None
+        self._engine.report()
+        if writers:
+            self._look_soon()

@@ -1,0 +1,96 @@
+"""Gives a container the host name, labels, exposed ports and health check that Docker Compose's would have. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from itertools import islice
+from typing import Any
+
+from msgspec.structs import replace
+
+from ...state.specs.service import ServiceSpec
+from ...state.specs.volumes import written_mounts
+from ..interface import DesiredReplica
+from ..resource_names import compose_name, compose_number
+from .compose_containers import COMPOSE
+from .request_body import LABEL
+
+HOSTNAME = f"{LABEL}hostname"
+"""The label with the host name, which the engine's list lacks. Without it, that is the beginning of the ID."""
+MAX_EXPOSED = 65_535
+_NANO = 1_000_000_000
+_EXPOSED = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
+
+
+def needs_lasting_hostname(wanted: DesiredReplica) -> bool:
+    """Check whether a replica, with the volumes of its slot, has data that it may store under its host name. Programs
+    that talk to the engine find their own container by Docker's default."""
+    spec = wanted.spec
+    has_own = spec.hostname or spec.engine_options.uts or spec.network_mode not in ("", "none")
+    knows_engine = "DOCKER_HOST" in spec.env or any(mount.source.endswith("docker.sock") for mount in spec.volumes)
+    return wanted.is_kept and bool(written_mounts(spec)) and not (has_own or knows_engine)
+
+
+def with_hostname(wanted: DesiredReplica, inherited: str) -> DesiredReplica:
+    """Give a replica the host name of the container that it takes over, or else the one that its slot had."""
+    assert wanted.like_compose is not None
+    first = re.sub("[^a-zA-Z0-9]", "-", f"{wanted.service}-{wanted.slot}")[-63:].lstrip("-")
+    hostname = inherited or wanted.like_compose.hostnames.get(wanted.slot, first)
+    return replace(wanted, spec=replace(wanted.spec, hostname=hostname))
+
+
+def like_compose(body: dict[str, Any], wanted: DesiredReplica, image_id: str, *, runs_checks: bool) -> dict[str, Any]:
+    """Complete the body of a container. `runs_checks`: whether the engine can run health checks.
+
+    Members of a database with standbys only get Compose's name, which keeps Compose from starting its own container.
+    """
+    likeness, spec = wanted.like_compose, wanted.spec
+    if likeness is None or spec.standbys:
+        return body
+    body = dict(body)
+    if compose_name(wanted):
+        labels = {
+            "config-hash": "unknown",
+            "project.config_files": "",
+            "project.working_dir": "",
+            **likeness.labels,
+            "project": wanted.stack,
+            "service": wanted.service.removeprefix(f"{wanted.stack}_"),
+            "container-number": str(compose_number(wanted)),
+            "oneoff": "False",
+            "image": image_id,
+        }
+        body["Labels"] = body["Labels"] | {COMPOSE + name: value for name, value in labels.items()}
+    if not spec.network_mode.startswith("container:"):
+        exposed = islice(_list_exposed(likeness.expose), MAX_EXPOSED)
+        body["ExposedPorts"] = body.get("ExposedPorts", {}) | {port: {} for port in exposed}
+    # `docker stop` has to wait as long as under Compose.
+    body["StopTimeout"] = round(spec.stop_grace_period_s)
+    if runs_checks:
+        body["Healthcheck"] = _engine_check(spec)
+    return body
+
+
+def network_labels(wanted: DesiredReplica, network: str) -> dict[str, str]:
+    """Return the labels without which Compose refuses to use a network that has this name in the engine."""
+    keys = [key for key in wanted.spec.networks or ("default",) if network in (key, f"{wanted.stack}_{key}")]
+    return {f"{COMPOSE}project": wanted.stack, f"{COMPOSE}network": keys[0]} if keys and compose_name(wanted) else {}
+
+
+def _list_exposed(expose: Iterable[str]) -> Iterator[str]:
+    """Engines take no ranges. Entries that are no ports never had an effect."""
+    for found in filter(None, map(_EXPOSED.fullmatch, expose)):
+        first, last = int(found[1]), int(found[2] or found[1])
+        yield from (f"{port}/{found[3] or 'tcp'}" for port in range(max(first, 1), min(last, 65_535) + 1))
+
+
+def _engine_check(spec: ServiceSpec) -> dict[str, Any] | None:
+    """The engine's verdict is only for others to read. None: the check of the image."""
+    check = spec.healthcheck
+    if check is None:
+        return None
+    if not check.test:
+        return {"Test": ["NONE"]}
+    times = {"Interval": check.interval_s, "Timeout": check.timeout_s, "StartPeriod": check.start_period_s}
+    return {"Test": list(check.test), "Retries": check.retries} | {name: round(s * _NANO) for name, s in times.items()}

@@ -1,0 +1,121 @@
+"""Stacks whose containers are like those of Docker Compose: which of them are kept, stay stopped, and have host names.
+
+Every start is still a new task. It takes over the container of the previous one in its slot, on its host
+(`replicas/engine/kept_containers.py`). `docs/decisions/like-compose.md` has the reasons.
+"""
+
+from __future__ import annotations
+
+from ..specs.service import is_temporary
+from ..tables import exit_history, restarts
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service
+from ..tables.tasks import Tasks
+from ..values.changes import Change
+from ..values.like_compose import KeptSlot, LikeCompose
+from ..values.task_states import TaskState
+
+
+def describe_likeness(service: Service, siblings: tuple[str, ...]) -> LikeCompose | None:
+    """Tell hosts how to treat the containers of a service. Compose has nothing like the runs of a schedule."""
+    spec = service.spec
+    if spec.is_cron or is_temporary(spec):
+        return None
+    return LikeCompose(
+        is_kept=_keeps_containers(service),
+        is_single=spec.replicas == 1 and spec.autoscale is None,
+        siblings=siblings,
+        expose=spec.expose,
+        labels=service.compose_labels,
+        hostnames=service.hostnames,
+        stopped_slots=service.stopped_slots,
+        starts_at_boot=spec.restart.condition == "any" and not spec.restart.unless_stopped,
+    )
+
+
+def _keeps_containers(service: Service) -> bool:
+    return service.like_compose and not (service.spec.is_job or service.spec.standbys)
+
+
+def list_kept_slots(tables: ClusterTables, node: int) -> tuple[KeptSlot, ...]:
+    """List the slots that wait for their restart, or whose next replica is about to start on the node's engine."""
+    kept: list[KeptSlot] = []
+    engine = tables.nodes.engine_of(node)
+    for service in filter(_keeps_containers, tables.services):
+        waiting = restarts.slots_of(service.restarts, restarts.WAITS).tolist()
+        kept += [(service.name, slot, service.template) for slot in waiting]
+        starting = tables.replicas_of(service).before(TaskState.RUNNING)
+        kept += [
+            (service.name, task.slot, task.version) for task in starting if tables.nodes.engine_of(task.node) == engine
+        ]
+    return tuple(kept)
+
+
+def find_kept_nodes(service: Service) -> dict[int, int]:
+    """Return the nodes that have the containers of slots that wait for their restart, by slot."""
+    waiting = restarts.slots_of(service.restarts, restarts.WAITS).tolist() if _keeps_containers(service) else []
+    ended = exit_history.newest(service.history, exit_history.KEPT) if waiting else ()
+    return {past.slot: past.node for past in reversed(ended) if past.slot in waiting}
+
+
+def count_stopped(tables: ClusterTables, service: Service) -> int:
+    """Count the replicas that wait because somebody has stopped or removed their containers."""
+    if not service.stopped_slots:
+        return 0
+    slots = [*service.stopped_slots]
+    unplaced = restarts.slots_of(service.restarts, restarts.WAITS, among=slots).size
+    return unplaced + len(tables.replicas_of(service).in_slots(slots).before(TaskState.STARTING))
+
+
+def capture_restarts(tables: ClusterTables) -> list[tuple[int, int, bytes]]:
+    """Return a value that changes when slots with kept containers cease to wait. No task tells their hosts of that."""
+    waiting = filter(_keeps_containers, tables.services.restarting())
+    return [(service.number, service.template, service.restarts) for service in waiting]
+
+
+def tell_hosts(tables: ClusterTables, change: Change) -> None:
+    """Have the assignments of all nodes with an engine sent again."""
+    change.touch([node.number for node in tables.nodes.among(tables.nodes.is_real)])
+
+
+def set_stopped(tables: ClusterTables, change: Change, service: Service, slot: int, *, is_stopped: bool) -> None:
+    """Record whether the replica of a slot has ended because somebody stopped or removed its container."""
+    if is_stopped != (slot in service.stopped_slots):
+        service.stopped_slots = tuple(sorted({*service.stopped_slots} ^ {slot}))
+        tell_hosts(tables, change)
+
+
+def forget_stops(tables: ClusterTables, change: Change, service: Service) -> None:
+    """Let all replicas of a service start, because the user has asked for that."""
+    if service.stopped_slots:
+        service.stopped_slots = ()
+        tell_hosts(tables, change)
+
+
+def note_running(tables: ClusterTables, change: Change, running: Tasks) -> None:
+    """Forget the stops of slots that run again, after `docker start` or a reboot."""
+    for number in running.service_numbers():
+        service = tables.services.all[number]
+        if service.stopped_slots:
+            for task in running.of_services([number]).in_slots([*service.stopped_slots]):
+                set_stopped(tables, change, service, task.slot, is_stopped=False)
+
+
+def is_new_hostname(tables: ClusterTables, task_id: int, hostname: str) -> bool:
+    """Check whether the state lacks this host name. It is recorded for all stacks, since `up` may deploy them next."""
+    task = tables.desired_task(task_id)
+    if task is None:
+        return False
+    service = tables.services.all[task.service]
+    has_data = service.has_volumes or bool(service.spec.volumes)
+    return has_data and bool(service.stack) and not service.spec.is_job and service.hostnames.get(task.slot) != hostname
+
+
+def record_hostname(tables: ClusterTables, task_id: int, hostname: str) -> bool:
+    """Record the host name of a running replica for its slot. Returns whether it is new."""
+    task = tables.desired_task(task_id)
+    if task is None or not is_new_hostname(tables, task_id, hostname):
+        return False
+    service = tables.services.all[task.service]
+    service.hostnames = service.hostnames | {task.slot: hostname}
+    return True

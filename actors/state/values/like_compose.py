@@ -1,0 +1,29 @@
+"""What a host needs to know to make the containers of a service like those of Docker Compose."""
+
+from __future__ import annotations
+
+import msgspec
+
+
+class LikeCompose(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """None of this is part of the template, so a change replaces no container."""
+
+    is_kept: bool = False
+    """Whether a replica starts again in the same container. Not for jobs and databases with standbys."""
+    is_single: bool = False
+    """Whether there is only one replica. Its container has the number 1, although updates change its slot."""
+    siblings: tuple[str, ...] = ()
+    """All services of the stack."""
+    expose: tuple[str, ...] = ()
+    labels: dict[str, str] = {}
+    """See `PutStack.compose_labels`."""
+    hostnames: dict[int, str] = {}
+    """By slot."""
+    stopped_slots: tuple[int, ...] = ()
+    """Those whose containers somebody has stopped or removed. Their replicas wait."""
+    starts_at_boot: bool = False
+    """Whether a stopped container starts again with its engine, as with `restart: always`."""
+
+
+KeptSlot = tuple[str, int, int]
+"""The service, slot and version of a container that has ended, and that the next replica will start again."""

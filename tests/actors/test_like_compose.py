@@ -1,0 +1,275 @@
+"""Replicas of stacks that are like Compose's keep their containers, but never against the rules for their data."""
+
+from __future__ import annotations
+
+import pytest
+from copied_shop import CopiedShop
+from engine_yard import EngineYard
+
+from raftyard.actors.requests import (
+    ChangeStack,
+    DescribeHealth,
+    DescribeService,
+    RemoveStack,
+    RestartService,
+    StartService,
+)
+from raftyard.actors.runtimes.interface import ComposeRival
+from raftyard.actors.scenarios import Simulation
+from raftyard.actors.scenarios.format import ClusterShape
+
+pytestmark = pytest.mark.slow
+
+LIKE = {"x-raftyard": {"like_compose": True}}
+DB = {"image": "db", "restart": "unless-stopped", "volumes": ["data:/data"]}
+
+
+def document(top=LIKE, **db):
+    return {"services": {"db": DB | db}, "volumes": {"data": None}} | top
+
+
+def deploy(yard, top=LIKE, **db):
+    yard.ask(ChangeStack(stack="shop", body=document(top, **db)))
+
+
+def deployed(yard, **db):
+    """Return the ID of the database's container."""
+    deploy(yard, **db)
+    yard.until_running(1)
+    yard.run(1)
+    return yard.running_ids()[0]
+
+
+def problems(yard):
+    return [problem["kind"] for problem in yard.ask(DescribeHealth())["problems"] if problem["severity"] != "notice"]
+
+
+def containers(engine):
+    return [(replica.id, replica.state) for replica in engine.seen()]
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_container_is_kept_through_crashes_and_restarts_of_the_engine_and_the_server(nodes):
+    with EngineYard(nodes=nodes) as yard:
+        first = deployed(yard)
+        for _ in range(6):  # The last restarts are delayed.
+            yard.engine.kill(yard.system.now_ns)
+            yard.until_running(1)
+            yard.run(0.5)
+        yard.engine.restart(yard.system.now_ns, 2, loses_replicas=True)
+        yard.until_running(1)
+        yard.kill_program()
+        yard.engine.restart(yard.system.now_ns, 0, loses_replicas=True)
+        yard.start_program()
+        yard.until_running(1)
+        yard.run(5)
+        assert containers(yard.engine) == [(first, "running")]
+        assert yard.ask(DescribeService(service="shop_db"))["running"] == 1
+        assert not yard.engine.broken
+
+
+def test_other_stacks_get_new_containers_until_a_deployment_asks_and_then_stay_like_compose():
+    with EngineYard(nodes=1) as yard:
+        first = deployed(yard, top={}, expose=[80])
+        yard.engine.kill(yard.system.now_ns)
+        yard.until_running(1)
+        [second] = yard.running_ids()
+        assert second != first
+        assert deployed(yard, expose=[80, 81]) == deployed(yard, top={}, expose=[80, 81]) == second
+        yard.engine.kill(yard.system.now_ns)
+        yard.run(3)
+        assert yard.running_ids() == [second]
+        deploy(yard, expose=[82])
+        yard.run(3)
+        assert yard.running_ids() not in ([], [second])
+
+
+@pytest.mark.parametrize("change", ["update", "restart", "scale", "remove"])
+@pytest.mark.parametrize("end", ["crash", "stop"])
+def test_a_container_that_is_superseded_is_removed(change, end):
+    delayed = {"deploy": {"restart_policy": {"delay": "1h"}}}
+    with EngineYard(nodes=3) as yard:
+        first = deployed(yard, **delayed)
+        if end == "crash":
+            yard.engine.kill(yard.system.now_ns)
+        else:
+            yard.engine.stop_container(yard.system.now_ns, first)
+        yard.run(3)
+        assert containers(yard.engine) == [(first, "ended")]
+        match change:
+            case "update":
+                deploy(yard, image="db:2", **delayed)
+            case "restart":
+                yard.ask(RestartService(service="shop_db"))
+            case "scale":
+                deploy(yard, scale=0)
+            case "remove":
+                yard.ask(RemoveStack(stack="shop"))
+        yard.run(3)
+        assert first not in dict(containers(yard.engine))
+        assert len(yard.running_ids()) == (change in ("update", "restart"))
+
+
+@pytest.mark.parametrize("start", ["docker start", "raftyard start", "raftyard up"])
+def test_a_stopped_container_stays_stopped_until_either_program_starts_it(start):
+    with EngineYard(nodes=3) as yard:
+        first = deployed(yard)
+        yard.engine.stop_container(yard.system.now_ns, first)
+        yard.run(5)
+        yard.kill_program()
+        yard.engine.restart(yard.system.now_ns, 0)
+        yard.start_program()
+        yard.run(10)
+        assert containers(yard.engine) == [(first, "ended")]
+        assert problems(yard) == ["stopped"]
+        assert yard.ask(DescribeService(service="shop_db"))["stopped_replicas"] == 1
+        match start:
+            case "docker start":
+                yard.engine.start_container(yard.system.now_ns, first)
+            case "raftyard start":
+                yard.ask(StartService(service="shop_db"))
+            case "raftyard up":
+                deploy(yard)
+        yard.run(3)
+        assert containers(yard.engine) == [(first, "running")]
+        assert problems(yard) == []
+        yard.engine.kill(yard.system.now_ns)
+        yard.until_running(1)
+
+
+def test_a_container_that_is_started_again_at_any_moment_keeps_running():
+    with EngineYard(nodes=3) as yard:
+        first = deployed(yard, restart="no")
+        for pause_ms in range(0, 300, 30):
+            yard.engine.stop_container(yard.system.now_ns, first)
+            yard.run(pause_ms / 1_000)
+            yard.engine.start_container(yard.system.now_ns, first)
+            yard.run(2)
+            assert containers(yard.engine) == [(first, "running")], pause_ms
+            assert yard.ask(DescribeService(service="shop_db"))["running"] == 1
+        assert problems(yard) == []
+
+
+def test_a_slow_stop_does_not_count_as_unhealthy_but_a_failing_check_does():
+    with EngineYard(nodes=1) as yard:
+        first = deployed(yard, healthcheck={"test": "true", "interval": "1s"})
+        yard.engine.stop_container(yard.system.now_ns, first, is_slow=True)
+        yard.run(9)
+        yard.engine.stop_container(yard.system.now_ns, first)
+        yard.run(3)
+        assert (containers(yard.engine), problems(yard)) == ([(first, "ended")], ["stopped"])
+        yard.engine.start_times_s = {"shop_db": 3_600}
+        yard.ask(StartService(service="shop_db"))
+        yard.until(lambda: first not in dict(containers(yard.engine)))
+
+
+def test_restart_always_ends_a_stop_when_the_engine_starts():
+    with EngineYard(nodes=1) as yard:
+        first = deployed(yard, restart="always")
+        yard.engine.stop_container(yard.system.now_ns, first)
+        yard.run(20)
+        assert not yard.running_ids()
+        yard.engine.restart(yard.system.now_ns, 1)
+        yard.run(5)
+        assert (yard.running_ids(), problems(yard)) == ([first], [])
+
+
+def test_a_removal_counts_as_a_stop_and_nothing_starts_beside_compose():
+    with EngineYard(nodes=1) as yard:
+        deployed(yard, restart="always")
+        yard.engine.lose(yard.system.now_ns)
+        yard.run(10)
+        assert (yard.running_ids(), problems(yard)) == ([], ["stopped"])
+        yard.engine.rivals = {"shop_db": ComposeRival(name="shop-db-1")}
+        deploy(yard, restart="always")
+        yard.run(10)
+        assert (yard.running_ids(), problems(yard)) == ([], ["run-by-compose"])
+        yard.engine.rivals = {}
+        yard.until_running(1)
+
+
+def test_a_kept_container_waits_for_another_writer():
+    with EngineYard(nodes=1) as yard:
+        first = deployed(yard)
+        yard.engine.volumes.outsiders["old-db"] = ("shop_data",)
+        yard.engine.kill(yard.system.now_ns)
+        yard.run(5)
+        assert (containers(yard.engine), problems(yard)) == ([(first, "ended")], ["volume-in-use"])
+        yard.engine.volumes.outsiders.clear()
+        yard.run(3)
+        assert yard.running_ids() == [first]
+
+
+@pytest.mark.parametrize(("volume", "found"), [(None, ["second-writer"]), ({"x-raftyard": {"shared": True}}, [])])
+def test_a_second_writer_is_reported_unless_it_is_brief_or_declared(volume, found):
+    with EngineYard(nodes=1) as yard:
+        deployed(yard, top={"volumes": {"data": volume}})
+        yard.engine.volumes.outsiders["backup"] = ("shop_data",)
+        yard.run(14)
+        assert problems(yard) == []
+        yard.run(16)
+        assert problems(yard) == found
+        yard.engine.volumes.outsiders.clear()
+        yard.run(6)
+        assert problems(yard) == []
+
+
+def test_replicas_without_data_return_to_the_hosts_of_their_containers():
+    with Simulation(cluster=ClusterShape(hosts=3)) as sim:
+        sim.deploy({"stack": "shop", "services": {"web": {"image": "web", "restart": "always", "scale": 2}}} | LIKE)
+        sim.wait(5)
+        engines = [host.engine for host in sim.hosts.hosts]
+        before = [containers(engine) for engine in engines]
+        for engine in engines:
+            engine.kill(engine._now_ns)
+            sim.wait(3)
+        assert [containers(engine) for engine in engines] == before
+
+
+class KeptShop(CopiedShop):
+    def deploy(self, copies=2):
+        services = {"db": DB, "web": {"image": "web", "restart": "always", "volumes": ["uploads:/uploads"]}}
+        top = {"x-raftyard": {"copies": copies, "like_compose": True}, "volumes": {"data": None, "uploads": None}}
+        self.sim.deploy({"stack": "shop", "services": services} | top)
+
+
+def test_containers_that_the_fence_has_stopped_are_removed():
+    with Simulation(cluster=ClusterShape(hosts=3), always=()) as sim:
+        shop = KeptShop(sim)
+        shop.deploy()
+        shop.until(shop.is_protected)
+        source = shop.source
+        before = {replica.id for replica in shop.engine(source).seen()}
+        sim.isolate(source)
+        shop.until(lambda: not shop.running(source))
+        sim.heal()
+        shop.until(shop.is_running)
+        sim.wait(5)
+        assert before.isdisjoint(dict(containers(shop.engine(source))))
+        shop.check_one_writer()
+
+
+def test_a_host_that_returns_after_a_takeover_starts_none_of_its_containers():
+    with Simulation(cluster=ClusterShape(hosts=3), always=()) as sim:
+        shop = KeptShop(sim)
+        shop.deploy()
+        shop.until(shop.is_protected)
+        source, [heir] = shop.source, shop.targets
+        sim.reboot(source, for_=90)
+        shop.until(lambda: shop.is_running(heir), 90)
+        sim.wait(90)
+        assert containers(shop.engine(source)) == []
+        shop.check_one_writer()
+
+
+def test_members_of_a_database_with_standbys_always_get_new_containers():
+    db = {"image": "postgres:15", "volumes": ["data:/var/lib/postgresql/data"], "x-raftyard": {"standbys": 2}}
+    with Simulation(cluster=ClusterShape(hosts=3)) as sim:
+        sim.deploy({"stack": "shop"} | document(**db))
+        sim.wait(30)
+        engine = sim.hosts.hosts[0].engine
+        [(first, _)] = containers(engine)
+        engine.stop_container(engine._now_ns, first)
+        sim.wait(20)
+        [(second, state)] = containers(engine)
+        assert (second != first, state) == (True, "running")

@@ -1,0 +1,24 @@
+"""Deliberate bugs in the rules for containers that are kept, as under Docker Compose."""
+
+import test_like_compose as kept
+from noticing import Mutant
+
+KEPT_CONTAINERS: dict[str, Mutant] = {
+    "starts a kept container without the checks of its data": (
+        "_start_replica", "if not may_start:", "if kept is not None and may_start:\n            decide(None)\n"
+        "        elif not may_start:",
+        kept.test_a_kept_container_waits_for_another_writer,
+    ),
+    "keeps a container that the fence has stopped": (
+        "_can_keep", " or self._is_fenced(one.key)", "",
+        kept.test_containers_that_the_fence_has_stopped_are_removed,
+    ),
+    "keeps the containers of standbys": (
+        "_keeps_containers", " or service.spec.standbys", "",
+        kept.test_members_of_a_database_with_standbys_always_get_new_containers,
+    ),
+    "does not tell a host that its container is superseded": (
+        "tell_hosts", "tables.nodes.among(tables.nodes.is_real)", "()",
+        kept.test_a_container_that_is_superseded_is_removed,
+    ),
+}
