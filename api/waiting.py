@@ -5,13 +5,15 @@ The cluster waits in turns. Between them, the request occupies a thread for a mo
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
 from raftyard.actors import errors, requests as m
 from raftyard.actors.rollouts.waiting import drain_error, rollout_error, versions_in
 
 from .access import Caller
-from .errors import Conflict, Problem, TimedOut, problem_of, token_has_ended
+from .calling.http_client import MAX_ELECTION_S
+from .errors import Conflict, Problem, TimedOut, Unavailable, problem_of, token_has_ended
 from .interface import ANSWER_S, Answer, Clusters
 
 TURN_S = 10.0
@@ -36,6 +38,7 @@ def send_and_wait(clusters: Clusters, cluster: str, message: Any, wait_s: float,
     has succeeded. That contains the answer to the `change`, if one was made."""
     if isinstance(message, _QUESTIONS):
         return _await_success(clusters, cluster, message, wait_s, caller)
+    _await_leader(clusters, cluster, wait_s, caller)
     # A copy, because every pass of this request gets the same object (listening/deferred.py).
     changed: Answer = dict(clusters.ask(cluster, message))
     if (question := _question_about(message, changed)) is None:
@@ -47,6 +50,13 @@ def send_and_wait(clusters: Clusters, cluster: str, message: Any, wait_s: float,
         if "verdict" not in problem.more:
             problem.detail = f"the change was made, but its result is unknown: {problem.detail}"
         raise
+
+
+def _await_leader(clusters: Clusters, cluster: str, wait_s: float, caller: Caller) -> None:
+    """Sit out an election before a change, which is only sent once. Any leader can tell that a service is unknown."""
+    question = m.DescribeRollout(services=versions_in([{"name": "?", "version": 0}]))
+    with suppress(Conflict, Unavailable):  # The change itself says why it is not possible.
+        _await_verdict(clusters, cluster, question, min(wait_s, MAX_ELECTION_S), caller)
 
 
 def _question_about(change: Any, answer: Answer) -> Question | None:

@@ -118,6 +118,15 @@ def test_a_drain_continues_after_its_time_and_the_hint_waits_for_the_rest(rest):
     assert rest("GET", f"drains?nodes={node},gone&wait=1m")[1]["causes"] == {node: "cancelled", "gone": "removed"}
 
 
+def test_a_change_waits_for_the_end_of_an_election(rest):
+    rest("PUT", "stacks/shop?wait=1m", shop())
+    rest.sim.isolate("all", for_="15s")
+    rest.sim.wait("2s")
+
+    assert rest("PATCH", "services/shop_web?wait=1s", {"replicas": 1})[0] == 503
+    assert rest("PUT", "stacks/shop?wait=1m", shop("web:2"), token="raftyard_deploy:shop")[0] == 200
+
+
 def test_waiting_outlasts_the_leader(rest):
     rest("PUT", "services/web?wait=1m", web() | {"replicas": 3})
     leader = rest.sim.leader()
