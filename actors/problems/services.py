@@ -255,7 +255,7 @@ def _habit(service: ServiceFacts) -> Found:
             return problem("second-writer", service=service.name, container=writer, volume=volume)
         case RunByCompose(container=container):
             return problem("run-by-compose", service=service.name, container=container)
-    if not service.stopped:
+    if not service.stopped or service.data is not None:  # As after `docker compose down -v`, a start would not help.
         return None
     which, them = has(service.stopped, service.replicas, service.name), "it" if service.stopped == 1 else "them"
     return problem("stopped", service=service.name, replicas=which, them=them)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from cluster_hosts import ClusterHosts
 from copied_shop import CopiedShop
 from engine_yard import EngineYard
 
@@ -10,13 +11,16 @@ from raftyard.actors.requests import (
     ChangeStack,
     DescribeHealth,
     DescribeService,
+    DescribeTasks,
     RemoveStack,
     RestartService,
+    RollBackStack,
     StartService,
 )
 from raftyard.actors.runtimes.interface import ComposeRival
 from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape
+from raftyard.actors.state.values.commands import RULES
 
 pytestmark = pytest.mark.slow
 
@@ -188,6 +192,17 @@ def test_a_removal_counts_as_a_stop_and_nothing_starts_beside_compose():
         yard.until_running(1)
 
 
+def test_nothing_starts_empty_after_the_container_and_its_volume_were_removed():
+    with EngineYard(nodes=1) as yard:
+        deployed(yard)
+        yard.engine.lose(yard.system.now_ns)
+        del yard.engine.volumes.named["shop_data"]
+        yard.run(3)
+        deploy(yard)
+        yard.run(10)
+        assert (containers(yard.engine), problems(yard)) == ([], ["volume-vanished"])
+
+
 def test_a_kept_container_waits_for_another_writer():
     with EngineYard(nodes=1) as yard:
         first = deployed(yard)
@@ -224,6 +239,31 @@ def test_replicas_without_data_return_to_the_hosts_of_their_containers():
             engine.kill(engine._now_ns)
             sim.wait(3)
         assert [containers(engine) for engine in engines] == before
+
+
+def test_deployments_work_during_an_upgrade_and_replace_nothing_after_it():
+    with ClusterHosts(3, rules=15, has_engines=True) as hosts:
+
+        def deploy_and_list(image):
+            hosts.ask("b", ChangeStack(stack="shop", body=document(image=image, expose=[5432])))
+            hosts.run(10)
+            return [task["id"] for task in hosts.ask("a", DescribeTasks())["results"]]
+
+        hosts.until(lambda: len(hosts.voters("a")) == 3)
+        deploy_and_list("db:1")
+        deploy_and_list("db:2")
+        hosts.ask("b", RollBackStack(stack="shop"))
+        before = deploy_and_list("db:1")
+        assert "like_compose" not in hosts.ask("a", DescribeService(service="shop_db"))
+        for name in "abc":
+            hosts.kill(name)
+            hosts.change(name, version="8.0", rules=RULES)
+            hosts.start(name)
+            hosts.until(lambda name=name: len(hosts.voters(name)) == 3)
+        hosts.until(lambda: hosts.hosts["b"].table.hosts.rules == RULES)
+        hosts.run(2)
+        assert deploy_and_list("db:1") == deploy_and_list("db:1") == before
+        assert hosts.ask("a", DescribeService(service="shop_db"))["like_compose"]
 
 
 class KeptShop(CopiedShop):

@@ -173,7 +173,9 @@ class Stacks(Part):
             listed.keep({"dangers": answer.value} if answer.error is None and answer.value else {})
 
         def send(dangers: dict[str, Any]) -> Promise:
-            sent = _for_older_hosts(command) if self._settings.lacks(Rules.CONTAINERS_ARE_LIKE_COMPOSE) else command
+            sent = command
+            if isinstance(command, commands.PutStack) and self._settings.lacks(Rules.CONTAINERS_ARE_LIKE_COMPOSE):
+                sent = _for_older_hosts(command)
             return self._sender.change(sent, by, about=STACK(command.name)).then(lambda stack: stack | dangers)
 
         asked.on_settled(answered)
