@@ -22,8 +22,9 @@ from raftyard.actors.rollouts.waiting import Verdict, drain_error, poll_rollout,
 from raftyard.actors.units import NS_PER_S, duration_ns
 
 from .calling.drains import DrainReader
-from .calling.http_client import MAX_ELECTION_S, Answer, HttpClient
+from .calling.http_client import Answer, HttpClient
 from .calling.rollouts import RolloutReader, read_removal
+from .errors import MAX_ELECTION_S
 
 if TYPE_CHECKING:
     from raftyard.actors.messages.stack_bodies import StrPath

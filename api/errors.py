@@ -8,6 +8,9 @@ from typing import Any
 
 from raftyard.actors import errors
 
+MAX_ELECTION_S = 60.0
+"""For how long those who wait for a change accept that there is no leader, before that becomes their error."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class FieldError:

@@ -12,8 +12,7 @@ from raftyard.actors import errors, requests as m
 from raftyard.actors.rollouts.waiting import drain_error, rollout_error, versions_in
 
 from .access import Caller
-from .calling.http_client import MAX_ELECTION_S
-from .errors import Conflict, Problem, TimedOut, Unavailable, problem_of, token_has_ended
+from .errors import MAX_ELECTION_S, Conflict, Problem, TimedOut, Unavailable, problem_of, token_has_ended
 from .interface import ANSWER_S, Answer, Clusters
 
 TURN_S = 10.0

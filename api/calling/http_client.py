@@ -15,7 +15,7 @@ from urllib.parse import quote, urlencode
 
 from raftyard.actors import errors
 
-from ..errors import error_class
+from ..errors import MAX_ELECTION_S, error_class
 from .exchange import HttpRequest, send_once
 from .kept_connections import KeptConnections
 from .trust import only, proven_certificate
@@ -26,8 +26,6 @@ if TYPE_CHECKING:
 Answer = dict[str, Any]
 Shown = TypeVar("Shown")
 TIMEOUT_S = 60.0
-MAX_ELECTION_S = 60.0
-"""For how long those who wait for a change also wait for a leader."""
 PAGE = 1000
 """The maximum number of results in one response of the server."""
 _URL = re.compile(r"(?P<server>https?://[^\s/]+(?:/\S*?)??)(?:/clusters(?:/(?P<cluster>[^\s/]+))?)?")

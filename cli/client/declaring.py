@@ -22,8 +22,8 @@ import click
 from raftyard.actors.errors import NotPermitted, RaftyardError
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.hostnames import distinct, labelled
-from raftyard.api.calling.http_client import MAX_ELECTION_S
 from raftyard.api.client import Client
+from raftyard.api.errors import MAX_ELECTION_S
 
 from ..errors import Failed, failed_by
 from ..output.printing import Answer, Rows, Table, as_json_text
