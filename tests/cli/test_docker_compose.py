@@ -126,6 +126,13 @@ def test_the_pinned_version_is_only_run_with_its_checksum(tmp_path, monkeypatch,
     assert ("is not used" in capsys.readouterr().err) != is_right
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("printed", "is_recent"), [("dev", True), ("v2.40.3", True), ("2.26.1-4", False)])
+def test_a_build_without_a_number_counts_as_recent(tmp_path, printed, is_recent):
+    write_script(tmp_path / "docker-compose", f"echo Docker Compose version {printed}")
+    assert (docker_compose.ask_version([tmp_path / "docker-compose"]) >= docker_compose.RECENT) == is_recent
+
+
 def test_the_extra_is_the_wheel_of_the_installer():
     assert f"compose =\n    {docker_compose.WHEEL}\n" in (ROOT / "setup.cfg").read_text(encoding="utf-8")
 
