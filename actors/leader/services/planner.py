@@ -106,7 +106,7 @@ class Planner(Controller):
         if plan is not None:
             self._repair = plan
             for part in plan.services:
-                action, why = describe_plan(state, part), describe_reasons(reasons[part.service])
+                action, why = describe_plan(state, part), describe_reasons(reasons.get(part.service, ()))
                 self.term.explain(action, why, service=part.service)
             return commands.PlaceTasks(term=self.term.number, made_at=state.applied_index, plan=plan)
         if goes_on:
