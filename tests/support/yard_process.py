@@ -149,7 +149,7 @@ def free_base() -> int:
 
 
 OURS: dict[int, socket.socket] = {}
-"""The ports that this process holds. Each is claimed by the UDP port of the same number, which Raftyard does not use.
+"""The ports that this process holds. Each is claimed by a UDP port behind it that no test uses.
 Unlike a lock file, that works between users, and leaves nothing behind."""
 
 
@@ -158,7 +158,7 @@ def is_ours(base: int) -> bool:
     if base not in OURS:
         claim = socket.socket(type=socket.SOCK_DGRAM)
         try:
-            claim.bind(("127.0.0.1", base))
+            claim.bind(("127.0.0.1", base + 77))
         except OSError:
             claim.close()
             return False
