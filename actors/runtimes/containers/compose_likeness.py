@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from typing import Any
 
@@ -18,6 +18,8 @@ from .request_body import LABEL
 
 HOSTNAME = f"{LABEL}hostname"
 """The label with the host name, which the engine's list lacks. Without it, that is the beginning of the ID."""
+LINKED = f"{LABEL}linked"
+"""The label with the services to which a container has links, which the engine's list also lacks."""
 MAX_EXPOSED = 65_535
 _NANO = 1_000_000_000
 _EXPOSED = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
@@ -46,9 +48,11 @@ def like_compose(body: dict[str, Any], wanted: DesiredReplica, image_id: str, *,
     Members of a database with standbys only get Compose's name, which keeps Compose from starting its own container.
     """
     likeness, spec = wanted.like_compose, wanted.spec
-    if likeness is None or spec.standbys:
+    if likeness is None:
         return body
-    body = dict(body)
+    body = body | {"Labels": body["Labels"] | {LINKED: " ".join(likeness.siblings)}}
+    if spec.standbys:
+        return body
     if compose_name(wanted):
         labels = {
             "config-hash": "unknown",
@@ -70,6 +74,17 @@ def like_compose(body: dict[str, Any], wanted: DesiredReplica, image_id: str, *,
     if runs_checks:
         body["Healthcheck"] = _engine_check(spec)
     return body
+
+
+def find_unlinked_networks(rows: Iterable[Mapping[str, Any]], wanted: DesiredReplica) -> frozenset[str]:
+    """Find the networks with a replica that has no link to this service, usually because it is older. If the engine
+    knew the service's name there, that replica would get a container's address, which does not survive an update."""
+    found: set[str] = set()
+    for row in rows if wanted.like_compose else ():
+        labels = row["Labels"]
+        if wanted.service not in (labels.get(f"{LABEL}service", wanted.service), *labels.get(LINKED, "").split()):
+            found.update((row.get("NetworkSettings") or {}).get("Networks") or ())
+    return frozenset(found)
 
 
 def network_labels(wanted: DesiredReplica, network: str) -> dict[str, str]:

@@ -107,9 +107,12 @@ def names_of(wanted: DesiredReplica) -> dict[str, list[str]]:
 
 
 def endpoints(
-    wanted: DesiredReplica, resolvers: Mapping[str, str] = NO_RESOLVERS, aliased: Collection[str] = ()
+    wanted: DesiredReplica,
+    resolvers: Mapping[str, str] = NO_RESOLVERS,
+    aliased: Collection[str] = (),
+    unlinked: Collection[str] = (),
 ) -> dict[str, dict[str, Any]]:
-    """The settings of each network that the replica joins. `resolvers` and `aliased`: see `container_body`."""
+    """The settings of each network that the replica joins. `container_body` explains the arguments."""
     links = [f"{full}:{short}" for short, full in links_of(wanted).items()]
     named = {"Links": links} if links else {}
 
@@ -120,7 +123,9 @@ def endpoints(
             return {"Aliases": own + older + _other_aliases(wanted, network)} | named
         if name in aliased:
             return {"Aliases": own + older} | named
-        return _names_for_visitors(wanted, older) if wanted.like_compose else {"Aliases": older}
+        if wanted.like_compose is None:
+            return {"Aliases": older}
+        return _names_for_visitors(wanted, older, is_visible=not (wanted.spec.standbys or name in unlinked))
 
     return {
         name: known_names(name, network) | _fixed_address(network)
@@ -128,13 +133,13 @@ def endpoints(
     }
 
 
-def _names_for_visitors(wanted: DesiredReplica, older: list[str]) -> dict[str, Any]:
+def _names_for_visitors(wanted: DesiredReplica, older: list[str], *, is_visible: bool) -> dict[str, Any]:
     """Containers of `docker run` only ask the engine, so it has to know the short name of the service. For replicas,
     links turn the short names into full ones, which the engine does not know and asks the connector for."""
     assert wanted.like_compose is not None
     prefix = f"{wanted.stack}_"
     links = [f"{name}:{name.removeprefix(prefix)}" for name in wanted.like_compose.siblings]
-    own = [] if wanted.spec.standbys else [wanted.service.removeprefix(prefix)]
+    own = [wanted.service.removeprefix(prefix)] if is_visible else []
     return {"Aliases": older + own, "Links": links} if links else {"Aliases": older}
 
 
@@ -160,6 +165,7 @@ def container_body(
     healthcheck: Healthcheck | None = None,
     resolvers: Mapping[str, str] = NO_RESOLVERS,
     aliased: Collection[str] = (),
+    unlinked: Collection[str] = (),
 ) -> dict[str, Any]:
     """The body of `POST /containers/create`.
 
@@ -167,9 +173,10 @@ def container_body(
     host_ip: the address of ports with mode `host` that name none. Empty: all addresses of the machine.
     resolvers: by network, the address that answers for names, if the engine only knows the replicas on this host.
     aliased: those of these networks in which the engine has to know the names of the service all the same.
+    unlinked: those in which the engine must not know them, not even for visiting containers.
     """
     spec = wanted.spec
-    joined = endpoints(wanted, resolvers, aliased)
+    joined = endpoints(wanted, resolvers, aliased, unlinked)
     first = next(iter(joined), "")
     # Any of them answers for all networks of the replica.
     dns = [*list(resolvers.values())[:1], *spec.dns]

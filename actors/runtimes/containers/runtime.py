@@ -55,7 +55,13 @@ from .client.api import EngineApi, EngineFailure, Identity, refusing
 from .commands.health import ContainerChecks
 from .commands.hooks import POST_START, ContainerHooks, hook_labels, time_to_stop_s
 from .commands.interactive import ContainerCommand
-from .compose_likeness import HOSTNAME, like_compose, needs_lasting_hostname, with_hostname
+from .compose_likeness import (
+    HOSTNAME,
+    find_unlinked_networks,
+    like_compose,
+    needs_lasting_hostname,
+    with_hostname,
+)
 from .compose_rivals import ComposeRivals
 from .container_list import ContainerList
 from .copies.access import PoolAccess
@@ -367,6 +373,7 @@ class DockerRuntime:
             with self._shared.ensured(wanted, new_in_pools) as (wanted, outdated):
                 resolvers = self.networks.resolvers(networks_of(wanted))
                 aliased = self.networks.aliased(networks_of(wanted))
+                unlinked = find_unlinked_networks(self._list.last_rows, wanted)
                 body = container_body(
                     wanted,
                     publish_at=self._api.publishes_at,
@@ -374,6 +381,7 @@ class DockerRuntime:
                     healthcheck=check,
                     resolvers=resolvers,
                     aliased=aliased,
+                    unlinked=unlinked,
                 )
                 if wanted.like_compose is not None:
                     image_id = client.inspect_image(image_of(wanted))["Id"]
@@ -397,7 +405,7 @@ class DockerRuntime:
                     id: str = client.create_container_from_config(body, new)["Id"]
                 try:
                     self._podman_logs.prepare(id)
-                    self._complete(client, id, wanted, endpoints(wanted, resolvers, aliased))
+                    self._complete(client, id, wanted, endpoints(wanted, resolvers, aliased, unlinked))
                 except BaseException as error:
                     client.remove_container(id, v=True, force=True)
                     if isinstance(error, EngineFailure):  # The image is there, whatever the engine does not find.

@@ -5,6 +5,7 @@ from msgspec.structs import replace
 from test_request_body import wanted
 
 from raftyard.actors.runtimes.containers.compose_likeness import (
+    find_unlinked_networks,
     like_compose,
     needs_lasting_hostname,
     with_hostname,
@@ -52,6 +53,18 @@ def test_ranges_of_exposed_ports_are_expanded_and_other_texts_ignored():
 def test_the_engine_knows_the_short_name_but_replicas_ask_the_connector():
     joined = endpoints(like(wanted(), siblings=("shop_db", "shop_web")), {"shop_default": "10.64.0.2"})
     assert joined == {"shop_default": {"Aliases": ["web"], "Links": ["shop_db:db", "shop_web:web"]}}
+
+
+def test_the_engine_does_not_learn_a_name_that_an_older_replica_would_get_from_it():
+    def aliases(*siblings_of_db):
+        db = replace(like(wanted(), siblings=siblings_of_db), service="shop_db")
+        row = like_compose(container_body(db), db, "sha256:1", runs_checks=True)
+        unlinked = find_unlinked_networks([row | {"NetworkSettings": {"Networks": {"shop_default": {}}}}], web)
+        return endpoints(web, {"shop_default": "10.64.0.2"}, (), unlinked)["shop_default"]["Aliases"]
+
+    web = like(wanted(), siblings=("shop_db", "shop_web"))
+    assert aliases("shop_db", "shop_web") == ["web"]
+    assert aliases("shop_db") == []
 
 
 def test_a_container_is_not_started_again_once_its_mount_leads_elsewhere():
