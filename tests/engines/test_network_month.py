@@ -137,7 +137,7 @@ def test_the_real_shop_with_standbys_loses_the_host_of_its_primary(
 @only_in_full
 @pytest.mark.campaign
 @pytest.mark.live
-@pytest.mark.parametrize("release", ["9366b918", "13b3035b"])
+@pytest.mark.parametrize("release", ["9366b918", "13b3035b", "e24b1744"])
 def test_an_upgrade_with_the_real_shop_loses_no_request(shop_hosts: list[Host], tmp_path: Path, release: str) -> None:
     old = released_command(release, tmp_path)
     # 9366b918 cannot serve domains on all addresses of a machine with IPv6.
