@@ -29,6 +29,7 @@ ADAPTERS = {
     "actors/state/specs/constraints.py": "the language of constraints",
     "actors/state/specs/secrets_in_text.py": "the output of replicas",
     "api/calling/trust.py": "OpenSSL",
+    "cli/compose/docker_compose.py": "the version that Docker Compose prints",
     "cli/compose/loader.py": "Docker Compose",
     "cli/compose/printed_config.py": "the YAML that Docker Compose prints",
     "cli/compose/docker_build.py": "the options of a build",
