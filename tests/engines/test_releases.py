@@ -15,7 +15,6 @@ import pytest
 from campaign_slices import only_in_full
 from conftest import Raftyard
 from moving_project import MovingProject
-from yard_process import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 
@@ -90,9 +89,8 @@ def test_only_requests_to_a_bad_canary_fail(site: Site) -> None:
 
     _, answers = site.release("two", program=f"sleep 1 && {SERVE}")
     assert answers == {"one", "two"} and {site.visit() for _ in range(4)} == {"two"}
-    # A successor is renamed once its name is free, which `up` does not wait for.
-    until(lambda: site.list_containers().keys() == {"site-web-1", "site-web-2"})
-    assert not {*site.list_containers().values()} & {*before.values()}
+    after = site.list_containers()
+    assert after.keys() == {"site-web-1", "site-web-2"} and not {*after.values()} & {*before.values()}
     assert site.run("raftyard exec web.1 -- wget -q -O- http://web-2") == "two"
 
 
@@ -102,6 +100,5 @@ def test_the_successor_of_a_single_replica_gets_its_names_and_can_listen_at_that
     program = SERVE + ' -p $$(ping -c 1 -w 1 web | head -n 1 | grep -oE "([0-9]+[.]){3}[0-9]+"):80'
     site.release("one", replicas=1)
     _, answers = site.release("two", replicas=1, program=program)
-    assert answers == {"one", "two"}
-    until(lambda: site.list_containers().keys() == {"site-web-1"})
+    assert answers == {"one", "two"} and site.list_containers().keys() == {"site-web-1"}
     assert site.run("raftyard exec web.1 -- wget -q -O- http://web-1") == "two"

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 
 from ...ingress.ports.proxy_interface import PortKey, PublishedPort, ServiceRanks, port_key
 from ...ingress.ports.rival_ports import forward_to_rival
 from ...runtimes.interface import ComposeRival, DesiredReplica, ObservedReplica, Runtime
 from ...runtimes.resource_names import compose_name
-from ...units import ns_from_s
 from ..engine_messages import CallResult
 from ..engine_part import EngineCore
-
-RENAME_S = 30.0
-"""The time between attempts to give a container its name."""
 
 
 class ComposeHabits:
@@ -22,8 +18,6 @@ class ComposeHabits:
     def __init__(self, engine: EngineCore) -> None:
         self._engine = engine
         self._table = engine.table
-        self._renamed_ns: dict[tuple[str, str], int] = {}
-        """When it last tried to give a container a name, by (ID, name). Another program's container may have it."""
 
     def assigned(self) -> None:
         """Tell the runtime for which stacks it has to look for containers of Compose."""
@@ -66,17 +60,3 @@ class ComposeHabits:
             if (rival := self.find_rival(one)) is not None and self.yields_ports(one):
                 ports |= {port_key(port): port for port in forward_to_rival(one, rival, ranks)}
         return tuple(ports.values())
-
-    def listed(self, replicas: Sequence[ObservedReplica]) -> None:
-        """Give containers the names that have become free, or that earlier versions did not give."""
-        if not self._engine.runtime.compose_stacks:
-            return
-        taken, now_ns = {one.name for one in replicas}, self._engine.context.now_ns()
-        self._renamed_ns = {key: at for key, at in self._renamed_ns.items() if now_ns - at < ns_from_s(RENAME_S)}
-        for one in self._table.running.values():
-            wanted = self._table.wanted[one.key]
-            name = "" if wanted.spec.container_name else compose_name(wanted)
-            if one.name and name and name not in taken and (one.id, name) not in self._renamed_ns:
-                taken.add(name)
-                self._renamed_ns[one.id, name] = now_ns
-                self._engine.calls.run(Runtime.rename, one.id, name, lane="call", then=lambda _: None)

@@ -52,7 +52,7 @@ from .compose_habits import ComposeHabits
 from .kept_containers import KeptContainers
 from .members import EngineMembers
 from .monitor import ReplicaMonitor
-from .names import LeavingNames
+from .names import ContainerNames
 from .outage import Outage
 from .ports import EnginePorts
 from .predecessors import Predecessors, newest
@@ -126,7 +126,7 @@ class Engine(Actor):
         self._traefik = TraefikHealth(self)
         self._second_writers = SecondWriters(self)
         self._ports = EnginePorts(self, self._habits)
-        self._names = LeavingNames(self)
+        self._names = ContainerNames(self)
         self._monitor = ReplicaMonitor(
             self, self._volumes.pauses, self._members.has_served, self._pools.has_stopped, self._ports.listening
         )
@@ -313,6 +313,7 @@ class Engine(Actor):
                 states[key] = actual
         by_id = {one.id: one for one in known}
         self._deadlines = {id: at_ns for id, at_ns in self._deadlines.items() if id in by_id}
+        self._names.listed(replicas, known)
         for call in calls:
             if call.key not in self._busy and self._is_time_for(call, states, by_id.get(call.id)):
                 self._call(call, by_id.get(call.id))
@@ -327,8 +328,6 @@ class Engine(Actor):
         self._monitor.run_checks()
         self._cleanup.run_if_due(is_busy=bool(self._busy))
         self._volumes.listed(replicas)
-        self._names.listed(known)
-        self._habits.listed(replicas)
         self._traefik.listed(replicas)
         self._second_writers.listed()
 
@@ -367,7 +366,7 @@ class Engine(Actor):
             return True
         if call.id in self._deadlines:
             return self.context.now_ns() >= self._deadlines[call.id]
-        return self._traefik.may_stop(one) and self._ports.may_stop(one)
+        return self._traefik.may_stop(one) and self._ports.may_stop(one) and self._names.may_stop(one)
 
     def _call(self, call: EngineCall, one: ObservedReplica | None) -> None:
         self._busy[call.key] = self._touched[call.key] = None

@@ -1,7 +1,4 @@
-"""Frees the name that Compose would give a container, such as `shop-web-1`, as soon as its replica has to leave.
-
-With start-first, the successor is already running by then, and gets the name from `compose_habits.py`.
-"""
+"""Gives running containers their names from Compose, such as `shop-web-1`, which were taken at their creation."""
 
 from __future__ import annotations
 
@@ -9,26 +6,57 @@ from collections.abc import Sequence
 
 from ...runtimes.interface import ObservedReplica, Runtime
 from ...runtimes.resource_names import compose_name
+from ...units import ns_from_s
+from ..engine_messages import CallResult
 from ..engine_part import EngineCore
 
+RETRY_S = 30.0
+"""The time until a failed renaming is tried again. Another program's container may have the name."""
 
-class LeavingNames:
+
+class ContainerNames:
     """Part of an Engine."""
 
     def __init__(self, engine: EngineCore) -> None:
         self._engine = engine
         self._table = engine.table
-        self._renamed: set[str] = set()
+        self._in_progress: dict[str, str] = {}
+        """The names that are being given, each with the ID of the container that had it, if any."""
+        self._failed_ns: dict[tuple[str, str, str], int] = {}
+        """By (ID, name, ID of the container that had it)."""
 
-    def listed(self, replicas: Sequence[ObservedReplica]) -> None:
-        """Rename the leaving containers whose name belongs to a running replica, as Compose does with its own."""
-        leaving = {one.name: one for one in replicas if one.name and one.key not in self._table.wanted}
-        self._renamed &= {one.id for one in leaving.values()}
-        for one in self._table.running.values() if leaving else ():
-            holder = leaving.get(compose_name(self._table.wanted[one.key]))
-            if holder is not None and holder.id not in self._renamed:
-                self._renamed.add(holder.id)
-                name = f"{holder.id[:12]}_{holder.name}"
-                self._engine.calls.run(
-                    Runtime.rename, holder.id, name, lane="call", then=lambda _: self._engine.refresh()
-                )
+    def listed(self, replicas: Sequence[ObservedReplica], known: Sequence[ObservedReplica]) -> None:
+        """Give the names that are free, and those of leaving replicas, which must be among the `known` ones."""
+        if not self._engine.runtime.compose_stacks:
+            return
+        now_ns = self._engine.context.now_ns()
+        self._failed_ns = {key: at for key, at in self._failed_ns.items() if now_ns - at < ns_from_s(RETRY_S)}
+        holders = {one.name: one.id for one in replicas}
+        leaving = {one.id for one in known if one.key not in self._table.wanted}
+        for one in self._table.running.values():
+            wanted = self._table.wanted[one.key]
+            name = compose_name(wanted) if one.name and not wanted.spec.container_name else ""
+            holder = holders.get(name, "")
+            is_available = name not in self._in_progress and (not holder or holder in leaving)
+            if name and is_available and (one.id, name, holder) not in self._failed_ns:
+                self._give(one.id, name, holder)
+
+    def may_stop(self, old: ObservedReplica) -> bool:
+        """Check that a replica is not passing on its name. That way, the names are right when an update has ended."""
+        return self._in_progress.get(old.name) != old.id
+
+    def _give(self, id: str, name: str, holder: str) -> None:
+        def rename(_: CallResult[None] | None = None) -> None:
+            self._engine.calls.run(Runtime.rename, id, name, lane="call", then=finish)
+
+        def finish(result: CallResult[None]) -> None:
+            del self._in_progress[name]
+            if result.problem:
+                self._failed_ns[id, name, holder] = self._engine.context.now_ns()
+            self._engine.refresh()
+
+        self._in_progress[name] = holder
+        if holder:  # It gets the name that Compose gives to containers that it replaces.
+            self._engine.calls.run(Runtime.rename, holder, f"{holder[:12]}_{name}", lane="call", then=rename)
+        else:
+            rename()

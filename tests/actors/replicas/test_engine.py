@@ -22,9 +22,9 @@ from raftyard.actors.system.testkit import Probe
 class Bench:
     """An engine, its actor, and a probe in place of an agent."""
 
-    def __init__(self, system: Virtual, **faults: Any) -> None:
+    def __init__(self, system: Virtual, engine: SimulatedEngine | None = None, **faults: Any) -> None:
         self.system = system
-        self.engine = SimulatedEngine(Random(1), EngineFaults(**faults))
+        self.engine = engine or SimulatedEngine(Random(1), EngineFaults(**faults))
         self.agent = Probe(system, "agent")
         self.version = 0
         self.wanted: dict[int, DesiredReplica] = {}
