@@ -222,6 +222,8 @@ def _is_given_up(facts: PoolFacts, engine: str) -> bool:
 
 
 def _is_returning(facts: PoolFacts, engine: str) -> bool:
-    """Check whether a replaced source is catching up. It needs its pool in any case, for its later writes."""
+    """Check whether a replaced source is catching up. It needs its pool in any case, for its later writes. Just after
+    a boot, it can report a problem, or be out of the source's reach."""
     is_former = any(one.former_engine == engine for one in facts.pool.takeovers)
-    return is_former and not facts.has_copy(engine) and not facts.statuses[engine].problem
+    is_settling = not facts.is_useful(engine) and facts.useless_ms[engine] < REPLACE_MS
+    return is_former and (is_settling or not (facts.has_copy(engine) or facts.statuses[engine].problem))

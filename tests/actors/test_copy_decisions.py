@@ -4,13 +4,13 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from raftyard.actors.copies.decisions import PoolFacts, decide_step
+from raftyard.actors.copies.decisions import REPLACE_MS, PoolFacts, decide_step
 from raftyard.actors.copies.leases import STOP_MS, SourceLeases
 from raftyard.actors.copies.orders import PoolStatus, SnapshotId
 from raftyard.actors.replicas.copies.keeper import PoolNote
 from raftyard.actors.state.copies.survey import PoolHost, Survey
 from raftyard.actors.state.values.commands import Command
-from raftyard.actors.state.values.copies import HandoverStep, Pool, Target
+from raftyard.actors.state.values.copies import HandoverStep, Pool, PoolStep, Takeover, Target
 
 HEIR = Target(engine="b", has_copy=True, heir_since=8)
 POOL = Pool(
@@ -47,6 +47,27 @@ def test_a_takeover_needs_all_of_its_conditions(pool, survey, status, verb):
     decision = decide_step(facts)
 
     assert (decision and decision.step.verb) == verb
+
+
+@pytest.mark.parametrize(
+    ("status", "useless_ms", "retired"),
+    [
+        ({"newest": None}, REPLACE_MS, None),
+        ({"newest": None, "problem": "the pool is not mounted"}, 30_000, None),
+        ({"newest": None, "problem": "the disk is full"}, REPLACE_MS, "c"),
+        ({}, 0, "b"),
+    ],
+)
+def test_a_replaced_source_gets_time_to_catch_up_before_a_copy_is_deleted(status, useless_ms, retired):
+    takeover = Takeover(node="node_0", former_node="node_2", former_engine="c", former_epoch=1, data_ms=0, at_ms=0)
+    pool = replace(POOL, targets=(replace(HEIR, engine="c", heir_since=0 if status else 8), HEIR), takeover=takeover)
+    survey = Survey({engine: PoolHost(f"node_{number}") for number, engine in enumerate("abc")})
+    current = replace(STATUS, volumes=POOL.volumes, age_ms=0)
+    statuses = {"a": current, "b": current, "c": replace(current, **status)}
+
+    decision = decide_step(PoolFacts(pool, survey, statuses, {"b": 0, "c": useless_ms}, True, 0))
+
+    assert (decision and decision.step) == (retired and PoolStep("retire", retired))
 
 
 def test_a_refused_connection_extends_a_lease_but_neither_begins_nor_revives_one():
