@@ -29,7 +29,7 @@ def tell_story(seed: int, episodes: int = 4) -> None:
                 shop.sim.break_part(node, "server", fault, for_=random.choice(DURATIONS_S))
             for _ in range(random.randint(1, 4)):
                 with suppress(StepFailed):
-                    _disturb(shop, random, nodes, random.choice(kinds))
+                    disturb(shop, random, nodes, random.choice(kinds))
                 shop.sim.wait(random.choice((0.1, 1, 2, 6, 16, 26)) * random.uniform(0.8, 1.2))
                 shop.check_well_means_protected()
             shop.sim.wait(max(DURATIONS_S) + 5)
@@ -42,7 +42,7 @@ def tell_story(seed: int, episodes: int = 4) -> None:
             assert shop.sim.view.happened("volume-used") or not shop.lost_s(), "only a takeover loses writes"
 
 
-def _disturb(shop: CopiedShop, random: Random, nodes: list[str], kind: str) -> None:
+def disturb(shop: CopiedShop, random: Random, nodes: list[str], kind: str) -> None:
     sim, for_s = shop.sim, random.choice(DURATIONS_S)
     node = random.choice([nodes[0], nodes[0], nodes[1], *nodes])
     other = random.choice([one for one in nodes if one != node])

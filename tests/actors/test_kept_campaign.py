@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 from campaign_slices import slice_of
-from test_copies_campaign import DURATIONS_S, _disturb
+from test_copies_campaign import DURATIONS_S, FAULTS, disturb
 from test_like_compose import LIKE, KeptShop
 from test_volume_campaign import VolumeStory
 
@@ -57,7 +57,7 @@ def test_kept_containers_of_a_stack_with_copies_write_on_one_host_at_a_time(seed
             nodes = [shop.source, *shop.targets, *shop.others]
             for _ in range(random.randint(1, 4)):
                 with suppress(StepFailed):
-                    _disturb(shop, random, nodes)
+                    disturb(shop, random, nodes, random.choice(FAULTS))
                 sim.wait(random.choice((0.1, 2, 6, 16, 26)) * random.uniform(0.8, 1.2))
                 engine = shop.engine(random.choice(nodes[:2]))
                 engine.kill(engine._now_ns)
