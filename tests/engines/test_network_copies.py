@@ -6,6 +6,7 @@ The tests are the chapters of one story. `bash .ci/long copies` prints its comma
 from __future__ import annotations
 
 import json
+import re
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -145,7 +146,10 @@ def test_a_lost_target_is_reported_and_fails_no_request(blog: Site) -> None:
     target = blog.wait_for_heir()
     with undisturbed(blog, "lost target", without=target), blog.cluster.without_power(target):
         time.sleep(ABSENCE_S)
-        assert f"The copy of blog on {blog.nodes[target]}" in blog.show_status()
+        assert "lagging copy, unreachable" in blog.show_status()
+        # Soon after a takeover, the idle host gets a copy at once, which could not take over without a majority.
+        report = f"The copy of blog on {blog.nodes[target]}|blog would not continue automatically"
+        blog.wait_for(lambda: re.search(report, blog.run("status")))
 
 
 @pytest.mark.parametrize("where", ["source", "everywhere"])
