@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from docker import APIClient
 from engine_case import HOME, seen, until, wanted
 
 from raftyard.actors.messages import ChannelTarget
@@ -111,6 +112,17 @@ def test_a_command_has_what_its_replica_has_and_everything_arrives(runtime: Runt
     until(lambda: killed.buffers.exit_code is not None)
     lists = ("sh", "-c", "cat /proc/[0-9]*/cmdline | tr '\\0' ' '")
     until(lambda: f"sleep {number}".encode() not in Client(runtime, replica, *lists).exchange(b"")[1])
+
+
+def test_a_signal_arrives_although_the_engine_does_not_know_the_process_yet(
+    containers: DockerRuntime, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    command = Client(containers, replica_of(containers), "sh", "-c", "echo ready; exec sleep 20")
+    command.read_until(b"ready\n")
+    inspect, early = APIClient.exec_inspect, [{"Running": True, "Pid": 0, "ExitCode": None}] * 2
+    monkeypatch.setattr(APIClient, "exec_inspect", lambda *arguments: early.pop() if early else inspect(*arguments))
+    command.end.signal("KILL")
+    assert command.exchange(b"")[0] == 137
 
 
 def test_a_command_can_begin_with_the_entrypoint_of_the_image(containers: DockerRuntime) -> None:

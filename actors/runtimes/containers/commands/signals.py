@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -11,20 +12,31 @@ from ...process_table import session_members
 from ..client.api import EngineApi, EngineFailure
 
 _SEND_INSIDE = 'for p in /proc/[0-9]*; do grep -q "$1" $p/environ 2>/dev/null && kill -$0 ${p#/proc/}; done'
+_TRIES, _AGAIN_S = 250, 0.02
 
 
 def send_to_exec(api: EngineApi, container: str, exec_id: str, number: int, mark: str = "") -> None:
     """Send a signal to a process in a container and its children. All of them have `mark` in their environment, by
     which a shell in the container finds them if this program cannot reach them itself."""
     try:
-        with api.client() as client:
-            pid = int(client.exec_inspect(exec_id).get("Pid") or 0)
+        pid = _wait_for_pid(api, exec_id)
     except EngineFailure:
         return
     if pid and not _send(container, pid, number) and mark:
         words = ["sh", "-c", _SEND_INSIDE, signal.Signals(number).name.removeprefix("SIG"), mark]
         with suppress(EngineFailure), api.client() as client:  # The image may have no shell.
             client.exec_start(client.exec_create(container, words, user="0")["Id"])
+
+
+def _wait_for_pid(api: EngineApi, exec_id: str) -> int:
+    """Return 0 if the command has not started. Docker can pass on its first output before it knows the process."""
+    with api.client() as client:
+        for _ in range(_TRIES):
+            state = client.exec_inspect(exec_id)
+            if state.get("Pid") or state["ExitCode"] is not None:
+                return int(state.get("Pid") or 0)
+            time.sleep(_AGAIN_S)
+    return 0
 
 
 def _send(container: str, pid: int, number: int) -> bool:
