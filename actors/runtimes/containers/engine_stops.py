@@ -67,7 +67,7 @@ def _was_told_to_stop(api: EngineApi, details: Mapping[str, Any], since_s: float
 
 
 def ended_ns(state: Mapping[str, Any]) -> int:
-    """Return when the last run of a container ended, since 1970. Its output is older."""
+    """Return when the last run of a container ended, since 1970."""
     finished = state["StartedAt" if state["FinishedAt"].startswith(_NEVER) else "FinishedAt"]
     return 0 if finished.startswith(_NEVER) else round(_seconds(finished) * 1e9)
 

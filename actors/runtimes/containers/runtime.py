@@ -520,11 +520,15 @@ class DockerRuntime:
                 details = client.inspect_container(id)
         except EngineFailure as failure:
             raise EngineConflict(f"container {id[:12]} cannot be inspected: {failure}") from failure
+        since_ns = ended_ns(details["State"])
         if not details["State"]["Running"]:
+            if self._api.is_podman:  # It can record the end a few milliseconds before the last line.
+                with suppress(EngineRefused):  # Some logging drivers cannot be read.
+                    since_ns = max([since_ns, *[line.time_ns for line in self.logs(id, since_ns, 1)]])
             # The connector has to run first, for example after a reboot.
             with refusing(self._api), self._shared.ensured(wanted) as (wanted, _):
                 self._start_again(details, wanted)
-        later = LaterTask(task=wanted.key.task, node=wanted.node, since_ns=ended_ns(details["State"]))
+        later = LaterTask(task=wanted.key.task, node=wanted.node, since_ns=since_ns)
         self._later.record(id, later, {row["Id"] for row in self._list.last_rows})
 
     def _start_again(self, details: Mapping[str, Any], wanted: DesiredReplica) -> None:
