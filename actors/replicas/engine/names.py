@@ -1,4 +1,4 @@
-"""Gives running containers their names from Compose, such as `shop-web-1`, which were taken at their creation."""
+"""Gives running containers their names from Compose, such as `shop-web-1`, if others had them at their creation."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class ContainerNames:
 
     def may_stop(self, old: ObservedReplica) -> bool:
         """Check that a replica is not passing on its name. That way, the names are right when an update has ended."""
-        return self._in_progress.get(old.name) != old.id
+        return old.id not in self._in_progress.values()
 
     def _give(self, id: str, name: str, holder: str) -> None:
         def rename(_: CallResult[None] | None = None) -> None:

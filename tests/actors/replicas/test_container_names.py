@@ -20,10 +20,12 @@ class EngineWithNames(SimulatedEngine):
     def __init__(self) -> None:
         super().__init__(Random(1))
         self.names, self.renamings, self.holders_at_stops = {}, 0, []
+        self.steps_per_renaming = 1
 
     def steps(self, method, arguments):
         if method == "rename":
-            yield from super().steps("why_ended", arguments[:1])  # It takes time, and the container has to exist.
+            for _ in range(self.steps_per_renaming):  # It takes time, and the container has to exist.
+                yield from super().steps("why_ended", arguments[:1])
             self.renamings += 1
             if arguments[1] in self.names.values():
                 raise EngineRefused("the name is taken")
@@ -58,6 +60,15 @@ def test_the_successor_has_the_name_before_the_old_container_stops(bench: Bench)
     run(bench, 1, 2)
     assert bench.engine.find_holder() == 1
     run(bench, 2)
+    assert bench.engine.holders_at_stops == [2]
+
+
+def test_the_old_container_also_waits_while_it_has_its_temporary_name(bench: Bench) -> None:
+    run(bench, 1)
+    run(bench, 1, 2)
+    bench.engine.steps_per_renaming = 100
+    bench.want(2)
+    bench.system.run(60)
     assert bench.engine.holders_at_stops == [2]
 
 
