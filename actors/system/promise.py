@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from threading import Lock
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 if TYPE_CHECKING:
     import typing_extensions  # Only for the default, which needs Python 3.13.
@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     T = typing_extensions.TypeVar("T", default=Any)
 else:
     T = TypeVar("T")
+U = TypeVar("U")
 
 
 class Promise(Generic[T]):
@@ -29,9 +30,9 @@ class Promise(Generic[T]):
         self.value: Any = None
         self.error: BaseException | None = None
         self._lock = Lock()
-        self._callbacks: list[Callable[[Promise], object]] = []
+        self._callbacks: list[Callable[[Promise[T]], object]] = []
 
-    def keep(self, value: Any = None) -> bool:
+    def keep(self, value: T | None = None) -> bool:
         """Resolve with a value. Returns False if it was already resolved."""
         return self._settle(value, None)
 
@@ -47,16 +48,20 @@ class Promise(Generic[T]):
                 return
         callback(self)
 
-    def follow(self, other: Promise) -> None:
+    def follow(self, other: Promise[T]) -> None:
         """Resolve with the same result as `other`."""
         other.on_settled(lambda done: self._settle(done.value, done.error))
 
+    @overload
+    def then(self, go_on: Callable[[T], Promise[U]]) -> Promise[U]: ...
+    @overload
+    def then(self, go_on: Callable[[T], Promise[U] | U]) -> Promise[U]: ...
     def then(self, go_on: Callable[[T], Any]) -> Promise:
         """A promise for the result of `go_on` with the value, which may itself be a promise. Errors are passed on,
         including those that `go_on` raises."""
         made = Promise()
 
-        def settled(_: Promise) -> None:
+        def settled(_: Promise[T]) -> None:
             try:
                 answer = go_on(self.result())
             except Exception as error:

@@ -25,18 +25,18 @@ class OtherClusters(Part):
         super().__init__(shared)
         self._own_ports = [Holding("port", f"{port}/{kind}", True) for port in own_ports for kind in ("tcp", "udp")]
 
-    def check(self, stack: str, services: Iterable[tuple[str, ServiceSpec]], by: Author) -> Promise:
-        """Fails with NotPermitted if these services would add anything to their stack that another cluster holds, and
-        with Unavailable if that is not known."""
+    def check(self, stack: str, services: Iterable[tuple[str, ServiceSpec]], by: Author) -> Promise[None]:
+        """Check that these services add nothing to their stack that another cluster holds. Fails with NotPermitted if
+        they do, and with Unavailable if that is not known."""
         is_limited = by.stacks is not None and stack in by.stacks
         has_older_hosts = self._door.view is not None and not self._sender.has_rules(Rules.OWNERS_ARE_RECORDED)
         if not is_limited or has_older_hosts or not self._door.context.is_alive(ORCHESTRATOR):
             return kept(None)
-        wanted = [one for _, spec in services for one in holdings_of(spec, stack)]
+        wanted = [holding for _, spec in services for holding in holdings_of(spec, stack)]
 
-        def with_own(answer: list[Sequence[object]]) -> Promise | None:
+        def with_own(answer: list[Sequence[object]]) -> Promise[None] | None:
             own = frozenset(_read(answer))
-            new = [one for one in wanted if one not in own]
+            new = [holding for holding in wanted if holding not in own]
             self._refuse(stack, new, Taken(self._own_ports))
             return self._ask_others().then(lambda taken: self._refuse(stack, new, taken)) if new else None
 
@@ -44,26 +44,26 @@ class OtherClusters(Part):
 
     @handles(AskHoldings)
     def answer(self, message: AskHoldings) -> None:
-        """Another cluster asks. Without a leader, there is no answer."""
+        """Tell another cluster what this one holds. Without a leader, there is no answer."""
 
-        def answered(found: Promise) -> None:
-            if found.error is None:
-                answer = NodeAnswer(ref=message.ref, node=self._door.id, value=found.value)
+        def answered(holdings: Promise) -> None:
+            if holdings.error is None:
+                answer = NodeAnswer(ref=message.ref, node=self._door.id, value=holdings.value)
                 self._door.context.send(message.reply_to, answer)
 
         self._questions.ask_leader(HOLDINGS()).on_settled(answered)
 
     def _refuse(self, stack: str, new: list[Holding], taken: Taken) -> None:
-        for one in new:
-            if _on_server(one, self._door.id) in taken:
-                why = f"this token may not use {one}, which does not belong to stack {stack}"
+        for holding in new:
+            if _on_server(holding, self._door.id) in taken:
+                why = f"this token may not use {holding}, which does not belong to stack {stack}"
                 raise NotPermitted(why, hint=HOW_TO_PERMIT)
 
-    def _ask_others(self) -> Promise:
-        """What all other clusters have Taken."""
+    def _ask_others(self) -> Promise[Taken]:
+        """Ask all other clusters what they hold."""
         me = self._door.context.name
 
-        def listed(clusters: Answers) -> Promise:
+        def listed(clusters: Answers) -> Promise[Taken]:
             if not clusters:
                 raise _unknown()
             actors = {id: cluster_actor(id) for id in clusters[ORCHESTRATOR].value if id != self._door.id}
@@ -79,15 +79,16 @@ class OtherClusters(Part):
 def _taken(answers: Answers, expected: int) -> Taken:
     if len(answers) < expected:
         raise _unknown()
-    return Taken([_on_server(one, cluster) for cluster, answer in answers.items() for one in _read(answer.value)])
+    held = [(cluster, holding) for cluster, answer in answers.items() for holding in _read(answer.value)]
+    return Taken([_on_server(holding, cluster) for cluster, holding in held])
 
 
 def _read(answer: Iterable[Sequence[object]]) -> list[Holding]:
     return [Holding(str(kind), str(name), bool(is_exact)) for kind, name, is_exact in answer]
 
 
-def _on_server(one: Holding, cluster: str) -> Holding:
-    return one if one.is_exact else one._replace(name=name_on_engine(one.name, cluster))
+def _on_server(holding: Holding, cluster: str) -> Holding:
+    return holding if holding.is_exact else holding._replace(name=name_on_engine(holding.name, cluster))
 
 
 def _unknown() -> Unavailable:

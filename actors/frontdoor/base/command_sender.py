@@ -5,7 +5,7 @@ The sender is a client of the cluster with a session, so a command that is sent 
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, TypedDict, TypeVar, overload
 
 from msgspec.structs import replace
 
@@ -28,8 +28,15 @@ QUEUE_BYTES = 16 << 20
 CHANGE_S = 5.0
 """How long a change of the cluster itself may take before the client learns that it may still happen."""
 
+T = TypeVar("T")
 About = TypedQuestion[Any]
 """What the leader is asked as soon as it has applied a command."""
+
+
+class Logged(TypedDict):
+    """The answer to a command that has been applied."""
+
+    log_index: int
 
 
 class Retry(Message, frozen=True, kw_only=True, gc=False):
@@ -92,10 +99,15 @@ class CommandSender:
         chance = context.random.getrandbits(48) ^ self._salt
         self.session = f"{self._door.id}/{context.incarnation}/{chance:012x}"
 
+    @overload
+    def change(self, command: commands.Command, by: Author) -> Promise[Logged]: ...
+    @overload
+    def change(self, command: commands.Command, by: Author, about: TypedQuestion[T | None]) -> Promise[T]: ...
     def change(self, command: commands.Command, by: Author, about: About | None = None) -> Promise:
-        """Have a change of the cluster agreed on, which somebody has requested. Kept with what the leader then says
-        about `about`, and the index in the log; fails with the reason if it is refused, or not confirmed in time.
-        Raises NotPermitted and Conflict."""
+        """Add a user's command to the log. Promises its `log_index`, together with the leader's answer to `about`
+        right after the command was applied. Fails if the command is refused, or not confirmed in time.
+
+        Raises NotPermitted if the author may not send the command, and Conflict if this host may not."""
         check_change(command, by, self._rules)
         self.check_host(command)
         promise = self._door.context.promise()

@@ -72,8 +72,8 @@ class Part:
         """An actor that the front door watches has ended."""
 
 
-def kept(value: Any) -> Promise:
-    """The promise of an answer that is known already."""
-    promise = Promise()
+def kept(value: R) -> Promise[R]:
+    """Wrap an answer that is already known in a promise."""
+    promise: Promise[R] = Promise()
     promise.keep(value)
     return promise

@@ -33,7 +33,7 @@ class _Question(NamedTuple):
 
     missing: set[str]
     answers: Answers
-    promise: Promise
+    promise: Promise[Answers]
     timer: Timer
 
 
@@ -51,13 +51,15 @@ class Questions:
 
     def ask(
         self, nodes: tuple[str, ...], message: Callable[[int, str], Message], within_s: float = GATHER_S
-    ) -> Promise:
+    ) -> Promise[Answers]:
         """Send each node its `message(ref, node)`. Kept with the Answers once all have arrived, or with those that
         arrived in time."""
         return self.ask_actors({node: node_actor(self._door.id, node) for node in nodes}, message, within_s)
 
-    def ask_actors(self, actors: dict[str, str], message: Callable[[int, str], Message], within_s: float) -> Promise:
-        """The same for any actors, each of which has a name for its `message(ref, name)` and its answer."""
+    def ask_actors(
+        self, actors: dict[str, str], message: Callable[[int, str], Message], within_s: float
+    ) -> Promise[Answers]:
+        """Ask any actors like `ask`. The keys of `actors` name them in `message(ref, name)` and in the Answers."""
         ref, promise = self._expect(set(actors), within_s)
         for name, actor in actors.items():
             self._door.context.send(actor, message(ref, name))
@@ -75,11 +77,11 @@ class Questions:
     def ask_leader(
         self, question: TypedQuestion[Any], missing: RaftyardError | None = None, *, within_s: float = 0.5
     ) -> Promise:
-        """A linearizable answer of the leader, with the time after which the question is repeated. Fails with
-        NoLeader if there is none in time, and with `missing` if nothing has that name."""
+        """Get a linearizable answer from the leader, repeating the question after `within_s`. Fails with NoLeader if
+        no leader answers in time, and with `missing` if nothing has the name in the question."""
         me = self._door.context.name
 
-        def named(value: Any) -> Any:
+        def check_exists(value: Any) -> Any:
             if value is None and missing is not None:
                 raise missing
             return value
@@ -87,16 +89,17 @@ class Questions:
         def message(ref: int, _: str) -> DescribeState:
             return DescribeState(ref=ref, reply_to=me, question=question.message)
 
-        return self.ask_leader_with(message, within_s).then(named)
+        return self.ask_leader_with(message, within_s).then(check_exists)
 
-    def ask_any_leader(self, question: TypedQuestion[Any], patience_s: float) -> Promise:
-        """Like `ask_leader`, but if there is none, wait so long for an election."""
-        promise, until_s = self._door.context.promise(), self._door.context.now() + patience_s
+    def ask_any_leader(self, question: TypedQuestion[T], patience_s: float) -> Promise[T]:
+        """Ask like `ask_leader`, but wait up to `patience_s` for an election if there is no leader."""
+        promise: Promise[T] = self._door.context.promise()
+        until_s = self._door.context.now() + patience_s
 
         def ask() -> None:
             self.ask_leader(question).on_settled(answered)
 
-        def answered(answer: Promise) -> None:
+        def answered(answer: Promise[T]) -> None:
             if isinstance(answer.error, NoLeader) and self._door.context.now() < until_s:
                 self.later(ASK_AGAIN_S, ask)
             else:
@@ -112,7 +115,7 @@ class Questions:
         return promise
 
     def answered(self, answer: NodeAnswer) -> None:
-        """An answer of a node. Late and duplicate ones are ignored."""
+        """Record the answer of a node. Late and duplicate answers are ignored."""
         question = self._open.get(answer.ref)
         if question is None or answer.node not in question.missing:
             return
@@ -125,7 +128,7 @@ class Questions:
         """Stop waiting for missing answers."""
         self._close(message.ref)
 
-    def _expect(self, missing: set[str], within_s: float) -> tuple[int, Promise]:
+    def _expect(self, missing: set[str], within_s: float) -> tuple[int, Promise[Answers]]:
         self._next_ref += 1
         ref, promise = self._next_ref, self._door.context.promise()
         self._open[ref] = _Question(missing, {}, promise, self._door.context.after(within_s, Expired(ref=ref)))
@@ -145,12 +148,10 @@ class Questions:
             promise.fail(self._claims.no_leader())
             return
 
-        def answered(answers: Promise) -> None:
-            answer = answers.value.get(leader)
+        def answered(answers: Promise[Answers]) -> None:
+            answer = answers.result().get(leader)
             if answer is not None and answer.is_too_new:
-                older = (
-                    f"{leader} leads, and its host has an older version of Raftyard, which cannot answer this"
-                )
+                older = f"{leader} leads, and its host has an older version of Raftyard, which cannot answer this"
                 promise.fail(Conflict(older, hint="upgrade all hosts"))
             elif answer is not None and answer.error is None:
                 promise.keep(answer.value)

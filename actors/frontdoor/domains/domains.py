@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
 
 from ...errors import Conflict
 from ...messages import DOMAIN_PUBLISHER, DescribeDomains
@@ -17,7 +16,7 @@ from ...problems.domains import (
 )
 from ...problems.kinds import problem
 from ...replicas.desired_replicas import RuntimeOffer
-from ...responses import DomainView, ProblemView, ServiceList
+from ...responses import DomainView, ProblemView, ServiceDetail, ServiceList, ServiceSummary
 from ...rollouts.facts import RolloutFacts
 from ...state.specs.domains import url_of
 from ...state.specs.service import ServiceSpec
@@ -29,7 +28,7 @@ ANSWER_S = 0.5
 
 
 class Domains(Part):
-    """`sites` returns the domains that the leader knows."""
+    """Asks the DomainPublishers of all hosts. `offer` says at which port this server serves domains."""
 
     def __init__(self, shared: PartContext, offer: RuntimeOffer) -> None:
         super().__init__(shared)
@@ -40,35 +39,38 @@ class Domains(Part):
         """Whether this server serves domains at all."""
         return bool(self._offer.https_port)
 
-    def add_links(self, shown: ServiceList) -> ServiceList:
-        """A list of services, with their addresses."""
+    def add_links(self, page: ServiceList) -> ServiceList:
+        """Add the URLs of their domains to a list of services."""
         if not self._has_sites():
-            return shown
-        results = [one | {"domains": links} if (links := self._links(one)) else one for one in shown["results"]]
-        return shown | {"results": results}
+            return page
+        results = [
+            service | {"domains": links} if (links := self._links(service)) else service for service in page["results"]
+        ]
+        return page | {"results": results}
 
-    def add_to_service(self, shown: dict[str, Any]) -> Promise | dict[str, Any]:
-        """A service with its addresses, and why they do not answer."""
-        links = self._links(shown)
+    def add_to_service(self, service: ServiceDetail) -> Promise[ServiceDetail] | ServiceDetail:
+        """Add the URLs of its domains to a service, and why they do not answer."""
+        links = self._links(service)
 
-        def reported(found: DomainReport) -> dict[str, Any]:
-            problems = {one["domain"]: one["problem"] for one in found["closed"] if one["service"] == shown["name"]}
-            for name, link in zip(_names(shown), links, strict=True):
+        def add_problems(report: DomainReport) -> ServiceDetail:
+            own = [closed for closed in report["closed"] if closed["service"] == service["name"]]
+            problems = {closed["domain"]: closed["problem"] for closed in own}
+            for name, link in zip(_names(service), links, strict=True):
                 if name in problems:
                     link["problem"] = problems[name]
-            return shown | {"domains": links}
+            return service | {"domains": links}
 
-        return self.report().then(reported) if links else shown
+        return self.report().then(add_problems) if links else service
 
-    def problems(self) -> Promise:
-        """What is wrong with domains on all hosts."""
+    def problems(self) -> Promise[list[ProblemView]]:
+        """List what is wrong with domains on all hosts."""
 
         def describe(answers: Answers) -> list[ProblemView]:
-            found = self._merge_reports(answers)
+            report = self._merge_reports(answers)
             return [
-                *domain_problems(found["closed"]),
-                *certificate_problems(found["expiring"]),
-                *refusal_problems(found.get("refused", ())),
+                *domain_problems(report["closed"]),
+                *certificate_problems(report["expiring"]),
+                *refusal_problems(report.get("refused", ())),
                 *dashboard_problems(self._list_dashboards(answers)),
             ]
 
@@ -84,32 +86,32 @@ class Domains(Part):
     def _has_sites(self) -> bool:
         return self._door.view is not None and bool(self._door.view.sites)
 
-    def _links(self, shown: Mapping[str, Any]) -> list[DomainView]:
+    def _links(self, service: ServiceSummary) -> list[DomainView]:
         port = self._offer.https_port
-        return [{"url": url_of(name, port)} for name in _names(shown)] if port else []
+        return [{"url": url_of(name, port)} for name in _names(service)] if port else []
 
-    def report(self) -> Promise:
-        """The DomainReport of all hosts together."""
+    def report(self) -> Promise[DomainReport]:
+        """Merge the reports of all hosts."""
         return self._ask_for_reports().then(self._merge_reports)
 
-    def _ask_for_reports(self) -> Promise:
+    def _ask_for_reports(self) -> Promise[Answers]:
         has_domains = self._has_sites() or self._offer.dashboard_domain
         return self._ask_publishers(self._serving_hosts()) if has_domains and self._offer.https_port else kept({})
 
     def _merge_reports(self, answers: Answers) -> DomainReport:
-        found: DomainReport = {"closed": [], "expiring": []}
+        report: DomainReport = {"closed": [], "expiring": []}
         for host, answer in answers.items():
-            found["closed"] += [one | self._directory.machine_of(host) for one in answer.value["closed"]]
-            found["expiring"] += answer.value["expiring"]
-            found.setdefault("refused", []).extend(answer.value.get("refused", ()))
-        return found
+            report["closed"] += [closed | self._directory.machine_of(host) for closed in answer.value["closed"]]
+            report["expiring"] += answer.value["expiring"]
+            report.setdefault("refused", []).extend(answer.value.get("refused", ()))
+        return report
 
     def _list_dashboards(self, answers: Answers) -> list[DashboardReport]:
         none = {"domain": "", "problem": ""}
         hosts = [host for host in self._serving_hosts() if host in answers]
         return [answers[host].value.get("dashboard", none) | self._directory.machine_of(host) for host in hosts]
 
-    def guard_problems(self, services: Mapping[str, RolloutFacts | None]) -> Promise:
+    def guard_problems(self, services: Mapping[str, RolloutFacts | None]) -> Promise[list[ProblemView]]:
         """List the services whose guards a reachable host has not confirmed."""
         guarded = {name: facts for name, facts in services.items() if facts is not None and "guards" in facts}
         if not guarded or not self._offer.https_port:
@@ -134,11 +136,11 @@ class Domains(Part):
         return f" on {', '.join(addresses)}" if addresses else ""
 
     def _serving_hosts(self) -> list[str]:
-        """The hosts that can be reached. Workers do not serve domains."""
+        """List the hosts that can be reached. Workers do not serve domains."""
         table = self._directory.hosts
         return [host for host in (table.me, *table.connected) if host not in table.hosts.workers]
 
-    def _ask_publishers(self, hosts: list[str]) -> Promise:
+    def _ask_publishers(self, hosts: list[str]) -> Promise[Answers]:
         here, me = self._directory.hosts.me, self._door.context.name
         actors = {host: f"{DOMAIN_PUBLISHER}@{host}" if host != here else DOMAIN_PUBLISHER for host in hosts}
 
@@ -148,5 +150,5 @@ class Domains(Part):
         return self._questions.ask_actors(actors, message, ANSWER_S)
 
 
-def _names(shown: Mapping[str, Any]) -> list[str]:
-    return [f"{one['name']}{one.get('path', '')}" for one in shown["spec"].get("domains", ())]
+def _names(service: ServiceSummary) -> list[str]:
+    return [f"{domain['name']}{domain.get('path', '')}" for domain in service["spec"].get("domains", ())]

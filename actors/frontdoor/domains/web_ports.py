@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -15,6 +15,7 @@ from ...parsing.compose.document import StackSpec
 from ...problems.domains import ClosedDomain, domain_problems
 from ...problems.kinds import in_cluster
 from ...replicas.desired_replicas import RuntimeOffer
+from ...responses import PlanView
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.specs.domains import Site, claims_of, sites_of
 from ...state.specs.service import ServiceSpec
@@ -34,9 +35,11 @@ class WebPorts(Part):
         super().__init__(shared)
         self._offer = offer
 
-    def settle(self, stack: str, read: Read, read_without_labels: Callable[[], Read], by: Author) -> Promise:
-        """The deployment as it applies here, and the PortOwner or None. Fails with NotPermitted if a token for single
-        stacks adds a domain that would need the ports of their owner."""
+    def settle(
+        self, stack: str, read: Read, read_without_labels: Callable[[], Read], by: Author
+    ) -> Promise[tuple[Read, PortOwner | None]]:
+        """Promise the deployment as it applies here, and who else has the web ports. Fails with NotPermitted if a token
+        for single stacks adds a domain that would need the ports of that owner."""
         if not self._offer.https_port or not any(spec.domains for _, spec in read.services):
             return kept((read, None))
         me, keeps = self._door.context.name, read.inactive if isinstance(read, StackSpec) else read.keeps
@@ -60,7 +63,7 @@ class WebPorts(Part):
 
         return self._questions.ask_actors({DOMAIN_PUBLISHER: DOMAIN_PUBLISHER}, message, ANSWER_S).then(answered)
 
-    def add_to_plan(self, plan: dict[str, Any], read: StackPlanRequest, owner: PortOwner | None) -> dict[str, Any]:
+    def add_to_plan(self, plan: PlanView, read: StackPlanRequest, owner: PortOwner | None) -> PlanView:
         """Say that the domains will not be served, instead of where they answer."""
         if owner is None or not (sites := sites_of(read.services)):
             return plan

@@ -48,13 +48,13 @@ class Uploads(Part):
         self._has_engine = has_engine
 
     @handles(PlanUpload)
-    def plan(self, request: PlanUpload) -> Promise:
+    def plan(self, request: PlanUpload) -> Promise[UploadPlan]:
         """Say what the cluster has of an image. Other hosts are only asked if this one lacks it."""
         if not self._has_engine:
             return kept(UploadPlan(platform="", is_named=False, is_present=False, shared_layers=0))
         survey = partial(SurveyImage, image=request.image, tag=request.tag, mark=request.mark, layers=request.layers)
 
-        def ask_others(own: Plans) -> Promise | Plans:
+        def ask_others(own: Plans) -> Promise[Plans] | Plans:
             is_settled = not request.layers or any(plan["is_named"] or plan["is_present"] for plan in own.values())
             if own and is_settled:
                 return own
@@ -138,7 +138,7 @@ class Uploads(Part):
         able = [host.id for host in hosts.hosts.all if host.rules >= Rules.IMAGES_ARE_UPLOADED and not host.is_worker]
         return [host for host in hosts.connected if host in able]
 
-    def _survey(self, hosts: list[str], message: Callable[..., SurveyImage]) -> Promise:
+    def _survey(self, hosts: list[str], message: Callable[..., SurveyImage]) -> Promise[Plans]:
         """Promise the Plans of those of these hosts whose engines answer."""
 
         def read(answers: Answers) -> Plans:

@@ -25,12 +25,12 @@ class AskBusyNodes(Message, frozen=True, kw_only=True, gc=False):
 class Neighbours(Part):
     """Asks the other clusters of the server, and answers them."""
 
-    def list_busy_nodes(self, hosts: Iterable[str]) -> Promise:
+    def list_busy_nodes(self, hosts: Iterable[str]) -> Promise[dict[str, list[str]]]:
         """Promise descriptions such as `node_0 of cluster test`, by host."""
         me, wanted = self._door.context.name, tuple(dict.fromkeys(hosts))
 
-        def ask_clusters(listed: Answers) -> Promise | Answers:
-            others = {id: cluster_actor(id) for one in listed.values() for id in one.value if id != self._door.id}
+        def ask_clusters(listed: Answers) -> Promise[Answers] | Answers:
+            others = {id: cluster_actor(id) for answer in listed.values() for id in answer.value if id != self._door.id}
             if not others:
                 return {}
             return self._questions.ask_actors(
@@ -38,11 +38,11 @@ class Neighbours(Part):
             )
 
         def group_by_host(answers: Answers) -> dict[str, list[str]]:
-            found: dict[str, list[str]] = {}
+            busy: dict[str, list[str]] = {}
             for cluster in sorted(answers):
                 for node, host in answers[cluster].value:
-                    found.setdefault(host, []).append(f"{node} of cluster {cluster}")
-            return found
+                    busy.setdefault(host, []).append(f"{node} of cluster {cluster}")
+            return busy
 
         if not self._door.context.is_alive(ORCHESTRATOR):
             return kept({})

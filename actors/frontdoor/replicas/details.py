@@ -14,7 +14,7 @@ from ...leader.answers.tasks import TASKS
 from ...messages import DescribeReplicas, ReadOutput, RemoveEngineVolume
 from ...problems.engines import engine_problems
 from ...requests import DescribeLogs
-from ...responses import ProblemView, TaskList
+from ...responses import ProblemView, ServiceDetail, TaskList
 from ...system import Promise
 from ..base.part import Part, PartContext, handles, kept
 from ..base.questions import Answers
@@ -41,7 +41,7 @@ class ReplicaDetails(Part):
 
     @handles(DescribeLogs)
     def logs(self, request: DescribeLogs) -> Promise:
-        """The output of the replicas of a service, or of one task."""
+        """Read the output of the replicas of a service, or of one task."""
         if (request.service is None) == (request.task is None):
             raise InvalidRequest("expected a service or a task", path="$")
 
@@ -57,14 +57,14 @@ class ReplicaDetails(Part):
                 lines = [line for line in lines if last.get(line["slot"]) == line["task"]]
                 replicas, removed = 0, len(last)
             is_complete = all(output.get("is_complete", True) for output in outputs)
-            found = {"replicas": replicas + removed, "lines": lines, "is_complete": is_complete}
+            logs = {"replicas": replicas + removed, "lines": lines, "is_complete": is_complete}
             is_stored = removed > 0 and (request.with_ended or request.is_previous)
             if replicas or is_stored or request.service is None:
-                return found
-            # No engine has a replica of it. What was found is only true if it exists.
+                return logs
+            # No engine has a replica of it. Empty logs are only the right answer if the service exists.
             asked = TASKS(request.service, limit=1)
             missing = unknown_service(request.service, self._door.id)
-            return self._questions.ask_leader(asked, missing).then(lambda _: found)
+            return self._questions.ask_leader(asked, missing).then(lambda _: logs)
 
         def message(ref: int, _: str) -> ReadOutput:
             wanted: dict[str, Any] = asdict(request) | {"after": tuple(request.after.items())}
@@ -76,11 +76,11 @@ class ReplicaDetails(Part):
         """Add the address of the node, which users know."""
         return line | {"node": self._directory.address_of(line["node"])}
 
-    def add_to_tasks(self, shown: TaskList) -> Promise:
-        """A list of tasks, with what only the engines know of them."""
+    def add_to_tasks(self, shown: TaskList) -> Promise[TaskList]:
+        """Add what only the engines know to a list of tasks."""
         tasks = shown["results"]
 
-        def read(answers: Answers) -> dict[str, Any]:
+        def read(answers: Answers) -> TaskList:
             known: dict[int, Any] = {}
             for answer in answers.values():
                 known |= answer.value["replicas"]
@@ -88,11 +88,10 @@ class ReplicaDetails(Part):
 
         return self._describe(tasks=tuple([task["id"] for task in tasks])).then(read)
 
-    def add_to_service(self, shown: dict[str, Any]) -> Promise:
-        """A service, with its published ports, how far the pull of its image has come, and why its engine does not
-        answer."""
+    def add_to_service(self, service: ServiceDetail) -> Promise[ServiceDetail]:
+        """Add the published ports of a service, the progress of its pull, and why its engine does not answer."""
 
-        def read(answers: Answers) -> dict[str, Any]:
+        def read(answers: Answers) -> ServiceDetail:
             pulls = [answer.value["pull"] for answer in answers.values() if answer.value["pull"] is not None]
             # While a service changes from containers to processes, both engines report its ports. So do several hosts.
             ports = [
@@ -103,20 +102,22 @@ class ReplicaDetails(Part):
             ports = [port for number, port in enumerate(ports) if port not in ports[:number]]
             # Without its engine, nothing is known about a service, which explains everything else.
             problems = [answer.value["problem"] for answer in answers.values() if answer.value["problem"]]
-            reasons = [*problems, *([shown["reason"]] if shown.get("reason") else [])]
             refusals = [answer.value["pull_problem"] for answer in answers.values() if "pull_problem" in answer.value]
-            return (
-                shown
-                | ({"pull": pulls[0]} if pulls else {})
-                | ({"pull_problem": refusals[0]} if refusals else {})
-                | ({"ports": ports} if ports else {})
-                | ({"reason": "; ".join(reasons)} if problems else {})
-            )
+            detailed = service.copy()
+            if pulls:
+                detailed["pull"] = pulls[0]
+            if refusals:
+                detailed["pull_problem"] = refusals[0]
+            if ports:
+                detailed["ports"] = ports
+            if problems:
+                detailed["reason"] = "; ".join(filter(None, [*problems, service.get("reason")]))
+            return detailed
 
-        return self._describe(service=shown["name"]).then(read)
+        return self._describe(service=service["name"]).then(read)
 
-    def problems(self) -> Promise:
-        """What the engines of all hosts report."""
+    def problems(self) -> Promise[list[ProblemView]]:
+        """List the problems that the engines of all hosts report."""
 
         def read(answers: Answers) -> list[ProblemView]:
             reports = [
@@ -128,26 +129,26 @@ class ReplicaDetails(Part):
 
         return self._describe(with_health=True).then(read)
 
-    def volumes(self) -> Promise:
-        """The named volumes of all engines. Those that do not answer in time are omitted."""
+    def volumes(self) -> Promise[list[dict[str, Any]]]:
+        """List the named volumes of all engines. Engines that do not answer in time are omitted."""
 
         def read(answers: Answers) -> list[dict[str, Any]]:
             return [volumes for answer in answers.values() for volumes in answer.value.get("volumes", ())]
 
         return self._describe(OUTPUT_S, with_volumes=True).then(read)
 
-    def machines(self) -> Promise:
-        """What the hosts use, by ID. Those that do not answer in time, or have an older version, are omitted."""
+    def machines(self) -> Promise[dict[str, Any]]:
+        """Measure what the hosts use, by ID. Hosts that answer late, or have an older version, are omitted."""
 
         def read(answers: Answers) -> dict[str, Any]:
             me = self._directory.hosts.me
             # The container engine comes last, because it also knows its own disk.
-            found = [(engine, answers[engine].value.get("machine")) for engine in sorted(answers, reverse=True)]
-            return {engine.partition("@")[2] or me: used for engine, used in found if used}
+            machines = [(engine, answers[engine].value.get("machine")) for engine in sorted(answers, reverse=True)]
+            return {engine.partition("@")[2] or me: used for engine, used in machines if used}
 
         return self._describe(MEASURE_S, with_machine=True).then(read)
 
-    def remove_volume(self, node: str, volume: str) -> Promise:
+    def remove_volume(self, node: str, volume: str) -> Promise[str]:
         """Have the engine of a node remove its copy of a volume. Kept with the reason if it still exists."""
 
         def message(ref: int, engine: str) -> RemoveEngineVolume:
@@ -165,41 +166,43 @@ class ReplicaDetails(Part):
 
         return self._ask(message, OUTPUT_S).then(read)
 
-    def find(self, task: int) -> Promise:
-        """The engine that has the replica of a task: `engine/container@HOST`, or without a host if it is on this one.
+    def find(self, task: int) -> Promise[str | None]:
+        """Find the engine that has the replica of a task: `engine/container@HOST`, without a host if it is this one.
         None if no engine has it."""
 
         def read(answers: Answers) -> str | None:
-            found = [engine for engine, one in answers.items() if "replica" in one.value["replicas"].get(task, {})]
-            return found[0] if found else None
+            for engine, answer in answers.items():
+                if "replica" in answer.value["replicas"].get(task, {}):
+                    return engine
+            return None
 
         return self._describe(tasks=(task,)).then(read)
 
     def _host_of(self, engine: str) -> dict[str, str]:
-        """The address of the engine's host, if there are several."""
+        """Return the address of the engine's host, if there are several."""
         return self._directory.machine_of(engine.partition("@")[2] or self._directory.hosts.me)
 
-    def _describe(self, within_s: float = VIEW_S, **of: Any) -> Promise:
+    def _describe(self, within_s: float = VIEW_S, **of: Any) -> Promise[Answers]:
         def message(ref: int, _: str) -> DescribeReplicas:
             return DescribeReplicas(ref=ref, reply_to=self._door.context.name, cluster=self._cluster, **of)
 
         return self._ask(message, within_s)
 
-    def _ask(self, message: Callable[[int, str], Any], within_s: float) -> Promise:
-        """The answers of the engines of all hosts."""
+    def _ask(self, message: Callable[[int, str], Any], within_s: float) -> Promise[Answers]:
+        """Ask the engines of all hosts."""
         if not self._engines:
             return kept({})
-        promise = self._door.context.promise()
-        found: Answers = {}
+        promise: Promise[Answers] = self._door.context.promise()
+        gathered: Answers = {}
         hosts = ("", *self._directory.hosts.connected)
         waiting = len(hosts)
 
-        def answered(host: str, answers: Promise) -> None:
+        def answered(host: str, answers: Promise[Answers]) -> None:
             nonlocal waiting
             waiting -= 1
-            found.update({f"{engine}{host}": answer for engine, answer in answers.value.items()})
+            gathered.update({f"{engine}{host}": answer for engine, answer in answers.result().items()})
             if not waiting:
-                promise.keep(found)
+                promise.keep(gathered)
 
         # Host by host, as engines of the same kind have the same name on all.
         for host in [host and f"@{host}" for host in hosts]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from hashlib import blake2s
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -12,6 +12,7 @@ from ...leader.answers.services import CALL
 from ...messages import CallsFinished
 from ...parsing.calls import list_derived_names, service_requests
 from ...requests import DescribeCall, SubmitServiceCall
+from ...responses import CallView
 from ...state.rules import Rules
 from ...state.services.call_names import with_ascii_names
 from ...state.specs.service import nested_cluster
@@ -19,7 +20,6 @@ from ...state.values import commands
 from ...system import Promise
 from ..base.part import Part, PartContext, handles
 
-Answer = dict[str, Any]
 KEY_S = 1.0
 """How long a response waits for the log to confirm that an Idempotency-Key is new. After that, the call counts as
 new."""
@@ -36,13 +36,13 @@ class ServiceCalls(Part):
         self._digests: dict[str, bytes] = {}
         """The digests of the bodies of calls with an Idempotency-Key, newest last."""
         # Calls that are not in the log yet, in the form of their response.
-        self._held: dict[str, Answer] = {}
-        self._waiters: dict[str, list[tuple[Promise, Answer]]] = {}
+        self._held: dict[str, CallView] = {}
+        self._waiters: dict[str, list[tuple[Promise[CallView], CallView]]] = {}
 
     @handles(SubmitServiceCall)
-    def submit(self, request: SubmitServiceCall) -> Promise:
+    def submit(self, request: SubmitServiceCall) -> Promise[CallView]:
         """Queue a service call. The answer is the call, immediately or after it has been executed."""
-        promise = self._door.context.promise()
+        promise: Promise[CallView] = self._door.context.promise()
         command = self._make_command(request)
         call = command.call
         self._sender.check_host(command)
@@ -56,10 +56,9 @@ class ServiceCalls(Part):
         is_new = digest is not None and call.id not in self._digests
         if digest is not None:
             self._remember(call.id, digest)
-        answer = {**request.body, "status": "spreading pending", "service_id": call.id}
-        clusters = {r.name: nested_cluster(self._door.id, r.name) for r in call.services if r.cluster is not None}
-        if clusters:
-            answer["clusters"] = clusters
+        answer = cast(CallView, {**request.body, "status": "spreading pending", "service_id": call.id})
+        if nested := [service.name for service in call.services if service.cluster is not None]:
+            answer["clusters"] = {name: nested_cluster(self._door.id, name) for name in nested}
         self._held[call.id] = answer
         if request.wait_s is not None:
             self._wait_for(call.id, answer, promise, request.wait_s)
@@ -71,20 +70,20 @@ class ServiceCalls(Part):
         return promise
 
     @handles(DescribeCall)
-    def describe(self, question: DescribeCall) -> Promise | Answer:
-        """A service call, or the last one, according to the leader."""
+    def describe(self, question: DescribeCall) -> Promise[CallView] | CallView:
+        """Describe a service call. Without an ID, describe the last call."""
         if question.call in self._held:
             return self._held[question.call]  # No leader has it yet, so no leader has to be asked.
         return self._questions.ask_leader(CALL(question.call), self._unknown(question.call))
 
     @handles(CallsFinished)
     def finished(self, message: CallsFinished) -> None:
-        """Calls have been executed. Answer the clients that wait for them."""
+        """Answer the clients that wait for these calls, which have been executed."""
         newest = message.newest or {}
         for call_id in message.calls:
             for promise, accepted in self._waiters.pop(call_id, ()):
                 if call_id == newest.get("service_id"):
-                    promise.keep(newest)
+                    promise.keep(cast(CallView, newest))
                 else:
                     self._show(call_id, promise, accepted)
 
@@ -114,7 +113,7 @@ class ServiceCalls(Part):
         )
 
     def _digest(self, call: commands.ServiceCall) -> bytes | None:
-        """The digest of the body of a call with a key. Raises InvalidRequest if the key had a different body."""
+        """Hash the body of a call with a key. Raises InvalidRequest if the key had a different body."""
         if call.idempotency_key is None:
             return None
         digest = blake2s(call.body).digest()
@@ -127,8 +126,8 @@ class ServiceCalls(Part):
         if len(self._digests) > MAX_KEYS:
             del self._digests[next(iter(self._digests))]
 
-    def _taken(self, call_id: str, result: Any, promise: Promise, *, is_waited_for: bool) -> None:
-        """The call is in the log or was rejected. Clients that wait receive the rejection."""
+    def _taken(self, call_id: str, result: Any, promise: Promise[CallView], *, is_waited_for: bool) -> None:
+        """Answer a call that has reached the log or was rejected. Clients that wait only get a rejection."""
         held = self._held.pop(call_id, None)
         if isinstance(result, RaftyardError):
             promise.fail(result)
@@ -144,11 +143,11 @@ class ServiceCalls(Part):
             if result["is_finished"]:
                 self.finished(CallsFinished(calls=(call_id,)))
 
-    def _wait_for(self, call_id: str, accepted: Answer, promise: Promise, wait_s: float) -> None:
+    def _wait_for(self, call_id: str, accepted: CallView, promise: Promise[CallView], wait_s: float) -> None:
         self._waiters.setdefault(call_id, []).append((promise, accepted))
         self._questions.later(wait_s, lambda: self._show(call_id, promise, accepted))
 
-    def _show(self, call_id: str, promise: Promise, accepted: Answer) -> None:
+    def _show(self, call_id: str, promise: Promise[CallView], accepted: CallView) -> None:
         """Answer with the call according to the leader or, without a leader, as it was accepted."""
         if not promise.kept:
             shown = self._questions.ask_leader(CALL(call_id))

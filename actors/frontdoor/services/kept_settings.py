@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from functools import partial
+from typing import NamedTuple, TypeVar
 
 import msgspec
 from msgspec.structs import replace
 
 from ...leader.answers.services import SERVICE
 from ...leader.answers.stacks import STACK
+from ...responses import ServiceDetail, StackDetail
 from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
 from ...state.rules import Rules
 from ...state.specs.kept_settings import in_older_notation, keep_settings
@@ -20,6 +22,7 @@ from ..base.part import Part, kept
 
 OfService = PutService | ServicePlanRequest
 OfStack = PutStack | StackPlanRequest
+Change = TypeVar("Change", PutService, ServicePlanRequest, PutStack, StackPlanRequest)
 
 
 class PredictedSpecs(NamedTuple):
@@ -38,31 +41,36 @@ class KeptSettings(Part):
         rules = self._directory.hosts.hosts.rules if view is None else view.rules
         return 0 < rules < needed and not self._sender.has_rules(needed)
 
-    def adapt_to_rules(self, change: OfService | OfStack) -> Promise:
-        """Promise the change itself or, under older rules, one that spells out what its services keep."""
+    def adapt_to_rules(self, change: Change) -> Promise[Change]:
+        """Promise the change itself or, under older rules, a copy that spells out what its services keep."""
         if not self.lacks(Rules.TIES_ARE_KEPT):
             return kept(change)
 
-        def spell_out(predicted: PredictedSpecs) -> OfService | OfStack:
+        def spell_out(predicted: PredictedSpecs) -> Change:
             older = tuple([(name, in_older_notation(spec)) for name, spec in predicted.services])
             return replace(change, services=older) if isinstance(change, OfStack) else replace(change, spec=older[0][1])
 
         return self.predict_specs(change, patience_s=CHANGE_S).then(spell_out)
 
-    def predict_specs(self, change: OfService | OfStack, *, patience_s: float = 0.0) -> Promise:
-        """Promise the PredictedSpecs of a change."""
-        question = STACK(change.name) if isinstance(change, OfStack) else SERVICE(change.name)
-        return self._questions.ask_any_leader(question, patience_s).then(lambda shown: _predict(change, shown or {}))
+    def predict_specs(self, change: OfService | OfStack, *, patience_s: float = 0.0) -> Promise[PredictedSpecs]:
+        """Predict the specs after a change. If there is no leader, wait up to `patience_s` for an election."""
+        ask = self._questions.ask_any_leader
+        if isinstance(change, OfStack):
+            return ask(STACK(change.name), patience_s).then(partial(_predict_stack, change))
+        return ask(SERVICE(change.name), patience_s).then(partial(_predict_service, change))
 
 
-def _predict(change: OfService | OfStack, shown: dict[str, Any]) -> PredictedSpecs:
-    if not isinstance(change, OfStack):
-        before = msgspec.convert(shown["spec"], ServiceSpec) if shown else None
-        spec = keep_settings(change.spec, before, keeps_replicas=change.keeps_replicas)
-        return PredictedSpecs(shown.get("stack", ""), [(change.name, spec)])
-    deployed = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in shown.get("services", ())}
+def _predict_service(change: OfService, service: ServiceDetail | None) -> PredictedSpecs:
+    before = msgspec.convert(service["spec"], ServiceSpec) if service else None
+    spec = keep_settings(change.spec, before, keeps_replicas=change.keeps_replicas)
+    return PredictedSpecs(service.get("stack", "") if service else "", [(change.name, spec)])
+
+
+def _predict_stack(change: OfStack, stack: StackDetail | None) -> PredictedSpecs:
+    deployed = stack["services"] if stack else []
+    before = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in deployed}
     services = [
-        (name, keep_settings(spec, deployed.get(name), keeps_replicas=name in change.keeps_replicas))
+        (name, keep_settings(spec, before.get(name), keeps_replicas=name in change.keeps_replicas))
         for name, spec in change.services
     ]
     return PredictedSpecs(change.name, services)

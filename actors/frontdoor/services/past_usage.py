@@ -34,9 +34,9 @@ class PastUsage(Part):
         self._day = UsageHistory(KEPT, home.usage)
 
     def started(self) -> None:
-        self._questions.later(EVERY_S, self._go_on)
+        self._questions.later(EVERY_S, self._collect_and_save)
 
-    def _go_on(self) -> None:
+    def _collect_and_save(self) -> None:
         self.started()
         self._collect(self._save)
 
@@ -46,11 +46,11 @@ class PastUsage(Part):
             self._door.context.send(HOST, WriteFile(write=partial(self._home.save_usage, usage)))
 
     @handles(DescribeUsage)
-    def describe(self, request: DescribeUsage) -> Promise:
-        """Without a leader, the last hours end with the last average that was collected."""
+    def describe(self, request: DescribeUsage) -> Promise[UsageHistoryView]:
+        """Return the last minutes, or the last hours. Without a leader, the hours end with the last known average."""
         if not request.hours:
-            return self._questions.ask_leader(USAGE())
-        promise = self._door.context.promise()
+            return self._questions.ask_leader(USAGE(), self._claims.no_leader())
+        promise: Promise[UsageHistoryView] = self._door.context.promise()
 
         def collected() -> None:
             promise.keep(self._day.view(self._door.context.wall_ns(), request.hours * AN_HOUR))
@@ -65,15 +65,15 @@ class PastUsage(Part):
             done()
             return
 
-        def answered(answer: Promise) -> None:
-            if answer.error is None:
-                self._add(answer.value)
+        def answered(answer: Promise[UsageHistoryView | None]) -> None:
+            if answer.error is None and (measured := answer.result()) is not None:
+                self._add(measured)
             done()
 
         self._questions.ask_leader(USAGE(limit=SAMPLES)).on_settled(answered)
 
     def _add(self, measured: UsageHistoryView) -> None:
-        """Nothing, if nothing was measured: a leader needs some seconds for its first measurement."""
+        """Add the average of these measurements, if there are any. A new leader has none for some seconds."""
         first = sum(1 for age_s in measured["ages_s"] if age_s > EVERY_S)
         used: dict[str, dict[str, float]] = {}
         for service, samples in measured["services"].items():
@@ -87,7 +87,7 @@ class PastUsage(Part):
             self._day.add(now_ns, used)
 
     def _skip_until(self, now_ns: int) -> None:
-        """While the program was stopped, nothing was measured."""
+        """Add empty averages for the time in which the server was stopped."""
         last_ns = self._day.last_ns
         missing = 0 if last_ns is None else min(KEPT, (now_ns - last_ns) // EVERY_NS - 1)
         for _ in range(missing):

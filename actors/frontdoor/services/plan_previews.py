@@ -18,7 +18,7 @@ from ...parsing.errors import within
 from ...parsing.plans import PatchedService, read_plan_request
 from ...parsing.specs import merge, read_spec
 from ...requests import DescribePlan
-from ...responses import ServiceDetail
+from ...responses import PlanView, ServiceDetail
 from ...scheduling.preview.credentials import with_other_credentials
 from ...scheduling.preview.plan_requests import PlanRequest, ServicePlanRequest, StackPlanRequest
 from ...state.rules import Rules
@@ -33,7 +33,7 @@ from ..domains.domains import Domains
 from ..domains.web_ports import WebPorts
 from .deployment_notes import DeploymentNotes
 from .kept_settings import KeptSettings
-from .stacks import warnings
+from .stacks import list_warnings
 
 PLAN_S = 20.0
 """How long a leader may take. It computes a plan in steps, alongside its other work."""
@@ -56,21 +56,22 @@ class PlanPreviews(Part):
         self._domains = domains
 
     @handles(DescribePlan)
-    def describe(self, request: DescribePlan) -> Promise:
+    def describe(self, request: DescribePlan) -> Promise[PlanView]:
         """Predict the effect of the plan request in the body."""
         read = partial(read_plan_request, request.body, partial(resolve, self._directory))
         if not isinstance(asked := read(), StackPlanRequest):
             return self._describe(asked, request)
 
-        def describe_settled(found: tuple[StackPlanRequest, PortOwner | None]) -> Promise:
-            return self._describe(found[0], request).then(lambda plan: self._web_ports.add_to_plan(plan, *found))
+        def describe_settled(settled: tuple[StackPlanRequest, PortOwner | None]) -> Promise[PlanView]:
+            stack, owner = settled
+            return self._describe(stack, request).then(lambda plan: self._web_ports.add_to_plan(plan, stack, owner))
 
         def read_without_labels() -> StackPlanRequest:
             return cast(StackPlanRequest, read(leaves_labels=True))
 
         return self._web_ports.settle(asked.name, asked, read_without_labels, request.by).then(describe_settled)
 
-    def _describe(self, plan_request: PlanRequest | PatchedService, request: DescribePlan) -> Promise:
+    def _describe(self, plan_request: PlanRequest | PatchedService, request: DescribePlan) -> Promise[PlanView]:
         if not request.by.reads_all:
             return self._ask_for_stack(plan_request, request.by)
         if not isinstance(plan_request, PatchedService):
@@ -86,15 +87,15 @@ class PlanPreviews(Part):
         return known.then(lambda shown: self._ask(self._for_reader(_patched(shown, plan_request), request.by)))
 
     def _for_reader(self, plan_request: PlanRequest, by: Author) -> PlanRequest:
-        """Only those who may make a change learn whether its credentials are the stored ones."""
+        """Hide whether the credentials in a change are the stored ones, unless its author may make that change."""
         if by.stacks is None:
             return plan_request
         if isinstance(plan_request, StackPlanRequest) and plan_request.name in by.stacks:
             return msgspec.structs.replace(plan_request, stacks=by.stacks)
         return with_other_credentials(plan_request, f"{self._door.context.random.getrandbits(64):016x}")
 
-    def _ask_for_stack(self, plan_request: PlanRequest | PatchedService, by: Author) -> Promise:
-        """Plans for people who may only deploy certain stacks contain nothing about other services."""
+    def _ask_for_stack(self, plan_request: PlanRequest | PatchedService, by: Author) -> Promise[PlanView]:
+        """Plan for a token that may only deploy certain stacks. The plan says nothing about other services."""
         if not isinstance(plan_request, StackPlanRequest) or plan_request.name not in (by.stacks or ()):
             raise NotPermitted(f"token {by.name} may only plan the deployment of its stacks", hint=HOW_TO_PERMIT)
         if not self._sender.has_rules(Rules.RIGHTS_JUDGE_CHANGES):
@@ -102,41 +103,42 @@ class PlanPreviews(Part):
         _check_schedules(plan_request)
         own = [name for name, _ in plan_request.services]
 
-        def without_others(planned: dict[str, Any]) -> dict[str, Any]:
-            services = [one for one in planned["services"] if one["name"] in own or one["is_removed"]]
-            return planned | {"services": services, "services_not_shown": 0, "steps": []}
+        def without_others(plan: PlanView) -> PlanView:
+            services = [service for service in plan["services"] if service["name"] in own or service["is_removed"]]
+            return plan | {"services": services, "services_not_shown": 0, "steps": []}
 
         limited = msgspec.structs.replace(plan_request, stacks=by.stacks)
         checked = self._others.check(limited.name, limited.services, by)
         return checked.then(lambda _: self._ask(limited)).then(without_others)
 
-    def _ask(self, plan_request: PlanRequest) -> Promise:
-        def planned(value: dict[str, Any]) -> dict[str, Any]:
+    def _ask(self, plan_request: PlanRequest) -> Promise[PlanView]:
+        def read_plan(value: dict[str, Any]) -> PlanView:
             self._check_possible(value, "$.stack" if isinstance(plan_request, StackPlanRequest) else "$.service")
-            shown = {"plan": plan_request.__struct_config__.tag} | value
+            plan = cast(PlanView, {"plan": plan_request.__struct_config__.tag} | value)
             if isinstance(plan_request, StackPlanRequest):
-                shown["warnings"] = warnings(plan_request.ignored)
-            return shown
+                plan["warnings"] = list_warnings(plan_request.ignored)
+            return plan
 
-        def ask(request: PlanRequest) -> Promise:
-            return self._questions.ask_leader(PLAN(of=request), within_s=PLAN_S).then(planned)
+        def ask(request: PlanRequest) -> Promise[PlanView]:
+            return self._questions.ask_leader(PLAN(of=request), within_s=PLAN_S).then(read_plan)
 
         if isinstance(plan_request, StackPlanRequest):
             check_cluster_has_copies(self._door.id, plan_request.services)
             self._domains.check_claims(plan_request.services)
+            asked = self._settings.adapt_to_rules(plan_request).then(ask)
         elif isinstance(plan_request, ServicePlanRequest):
             self._domains.check_claims([(plan_request.name, plan_request.spec)])
+            asked = self._settings.adapt_to_rules(plan_request).then(ask)
         else:
             return ask(plan_request)
-        asked = self._settings.adapt_to_rules(plan_request).then(ask)
         return asked.then(lambda plan: self._add_notes(plan, plan_request))
 
-    def _add_notes(self, plan: dict[str, Any], plan_request: StackPlanRequest | ServicePlanRequest) -> Promise:
+    def _add_notes(self, plan: PlanView, plan_request: StackPlanRequest | ServicePlanRequest) -> Promise[PlanView]:
         predicted = self._settings.predict_specs(plan_request)
         return predicted.then(lambda specs: self._notes.add_to_plan(plan, specs.stack, specs.services))
 
     def _check_possible(self, value: dict[str, Any], path: str) -> None:
-        """Raise what the change itself would be answered."""
+        """Raise the error that the change itself would get."""
         if "busy" in value:
             raise Unavailable(f"{value['busy']} plans are already waiting")
         if "failed" in value:
@@ -149,7 +151,7 @@ class PlanPreviews(Part):
 
 
 def _patched(shown: ServiceDetail, plan_request: PatchedService) -> ServicePlanRequest:
-    """The patch is applied to the current spec, and is only valid for that one."""
+    """Merge a patch into the current spec. The result is only valid for that version of the service."""
     with within("$.service.patch"):
         present = msgspec.convert(shown["spec"], ServiceSpec)
         spec = read_spec(merge(present, plan_request.patch), name=plan_request.name)

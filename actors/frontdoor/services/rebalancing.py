@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -10,6 +10,7 @@ from ...errors import InvalidRequest
 from ...leader.answers.rebalancing import REBALANCE
 from ...messages import Author, Message, PlanRebalance
 from ...requests import DescribeRebalance, RebalanceRequest
+from ...responses import RebalancePlan, RebalanceView
 from ...state.tables.rebalance import MOST_MOVES, MOST_PARALLEL
 from ...state.values import commands
 from ...system import Promise
@@ -23,7 +24,7 @@ class Rebalancing(Part):
     """The rebalances of one cluster, for clients."""
 
     @handles(RebalanceRequest)
-    def request(self, request: RebalanceRequest) -> Promise:
+    def request(self, request: RebalanceRequest) -> Promise[RebalancePlan]:
         """Return a plan. Unless it is a dry run, its moves start, and the answer contains their log index."""
         for field, value, most in (
             ("max_moves", request.max_moves, MOST_MOVES),
@@ -32,28 +33,28 @@ class Rebalancing(Part):
             if not 1 <= value <= most:
                 raise InvalidRequest(f"{value} is out of range", path=f"$.{field}", hint=f"use 1 to {most}")
 
-        def planned(value: dict[str, Any]) -> Promise | dict[str, Any]:
-            moves = value.pop("plan")
-            answer = value | {"max_parallel": request.max_parallel, "dry_run": request.dry_run}
-            if request.dry_run or not moves:
-                return {"state": "planned" if moves else "even"} | answer
-            return self._start(answer, moves, request.by)
+        def start_if_wanted(planned: dict[str, Any]) -> Promise[RebalancePlan] | RebalancePlan:
+            moves = planned.pop("plan")
+            options = {"max_parallel": request.max_parallel, "dry_run": request.dry_run}
+            plan = cast(RebalancePlan, {"state": "planned" if moves else "even"} | planned | options)
+            return plan if request.dry_run or not moves else self._start(plan, moves, request.by)
 
         def message(ref: int, _: str) -> Message:
             return PlanRebalance(ref=ref, reply_to=self._door.context.name, max_moves=request.max_moves)
 
-        return self._questions.ask_leader_with(message, PLAN_S).then(planned)
+        return self._questions.ask_leader_with(message, PLAN_S).then(start_if_wanted)
 
-    def _start(self, answer: dict[str, Any], moves: Any, by: Author) -> Promise:
+    def _start(self, plan: RebalancePlan, moves: Any, by: Author) -> Promise[RebalancePlan]:
         command = commands.StartRebalance(
-            made_at=answer["made_at"],
-            max_parallel=answer["max_parallel"],
-            cost_before=answer["cost_before"],
-            cost_after=answer["cost_after"],
+            made_at=plan["made_at"],
+            max_parallel=plan["max_parallel"],
+            cost_before=plan["cost_before"],
+            cost_after=plan["cost_after"],
             moves=msgspec.convert(moves, tuple[commands.RebalanceMove, ...]),
         )
-        return self._sender.change(command, by).then(lambda done: {"state": "running"} | answer | done)
+        started = self._sender.change(command, by)
+        return started.then(lambda logged: plan | {"state": "running", "log_index": logged["log_index"]})
 
     @handles(DescribeRebalance)
-    def describe(self, _: DescribeRebalance) -> Promise:
+    def describe(self, _: DescribeRebalance) -> Promise[RebalanceView]:
         return self._questions.ask_leader(REBALANCE())

@@ -17,7 +17,8 @@ ANSWER_S = 0.5
 
 
 class ReleaseChecks(Part):
-    """Works on the host of the leader, and only during updates. The proxies call the cluster `cluster`."""
+    """Compares error rates on the host of the leader, and only during updates. `cluster` is the name that the
+    proxies know."""
 
     def __init__(self, shared: PartContext, cluster: str) -> None:
         super().__init__(shared)
@@ -47,7 +48,7 @@ class ReleaseChecks(Part):
             self._questions.later(CHECK_S, self._check_releases)
 
     def _check_releases(self) -> None:
-        def checked(result: Promise) -> None:
+        def checked(result: Promise[None]) -> None:
             self._is_checking = False
             self._may_have_releases |= result.error is not None
             self._schedule_check()
@@ -55,7 +56,7 @@ class ReleaseChecks(Part):
         self._may_have_releases = False
         self._questions.ask_leader(RELEASES()).then(self._ask_proxies).on_settled(checked)
 
-    def _ask_proxies(self, releases: list[Release]) -> Promise | None:
+    def _ask_proxies(self, releases: list[Release]) -> Promise[None] | None:
         if not releases:
             return None
         self._may_have_releases = True

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import cast
 
 from msgspec.structs import replace
 
@@ -11,7 +12,7 @@ from ...leader.answers.removals import REMOVAL
 from ...leader.answers.rollouts import ROLLOUT, STACK_CHANGE, encode_changes
 from ...messages import Author
 from ...requests import DescribeRemoval, DescribeRollout
-from ...responses import ProblemView, RolloutView
+from ...responses import ProblemView, RolloutView, ServiceDetail
 from ...rollouts.facts import RolloutFacts
 from ...rollouts.progress import update_state
 from ...rollouts.removals import RemovalFacts
@@ -40,7 +41,7 @@ class Rollouts(Part):
         """The most recently used comes last."""
 
     @handles(DescribeRollout)
-    def describe(self, request: DescribeRollout) -> Promise:
+    def describe(self, request: DescribeRollout) -> Promise[RolloutView]:
         """Judge a change. Problems are read last, so that they explain a failure that the facts show."""
         if bool(request.services) == bool(request.stack):
             hint = "send the name of a stack, or the name and version of each service from the response to the change"
@@ -61,7 +62,7 @@ class Rollouts(Part):
         return complete.then(lambda facts: self._find_problems(request.by, facts).then(partial(judge, facts)))
 
     @handles(DescribeRemoval)
-    def describe_removal(self, request: DescribeRemoval) -> Promise:
+    def describe_removal(self, request: DescribeRemoval) -> Promise[RolloutView]:
         """Judge a removal. Names do not tell the stack of a service, so those of other stacks seem not to exist."""
         by, service, stack = request.by, request.service, request.stack
         if bool(service) == bool(stack):
@@ -71,11 +72,11 @@ class Rollouts(Part):
         check_has_verdicts(self._door.view, self._claims)
 
         def judge(services: list[RemovalFacts]) -> RolloutView:
-            return judge_removal([one for one in services if by.reads_all or one["stack"] in (by.stacks or ())])
+            return judge_removal([facts for facts in services if by.reads_all or facts["stack"] in (by.stacks or ())])
 
         return self._questions.ask_leader(REMOVAL(stack or None, names=(service,) if service else ())).then(judge)
 
-    def _find_problems(self, by: Author, facts: Facts) -> Promise:
+    def _find_problems(self, by: Author, facts: Facts) -> Promise[list[ProblemView]]:
         """List the problems of the status, and then the guards that are not in effect yet."""
         problems, guards = self._health.own_problems(by), self._domains.guard_problems(facts)
         return problems.then(lambda first: guards.then(lambda last: [*first, *last]))
@@ -90,20 +91,20 @@ class Rollouts(Part):
             del self._followed[next(iter(self._followed))]
         return rollout
 
-    def _add_engine_details(self, services: Facts) -> Promise | Facts:
+    def _add_engine_details(self, services: Facts) -> Promise[Facts] | Facts:
         """Add the progress of pulls to the services that are starting replicas."""
         starting = {name: facts for name, facts in services.items() if facts is not None and _is_starting(facts)}
         if not starting or not self._replicas.has_engines:
             return services
-        promise = self._door.context.promise()
+        promise: Promise[Facts] = self._door.context.promise()
 
-        def add(name: str, detailed: Promise) -> None:
-            services[name] = starting.pop(name) | {"service": detailed.result()}
+        def add(name: str, detailed: Promise[ServiceDetail]) -> None:
+            services[name] = starting.pop(name) | {"service": dict(detailed.result())}
             if not starting:
                 promise.keep(services)
 
         for name, facts in tuple(starting.items()):
-            self._replicas.add_to_service(facts["service"]).on_settled(partial(add, name))
+            self._replicas.add_to_service(cast(ServiceDetail, facts["service"])).on_settled(partial(add, name))
         return promise
 
 

@@ -28,6 +28,7 @@ from ...requests import (
     RunService,
     UpdateNodeRequest,
 )
+from ...responses import NodeFacts, ServiceDetail, ServiceList, SettingsView, TaskList
 from ...state.rules import Rules
 from ...state.services.commands import cannot_become
 from ...state.specs.service import Mode, ServiceSpec
@@ -39,14 +40,19 @@ from ..base.part import Part, PartContext, handles
 from ..base.refusals import check_not_nested, conflict, unknown_service
 from ..domains.domains import Domains
 from ..replicas.details import ReplicaDetails
-from .deployment_notes import DeploymentNotes
+from .deployment_notes import DeploymentNotes, Notes
 from .kept_settings import KeptSettings
 
-Answer = dict[str, Any]
-LONGEST_SOURCE = 180
-"""Names of services have at most 200 characters."""
-TRIES = 8
-"""How often a patch is applied again if the service has changed in the meantime."""
+MAX_SOURCE_LENGTH = 180
+"""How much of a service's name the name of its temporary service keeps. Names have at most 200 characters."""
+MAX_PATCH_TRIES = 8
+"""How often a patch is applied if the service keeps changing in the meantime."""
+
+
+class ServiceAfterChange(ServiceDetail):
+    """REST turns `is_new` into the status 201."""
+
+    is_new: bool
 
 
 class Services(Part):
@@ -66,92 +72,100 @@ class Services(Part):
     # -- reading
 
     @handles(DescribeServices)
-    def list(self, question: DescribeServices) -> Promise:
+    def list(self, question: DescribeServices) -> Promise[ServiceList]:
         asked = SERVICES(offset=question.offset, limit=question.limit)
         return self._questions.ask_leader(asked).then(self._domains.add_links)
 
     @handles(DescribeService)
-    def describe(self, question: DescribeService) -> Promise:
-        """A service with its earlier specs, and why replicas wait."""
-        known = self._known(question.service)
-        return known.then(self._replicas.add_to_service).then(self._domains.add_to_service)
+    def describe(self, question: DescribeService) -> Promise[ServiceDetail]:
+        """Describe a service with its earlier specs, and say why replicas wait."""
+        service = self._read_service(question.service)
+        return service.then(self._replicas.add_to_service).then(self._domains.add_to_service)
 
     @handles(DescribeTasks)
-    def tasks(self, question: DescribeTasks) -> Promise:
+    def tasks(self, question: DescribeTasks) -> Promise[TaskList]:
         asked = TASKS(question.service, offset=question.offset, limit=question.limit)
         missing = unknown_service(question.service, self._door.id)
         return self._questions.ask_leader(asked, missing).then(self._replicas.add_to_tasks)
 
-    def _known(self, service: str) -> Promise:
-        """The current service according to the leader."""
-        question = SERVICE(service)
-        return self._questions.ask_leader(question, unknown_service(service, self._door.id))
+    def _read_service(self, name: str) -> Promise[ServiceDetail]:
+        return self._questions.ask_leader(SERVICE(name), unknown_service(name, self._door.id))
 
     # -- changing services
 
     @handles(ChangeService)
-    def change(self, request: ChangeService) -> Promise:
-        """Create a service, replace its spec, or change a part of it. The answer is the service."""
+    def change(self, request: ChangeService) -> Promise[ServiceAfterChange]:
+        """Create a service, replace its spec, or change a part of it."""
         if request.is_patch:
-            return self._patch(request, TRIES).then(lambda shown: self._noted(shown | {"is_new": False}))
+            patched = self._patch(request, MAX_PATCH_TRIES)
+            return patched.then(lambda service: self._add_notes(service, is_new=False))
         command = commands.PutService(
             name=request.service,
-            spec=_read(request.body, request.service),
+            spec=_read_checked_spec(request.body, request.service),
             version=request.version,
             keeps_replicas="replicas" not in request.body,
             looks_up=self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP),
             pulls=request.pull,
         )
         changed = self._put(command, request.by)
-        return changed.then(lambda shown: self._noted(shown | {"is_new": shown["version"] == 1}))
+        return changed.then(lambda service: self._add_notes(service, is_new=service["version"] == 1))
 
-    def _put(self, command: commands.PutService, by: Author) -> Promise:
+    def _put(self, command: commands.PutService, by: Author) -> Promise[ServiceDetail]:
         self._domains.check_claims([(command.name, command.spec)])
-        return self._settings.adapt_to_rules(command).then(lambda adapted: self._steer(adapted, by))
+        return self._settings.adapt_to_rules(command).then(lambda adapted: self._send(adapted, by))
 
-    def _noted(self, shown: Answer) -> Promise:
-        return self._notes.add_to(shown, ((shown["name"], msgspec.convert(shown["spec"], ServiceSpec)),))
+    def _add_notes(self, service: ServiceDetail, *, is_new: bool) -> Promise[ServiceAfterChange]:
+        def answer(notes: Notes) -> ServiceAfterChange:
+            changed: ServiceAfterChange = {**service, "is_new": is_new}
+            return changed | {"notes": notes} if notes else changed
 
-    def _patch(self, request: ChangeService, tries: int) -> Promise:
+        specs = [(service["name"], msgspec.convert(service["spec"], ServiceSpec))]
+        return self._notes.find_notes(service.get("stack", ""), specs, [service]).then(answer)
+
+    def _patch(self, request: ChangeService, tries: int) -> Promise[ServiceDetail]:
         """Read, merge, and write if the service has not changed in the meantime. Otherwise, try again."""
-        promise = self._door.context.promise()
+        promise: Promise[ServiceDetail] = self._door.context.promise()
+        looks_up = self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP)
 
-        def written(done: Promise) -> None:
-            if isinstance(done.error, StaleVersion) and request.version is None and tries > 1:
+        def write(service: ServiceDetail) -> Promise[ServiceDetail]:
+            return self._put(_make_patch_command(service, request, looks_up), request.by)
+
+        def retry_if_stale(written: Promise[ServiceDetail]) -> None:
+            if isinstance(written.error, StaleVersion) and request.version is None and tries > 1:
                 promise.follow(self._patch(request, tries - 1))
             else:
-                promise.follow(done)
+                promise.follow(written)
 
-        known = self._known(request.service)
-        looks_up = self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP)
-        known.then(lambda shown: self._put(_patched(shown, request, looks_up), request.by)).on_settled(written)
+        self._read_service(request.service).then(write).on_settled(retry_if_stale)
         return promise
 
     @handles(RunService)
-    def run(self, request: RunService) -> Promise:
+    def run(self, request: RunService) -> Promise[ServiceDetail]:
         """Start a run of a cron service. The answer is the service."""
         now_ms = self._door.context.wall_ns() // NS_PER_MS
-        return self._steer(commands.RunNow(name=request.service, now_ms=now_ms, version=request.version), request.by)
+        return self._send(commands.RunNow(name=request.service, now_ms=now_ms, version=request.version), request.by)
 
     @handles(CreateTemporaryService)
-    def create_temporary(self, request: CreateTemporaryService) -> Promise:
+    def create_temporary(self, request: CreateTemporaryService) -> Promise[ServiceDetail]:
         """Create a service for a single command. The answer is the service."""
-        name = f"{request.service[:LONGEST_SOURCE]}-run-{self._door.context.random.getrandbits(32):08x}"
+        name = f"{request.service[:MAX_SOURCE_LENGTH]}-run-{self._door.context.random.getrandbits(32):08x}"
         command = commands.CreateTemporaryService(name=name, source=request.service)
-        return self._known(request.service).then(lambda _: self._steer(command, request.by))
+        return self._read_service(request.service).then(lambda _: self._send(command, request.by))
 
-    def _steer(self, command: Any, by: Author) -> Promise:
+    def _send(
+        self, command: commands.PutService | commands.RunNow | commands.CreateTemporaryService, by: Author
+    ) -> Promise[ServiceDetail]:
         """Send a command about a service, and answer with the resulting service."""
         return self._sender.change(command, by, about=SERVICE(command.name))
 
     # -- cluster-wide settings
 
     @handles(DescribeSettings)
-    def settings(self, _: DescribeSettings) -> Promise:
+    def settings(self, _: DescribeSettings) -> Promise[SettingsView]:
         return self._questions.ask_leader(SETTINGS())
 
     @handles(ChangeSettings)
-    def change_settings(self, request: ChangeSettings) -> Promise:
+    def change_settings(self, request: ChangeSettings) -> Promise[SettingsView]:
         """Change the settings in the body. The answer contains all of them."""
         wanted = read_settings(request.body)
         command = commands.ChangeSettings(preemption=wanted.preemption, replace_after_s=wanted.replace_after_s)
@@ -160,7 +174,7 @@ class Services(Part):
     # -- changing nodes
 
     @handles(UpdateNodeRequest)
-    def update_node(self, request: UpdateNodeRequest) -> Promise:
+    def update_node(self, request: UpdateNodeRequest) -> Promise[NodeFacts]:
         """Change availability, labels or resources. The answer is the node with its current settings."""
         node = resolve(self._directory, request.node)
         command = read_node(node, request.body)
@@ -168,26 +182,27 @@ class Services(Part):
             why = "its nodes have what its replicas reserve"
             check_not_nested(self._directory.spec, why, "change the reservations of")
         changed = self._sender.change(command, request.by, about=NODE(node))
-        return changed.then(lambda shown: {"id": node} | shown)
+        return changed.then(lambda facts: NodeFacts(id=node) | facts)
 
 
-def _read(body: Any, name: str) -> ServiceSpec:
+def _read_checked_spec(body: Any, name: str) -> ServiceSpec:
     spec = read_spec(body, name=name)
     check_schedule(spec)
     return spec
 
 
-def _patched(shown: Answer, request: ChangeService, looks_up: bool) -> commands.PutService:
-    """The command that applies a patch to a service in the form of its response. Naming the image is a deployment."""
+def _make_patch_command(service: ServiceDetail, request: ChangeService, looks_up: bool) -> commands.PutService:
+    """Merge a patch into the spec of a service. A patch that names the image looks it up again, like a deployment."""
     body = request.body if isinstance(request.body, dict) else {}
     mode = body.get("mode")
-    if isinstance(mode, str) and mode in get_args(Mode) and mode != shown["mode"]:
+    if isinstance(mode, str) and mode in get_args(Mode) and mode != service["mode"]:
         # Reported before other errors that depend on the mode, because fixing those would not help.
-        raise conflict({"code": "mode", "reason": cannot_become(request.service, shown["mode"], mode)})
+        raise conflict({"code": "mode", "reason": cannot_become(request.service, service["mode"], mode)})
+    merged = merge(msgspec.convert(service["spec"], ServiceSpec), request.body)
     return commands.PutService(
         name=request.service,
-        spec=_read(merge(msgspec.convert(shown["spec"], ServiceSpec), request.body), request.service),
-        version=shown["version"] if request.version is None else request.version,
+        spec=_read_checked_spec(merged, request.service),
+        version=service["version"] if request.version is None else request.version,
         scales="replicas" in body,
         keeps_replicas="replicas" not in body,
         looks_up=looks_up and ("image" in body or request.pull),

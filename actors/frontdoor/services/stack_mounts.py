@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import msgspec
 
 from ...errors import Conflict, Unavailable
@@ -19,27 +17,28 @@ from ...state.specs.containers import Mount
 from ...state.specs.service import ServiceSpec
 from ...system import Promise
 from ..base.part import Part, PartContext, handles, kept
+from ..base.questions import Answers
 
 CHECK_S = 10.0
 _ALL = 1 << 30
 
 
 class MountChecks(Part):
-    """`offer` contains the runtimes of this host."""
+    """Checks mounts and lists permissions. `offer` contains the runtimes of this host."""
 
     def __init__(self, shared: PartContext, offer: RuntimeOffer) -> None:
         super().__init__(shared)
         self._offer = offer
 
     @handles(CheckStackMounts)
-    def check(self, request: CheckStackMounts) -> Promise:
-        def with_volumes(refused: list[str]) -> Promise:
-            return self._volumes(request).then(lambda volumes: StackMounts(refused=refused, volumes=volumes))
+    def check(self, request: CheckStackMounts) -> Promise[StackMounts]:
+        def with_volumes(refused: list[str]) -> Promise[StackMounts]:
+            return self._find_volume_users(request).then(lambda volumes: StackMounts(refused=refused, volumes=volumes))
 
-        return self._refused(request).then(with_volumes)
+        return self._find_refused_paths(request).then(with_volumes)
 
     @handles(DescribePermissions)
-    def list_permissions(self, request: DescribePermissions) -> Promise:
+    def list_permissions(self, request: DescribePermissions) -> Promise[PermissionList]:
         if "container" not in self._offer.kinds:
             return kept(self._permission_list(HostAccess()))
         engine, me = engine_actor("container"), self._door.context.name
@@ -47,7 +46,7 @@ class MountChecks(Part):
         def message(ref: int, name: str) -> DescribeAccess:
             return DescribeAccess(ref=ref, reply_to=me, engine=name)
 
-        def read(answers: dict[str, Any]) -> PermissionList:
+        def read(answers: Answers) -> PermissionList:
             if not answers:
                 raise Unavailable("the container engine is too busy to say what stacks may use")
             if isinstance(access := answers[engine].value, str):
@@ -72,24 +71,24 @@ class MountChecks(Part):
             },
         }
 
-    def _volumes(self, request: CheckStackMounts) -> Promise:
-        """Those that exist, with their services. Tokens for single stacks only learn of those of the stack."""
+    def _find_volume_users(self, request: CheckStackMounts) -> Promise[dict[str, list[str]]]:
+        """List the services of each volume that exists. A token for single stacks only sees the stack's volumes."""
         names = {name: f"{request.stack}_{name}" for name in request.volumes}
 
         def existing(known: VolumeList) -> dict[str, list[str]]:
             users = {volume["name"]: volume["services"] for volume in known["results"]}
             return {name: users[full] for name, full in names.items() if full in users}
 
-        def of_stack(volumes: dict[str, list[str]]) -> Promise:
+        def of_stack(volumes: dict[str, list[str]]) -> Promise[dict[str, list[str]]]:
             asked = self._questions.ask_leader(HOLDINGS(request.stack))
             owned = asked.then(lambda held: {name for kind, name, _ in held if kind == "volume"})
             return owned.then(lambda own: {name: users for name, users in volumes.items() if names[name] in own})
 
-        found = self._questions.ask_leader(VOLUMES(offset=0, limit=_ALL)).then(existing)
+        users = self._questions.ask_leader(VOLUMES(offset=0, limit=_ALL)).then(existing)
         is_limited = not request.by.reads_all and self._sender.has_rules(Rules.OWNERS_ARE_RECORDED)
-        return found.then(of_stack) if is_limited else found
+        return users.then(of_stack) if is_limited else users
 
-    def _refused(self, request: CheckStackMounts) -> Promise:
+    def _find_refused_paths(self, request: CheckStackMounts) -> Promise[list[str]]:
         if request.stack in (request.by.stacks or ()):
             return kept(list(request.paths))  # A token for single stacks may not mount anything.
         if "container" not in self._offer.kinds:
@@ -103,7 +102,7 @@ class MountChecks(Part):
             cluster, stack = self._offer.cluster, request.stack
             return CheckAccess(ref=ref, reply_to=me, engine=name, services=(*mounting,), cluster=cluster, stack=stack)
 
-        def read(answers: dict[str, Any]) -> list[str]:
+        def read(answers: Answers) -> list[str]:
             if not answers:
                 raise Unavailable("the container engine is too busy to say which paths it may mount")
             return [path for path, _ in answers[engine].value]

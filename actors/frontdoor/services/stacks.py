@@ -4,13 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from functools import partial
-from typing import Any
+from typing import cast
 
 import msgspec
 from msgspec.structs import replace
 
 from ...leader import check_schedules
-from ...leader.answers.stacks import DANGERS, STACK, STACK_DOCUMENT, STACK_ROLLBACK, STACKS
+from ...leader.answers.stacks import (
+    DANGERS,
+    STACK,
+    STACK_DOCUMENT,
+    STACK_ROLLBACK,
+    STACKS,
+    RollbackPreview,
+    RollbackRefusal,
+    StoredDocument,
+)
 from ...messages import Author
 from ...parsing.compose.document import StackSpec, read_stack
 from ...parsing.compose.sent_files import SentProject, read_body
@@ -23,6 +32,7 @@ from ...requests import (
     DescribeStacks,
     RollBackStack,
 )
+from ...responses import Danger, StackDetail, StackDocument, StackList, StackRollback, StackWarning
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.rules import Rules
 from ...state.specs.credentials import hidden_values
@@ -34,25 +44,13 @@ from ..base.part import Part, PartContext, handles, kept
 from ..base.refusals import refusal, unknown_stack
 from ..domains.domains import Domains
 from ..domains.web_ports import WebPorts
-from .deployment_notes import DeploymentNotes
+from .deployment_notes import DeploymentNotes, Notes
 from .kept_settings import KeptSettings
 
 ELECTION_S = 1.5
 """If no leader can list the dangers of a deployment by then, it continues without the list."""
 
-
-def warnings(ignored: Iterable[tuple[str, str]]) -> list[dict[str, str]]:
-    """The parts of a document that have no effect, ready for JSON."""
-    return [{"path": path, "message": message} for path, message in ignored]
-
-
-def _for_older_hosts(command: commands.PutStack) -> commands.PutStack:
-    """Omit what only concerns containers like Compose's, so that deployments also work during an upgrade."""
-    services = [
-        (name, tidied(replace(spec, expose=(), restart=replace(spec.restart, unless_stopped=False))))
-        for name, spec in command.services
-    ]
-    return replace(command, services=tuple(services), like_compose=None, compose_labels={})
+Dangers = list[Danger]
 
 
 class Stacks(Part):
@@ -71,127 +69,164 @@ class Stacks(Part):
         self._others, self._notes, self._settings, self._web_ports = others, notes, settings, web_ports
         self._domains = domains
 
+    # -- reading
+
     @handles(DescribeStacks)
-    def list(self, question: DescribeStacks) -> Promise:
+    def list(self, question: DescribeStacks) -> Promise[StackList]:
         return self._questions.ask_leader(STACKS(offset=question.offset, limit=question.limit))
 
     @handles(DescribeStack)
-    def describe(self, question: DescribeStack) -> Promise:
+    def describe(self, question: DescribeStack) -> Promise[StackDetail]:
         missing = unknown_stack(question.stack, self._door.id)
         return self._questions.ask_leader(STACK(question.stack), missing)
 
     @handles(DescribeStackDocument)
-    def document(self, question: DescribeStackDocument) -> Promise:
-        """The Compose file as it was deployed. Without one, it is written from the specs."""
+    def document(self, question: DescribeStackDocument) -> Promise[StackDocument]:
+        """Return the Compose file as it was deployed. If none was stored, write one from the specs."""
         from ...parsing.compose.writer import compose_file  # Imported here, because it loads YAML.
 
         stack = question.stack
 
-        def written(found: dict[str, Any]) -> dict[str, Any]:
-            specs = msgspec.convert(found.pop("specs"), dict[str, ServiceSpec])
-            return found | {"document": found["document"] or compose_file(stack, specs)}
+        def write_if_missing(stored: StoredDocument) -> StackDocument:
+            specs = msgspec.convert(stored["specs"], dict[str, ServiceSpec])
+            return {"document": stored["document"] or compose_file(stack, specs), "variables": stored["variables"]}
 
         missing = unknown_stack(stack, self._door.id)
-        return self._questions.ask_leader(STACK_DOCUMENT(stack), missing).then(written)
+        return self._questions.ask_leader(STACK_DOCUMENT(stack), missing).then(write_if_missing)
+
+    # -- deploying
 
     @handles(ChangeStack)
-    def change(self, request: ChangeStack) -> Promise:
+    def change(self, request: ChangeStack) -> Promise[StackDetail]:
         """Deploy the document. The answer is the stack, including the parts of the document that have no effect."""
         project = read_body(request.body)
         read = partial(read_stack, request.stack, *project)
         settled = self._web_ports.settle(request.stack, read(), partial(read, leaves_labels=True), request.by)
-        return settled.then(lambda found: self._change(request, found[0], project))
+        return settled.then(lambda stack_and_owner: self._deploy(request, stack_and_owner[0], project))
 
-    def _change(self, request: ChangeStack, read: StackSpec, project: SentProject) -> Promise:
-        shown = hidden_values(project.referenced_variables())
-        text = self._kept(request.stack, project.document, read, shown)
-        check_schedules(request.stack, read.services)
-        check_cluster_has_copies(self._door.id, read.services)
-        self._domains.check_claims(read.services)
+    def _deploy(self, request: ChangeStack, stack: StackSpec, project: SentProject) -> Promise[StackDetail]:
+        """Check the stack, add it to the log as one command, and answer with what its author should know."""
+        command = self._make_command(request, stack, project)
+        check_schedules(request.stack, stack.services)
+        check_cluster_has_copies(self._door.id, stack.services)
+        self._domains.check_claims(stack.services)
+        permitted = self._others.check(request.stack, stack.services, request.by)
+        adapted = permitted.then(lambda _: self._settings.adapt_to_rules(command))
+        deployed = adapted.then(lambda command: self._send_deployment(command, request.by))
+        return deployed.then(lambda detail: self._add_warnings_and_notes(detail, stack))
+
+    def _make_command(self, request: ChangeStack, stack: StackSpec, project: SentProject) -> commands.PutStack:
+        variables = hidden_values(project.referenced_variables())
+        document = self._document_to_store(request.stack, project.document, stack, variables)
         can_keep = self._door.view is None or self._sender.has_rules(commands.NEWER["PutStack.keeps"])
-        command = commands.PutStack(
+        return commands.PutStack(
             name=request.stack,
-            services=read.services,
+            services=stack.services,
             version=request.version,
-            keeps_replicas=read.without_replicas,
+            keeps_replicas=stack.without_replicas,
             looks_up=self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP),
-            pulls=tuple([name for name, _ in read.services if request.pull and name not in read.built]),
-            keeps=read.inactive if can_keep or read.is_partial else (),
-            document=text,
-            variables=shown if text else {},
-            like_compose=read.like_compose,
-            compose_labels=read.compose_labels,
+            pulls=tuple([name for name, _ in stack.services if request.pull and name not in stack.built]),
+            keeps=stack.inactive if can_keep or stack.is_partial else (),
+            document=document,
+            variables=variables if document else {},
+            like_compose=stack.like_compose,
+            compose_labels=stack.compose_labels,
         )
-        checked = self._others.check(request.stack, read.services, request.by)
-        adapted = checked.then(lambda _: self._settings.adapt_to_rules(command))
-        changed = adapted.then(lambda command: self._deploy(command, request.by))
-        return changed.then(
-            lambda shown: self._notes.add_to(shown | {"warnings": warnings(read.ignored)}, read.services)
+
+    def _document_to_store(self, name: str, body: object, stack: StackSpec, variables: Mapping[str, str]) -> str:
+        """Return the text of a Compose file without its credentials, because everybody may read it later. It is empty
+        if the file contains secrets, or cannot be sent back with these variables."""
+        can_store = self._sender.has_rules(commands.NEWER["PutStack.document"])
+        if not can_store or not isinstance(body, str) or "secrets" in body:
+            return ""
+        # Imported here, because it loads YAML.
+        from ...parsing.compose.credentials import without_credentials
+
+        return without_credentials(body, name, dict(stack.services), variables, leaves_labels=stack.leaves_labels)
+
+    def _send_deployment(self, command: commands.PutStack, by: Author) -> Promise[StackDetail]:
+        """Ask the leader what the command destroys, and send it."""
+        self._sender.check_host(command)
+        deployment = StackPlanRequest(
+            name=command.name, services=command.services, keeps=command.keeps, keeps_replicas=command.keeps_replicas
         )
+        dangers = self._questions.ask_any_leader(DANGERS(of=deployment), ELECTION_S)
+        return self._send_with_dangers(command, by, dangers)
+
+    def _send_with_dangers(
+        self, command: commands.PutStack | commands.RollBackStack, by: Author, asked: Promise[Dangers]
+    ) -> Promise[StackDetail]:
+        """Send a command once the question for its dangers has been answered, or has failed."""
+        listed: Promise[Dangers] = self._door.context.promise()
+        asked.on_settled(lambda _: listed.keep(asked.result() if asked.error is None else []))
+
+        def add_dangers(detail: StackDetail) -> StackDetail:
+            dangers = listed.result()
+            return detail | {"dangers": dangers} if dangers else detail
+
+        def send(_: Dangers) -> Promise[StackDetail]:
+            sent = command
+            if isinstance(command, commands.PutStack) and self._settings.lacks(Rules.CONTAINERS_ARE_LIKE_COMPOSE):
+                sent = _adapt_to_older_hosts(command)
+            return self._sender.change(sent, by, about=STACK(command.name)).then(add_dangers)
+
+        return listed.then(send)
+
+    def _add_warnings_and_notes(self, detail: StackDetail, stack: StackSpec) -> Promise[StackDetail]:
+        def answer(notes: Notes) -> StackDetail:
+            warned = detail | {"warnings": list_warnings(stack.ignored)}
+            return warned | {"notes": notes} if notes else warned
+
+        return self._notes.find_notes(detail["name"], stack.services, detail["services"]).then(answer)
+
+    # -- rolling back
 
     @handles(DescribeStackRollback)
-    def describe_rollback(self, question: DescribeStackRollback) -> Promise:
-        previewed = self._preview_rollback(question.stack)
-        return previewed.then(lambda preview: {key: value for key, value in preview.items() if key != "specs"})
+    def describe_rollback(self, question: DescribeStackRollback) -> Promise[StackRollback]:
+        def omit_specs(preview: RollbackPreview) -> StackRollback:
+            return cast(StackRollback, {key: value for key, value in preview.items() if key != "specs"})
+
+        return self._preview_rollback(question.stack).then(omit_specs)
 
     @handles(RollBackStack)
-    def roll_back(self, request: RollBackStack) -> Promise:
+    def roll_back(self, request: RollBackStack) -> Promise[StackDetail]:
         """Return to the previous deployment. A token for the stack may do so if it could deploy that."""
-        stack, command = request.stack, commands.RollBackStack(name=request.stack, version=request.version)
+        stack = request.stack
+        command = commands.RollBackStack(name=stack, version=request.version)
 
-        def check_others(preview: dict[str, Any]) -> Promise:
+        def check_other_clusters(preview: RollbackPreview) -> Promise[None]:
             specs = msgspec.convert(preview["specs"], dict[str, ServiceSpec])
             return self._others.check(stack, specs.items(), request.by)
 
-        def send(_: object) -> Promise:
+        def list_dangers(preview: RollbackPreview | RollbackRefusal) -> Dangers:
+            return [] if "code" in preview else preview.get("dangers", [])
+
+        def send(_: None) -> Promise[StackDetail]:
             previewed = self._questions.ask_any_leader(STACK_ROLLBACK(stack), ELECTION_S)
-            return self._send_with_dangers(command, request.by, previewed.then(lambda preview: preview.get("dangers")))
+            return self._send_with_dangers(command, request.by, previewed.then(list_dangers))
 
         is_limited = stack in (request.by.stacks or ())
-        checked = self._preview_rollback(stack).then(check_others) if is_limited else kept(None)
-        return checked.then(send)
+        permitted = self._preview_rollback(stack).then(check_other_clusters) if is_limited else kept(None)
+        return permitted.then(send)
 
-    def _preview_rollback(self, stack: str) -> Promise:
-        def raise_refusal(preview: dict[str, Any]) -> dict[str, Any]:
+    def _preview_rollback(self, stack: str) -> Promise[RollbackPreview]:
+        def raise_refusal(preview: RollbackPreview | RollbackRefusal) -> RollbackPreview:
             if "code" in preview:
                 raise refusal(preview, self._door.id, stack)
             return preview
 
         return self._questions.ask_leader(STACK_ROLLBACK(stack)).then(raise_refusal)
 
-    def _deploy(self, command: commands.PutStack, by: Author) -> Promise:
-        """Ask the leader what the command destroys, and send it."""
-        self._sender.check_host(command)
-        deployment = StackPlanRequest(
-            name=command.name, services=command.services, keeps=command.keeps, keeps_replicas=command.keeps_replicas
-        )
-        return self._send_with_dangers(command, by, self._questions.ask_any_leader(DANGERS(of=deployment), ELECTION_S))
 
-    def _send_with_dangers(
-        self, command: commands.PutStack | commands.RollBackStack, by: Author, asked: Promise
-    ) -> Promise:
-        """Send a command once its dangers were `asked`. The answer is the stack, with `dangers` if any are known."""
-        listed = self._door.context.promise()
+def list_warnings(ignored: Iterable[tuple[str, str]]) -> list[StackWarning]:
+    """Describe the parts of a document that have no effect."""
+    return [{"path": path, "message": message} for path, message in ignored]
 
-        def answered(answer: Promise) -> None:
-            listed.keep({"dangers": answer.value} if answer.error is None and answer.value else {})
 
-        def send(dangers: dict[str, Any]) -> Promise:
-            sent = command
-            if isinstance(command, commands.PutStack) and self._settings.lacks(Rules.CONTAINERS_ARE_LIKE_COMPOSE):
-                sent = _for_older_hosts(command)
-            return self._sender.change(sent, by, about=STACK(command.name)).then(lambda stack: stack | dangers)
-
-        asked.on_settled(answered)
-        return listed.then(send)
-
-    def _kept(self, stack: str, body: object, read: StackSpec, variables: Mapping[str, str]) -> str:
-        """The text of a Compose file without its credentials, because everybody may read it later. Empty if it contains
-        secrets, or cannot be sent back with these variables."""
-        can_keep = self._sender.has_rules(commands.NEWER["PutStack.document"])
-        if not can_keep or not isinstance(body, str) or "secrets" in body:
-            return ""
-        # Imported here, because it loads YAML.
-        from ...parsing.compose.credentials import without_credentials
-
-        return without_credentials(body, stack, dict(read.services), variables, leaves_labels=read.leaves_labels)
+def _adapt_to_older_hosts(command: commands.PutStack) -> commands.PutStack:
+    """Omit what only concerns containers like Compose's, so that deployments also work during an upgrade."""
+    services = [
+        (name, tidied(replace(spec, expose=(), restart=replace(spec.restart, unless_stopped=False))))
+        for name, spec in command.services
+    ]
+    return replace(command, services=tuple(services), like_compose=None, compose_labels={})

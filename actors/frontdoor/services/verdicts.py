@@ -21,7 +21,7 @@ MAX_QUESTIONS_PER_S = 100
 
 
 class AwaitedVerdicts(Part):
-    """Each question goes to whoever leads then, so a request outlasts elections."""
+    """The requests that wait. Each question goes to whoever leads then, so a request outlasts elections."""
 
     def __init__(self, shared: PartContext, rollouts: Rollouts, drains: Drains) -> None:
         super().__init__(shared)
@@ -29,11 +29,12 @@ class AwaitedVerdicts(Part):
         self._waiting = 0
 
     @handles(DescribeVerdict)
-    def wait(self, request: DescribeVerdict) -> Promise:
+    def wait(self, request: DescribeVerdict) -> Promise[AwaitedVerdict]:
         if self._waiting >= MAX_WAITING and not request.waited_s:
             raise QueueFull(f"{MAX_WAITING:,} requests already wait for verdicts, which is the maximum")
         context = self._door.context
-        promise, began_s = context.promise(), context.now() - request.waited_s
+        promise: Promise[AwaitedVerdict] = context.promise()
+        began_s = context.now() - request.waited_s
         end_s = min(request.timeout_s, request.waited_s + request.turn_s)
 
         def ask(known: RolloutView | DrainView | None) -> None:
@@ -58,11 +59,11 @@ class AwaitedVerdicts(Part):
         ask(None)
         return promise
 
-    def _note_end(self, _: Promise) -> None:
+    def _note_end(self, _: Promise[AwaitedVerdict]) -> None:
         self._waiting -= 1
 
     def _ask(self, request: DescribeVerdict, *, is_last: bool) -> Promise:
-        """The time limit also ends the monitoring of new services."""
+        """Ask for the verdict once. The last question also ends the monitoring of new services."""
         match replace(request.question, by=request.by):
             case DescribeRollout() as question:
                 return self._rollouts.describe(replace(question, max_monitor_s=0.0) if is_last else question)

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
 
 from ...messages import Question
+from ...responses import RebalanceView
 from ...state.machine import ClusterState
 from ...state.tables.rebalance import Rebalance
 from ...state.values.commands import RebalanceMove
 from ...state.views import Address
-from .kinds import QuestionKind, Source, Value
+from .kinds import QuestionKind, Source
 
 if TYPE_CHECKING:
     from ...scheduling.rebalancing.cluster_plan import EvenPlan
@@ -61,8 +62,8 @@ def rebalance_view(state: ClusterState, address: Address) -> dict[str, Any]:
     }
 
 
-def _describe_rebalance(source: Source, _: Question) -> Value:
-    return rebalance_view(source.state, source.address)
+def _describe_rebalance(source: Source, _: Question) -> RebalanceView:
+    return cast(RebalanceView, rebalance_view(source.state, source.address))
 
 
 REBALANCE = QuestionKind("rebalance", _describe_rebalance)

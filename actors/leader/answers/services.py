@@ -42,9 +42,9 @@ def _describe_service(source: Source, question: Question) -> responses.ServiceDe
     return _service_detail(source.state, record, source.address, source.cluster, source.now_ms, source.loop)
 
 
-def _describe_call(source: Source, question: Question) -> Value | None:
+def _describe_call(source: Source, question: Question) -> responses.CallView | None:
     call = source.state.last_call() if question.name is None else source.state.call(question.name)
-    return None if call is None else views.call_view(call, source.address, source.cluster)
+    return None if call is None else cast(responses.CallView, views.call_view(call, source.address, source.cluster))
 
 
 def _describe_usage_history(source: Source, question: Question) -> responses.UsageHistoryView | None:

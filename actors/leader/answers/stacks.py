@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import cast
+from typing import TypedDict, cast, final
 
 from ... import responses
 from ...messages import Question
@@ -11,8 +11,29 @@ from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
 from ...state.values.records import Refused, StackRecord
-from .kinds import QuestionKind, Source, Value, select_page
+from .kinds import QuestionKind, Source, select_page
 from .services import summarize_service
+
+
+class StoredDocument(responses.StackDocument):
+    """The Compose file of a stack. If none was stored, `specs` has the services to write one from."""
+
+    specs: dict[str, responses.Spec]
+
+
+@final
+class RollbackPreview(responses.StackRollback):
+    """What a rollback would do, and the specs that it would deploy."""
+
+    specs: dict[str, responses.Spec]
+
+
+@final
+class RollbackRefusal(TypedDict):
+    """Why a stack cannot be rolled back."""
+
+    code: str
+    reason: str
 
 
 def _list_stacks(source: Source, question: Question) -> responses.StackList:
@@ -34,7 +55,7 @@ def _describe_stack(source: Source, question: Question) -> responses.StackDetail
     return detail
 
 
-def _read_stack_document(source: Source, question: Question) -> Value | None:
+def _read_stack_document(source: Source, question: Question) -> StoredDocument | None:
     state = source.state
     stack = None if question.name is None else state.stack(question.name)
     if stack is None:
@@ -44,7 +65,7 @@ def _read_stack_document(source: Source, question: Question) -> Value | None:
     return {"document": document, "variables": variables, "specs": specs}
 
 
-def _preview_stack_rollback(source: Source, question: Question) -> Value:
+def _preview_stack_rollback(source: Source, question: Question) -> RollbackPreview | RollbackRefusal:
     try:
         preview = source.state.preview_rollback(question.name or "")
     except Refused as refusal:
@@ -54,7 +75,10 @@ def _preview_stack_rollback(source: Source, question: Question) -> Value:
     keeps = [record.name for record in stack.services if record.name not in preview.removed] if stack else []
     deployment = StackPlanRequest(name=question.name or "", services=tuple(preview.specs.items()), keeps=tuple(keeps))
     dangers = [danger for danger in list_dangers(source.state, deployment) if danger["kind"] != "service-removed"]
-    return preview._asdict() | {"specs": specs} | ({"dangers": dangers} if dangers else {})
+    view = cast(RollbackPreview, preview._asdict() | {"specs": specs})
+    if dangers:
+        view["dangers"] = dangers
+    return view
 
 
 def _list_deployment_dangers(source: Source, question: Question) -> list[responses.Danger]:
