@@ -5,8 +5,7 @@ from noticing import Mutant
 
 KEPT_CONTAINERS: dict[str, Mutant] = {
     "starts a kept container without the checks of its data": (
-        "_start_replica", "if not may_start:", "if kept is not None and may_start:\n            decide(None)\n"
-        "        elif not may_start:",
+        "_start_replica", "_find_obstacle(checks,", "_find_obstacle(checks if kept is None else checks[:1],",
         kept.test_a_kept_container_waits_for_another_writer,
         kept.test_kept_containers_do_not_start_while_an_heir_might_have_taken_over,
     ),

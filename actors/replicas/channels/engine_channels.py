@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 from ...messages import NodeAnswer, StartChannel
-from ...runtimes.interface import EngineRefused, ObservedReplica
+from ...runtimes.interface import EngineRefused, ObservedReplica, Runtime
+from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.specs.service import is_temporary
-from ..engine_part import EngineCore
+from ...system import Context
+from ..replica_table import ReplicaTable
 from .sessions import Sessions
 
 
 class EngineChannels:
     """Part of an Engine."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._sessions = Sessions(lambda: engine.context)
+    def __init__(self, context: Context, runtime: Runtime | SimulatedEngine, table: ReplicaTable) -> None:
+        self._context = context
+        self._runtime = runtime
+        self._table = table
+        self._sessions = Sessions(lambda: context)
 
     def start(self, request: StartChannel) -> None:
         """Answer if the replica is here."""
         asked = request.cluster, request.task
-        current = self._engine.table.current()
+        current = self._table.current()
         seen = next((one for key, one in current.items() if (key.cluster, key.task) == asked), None)
         if seen is None:
             return
@@ -29,11 +33,11 @@ class EngineChannels:
         except EngineRefused as error:
             problem = str(error)
         answer = NodeAnswer(ref=request.ref, node=request.name, value={"channel": channel, "problem": problem})
-        self._engine.context.send(request.reply_to, answer)
+        self._context.send(request.reply_to, answer)
 
     def _started(self, seen: ObservedReplica, request: StartChannel) -> str:
         if seen.state != "running":
             raise EngineRefused(f"{seen.service}.{seen.slot} is not running")
-        wanted = self._engine.table.wanted.get(seen.key)
+        wanted = self._table.wanted.get(seen.key)
         is_last = wanted is not None and is_temporary(wanted.spec)
-        return self._sessions.start(self._engine.runtime, seen, request, is_temporary=is_last)
+        return self._sessions.start(self._runtime, seen, request, is_temporary=is_last)

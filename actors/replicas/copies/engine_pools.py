@@ -5,6 +5,7 @@ Orders are stored, so all of this continues after a restart, whether or not ther
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 
 import msgspec
@@ -17,11 +18,14 @@ from ...messages import Message
 from ...messages.pools import LeaseRenewed, PoolsReport, RenewLease
 from ...programs.fence.guard import Lease
 from ...runtimes.interface import DesiredReplica, EngineRefused, ObservedReplica, ReplicaKey, Runtime
-from ...system import NameTaken, Restart
+from ...runtimes.simulated.runtime import SimulatedEngine
+from ...system import Context, NameTaken, Restart
 from ...transport.host_table import HostTable
 from ...units import NS_PER_MS
 from ..engine_messages import RunReplicas, engine_actor
-from ..engine_part import EngineCore
+from ..listing import Listing
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 from ..volumes.jobs import volumes_of_replica
 from ..volumes.storage import EngineStorage
 from .keeper import PoolKeeper, PoolNote
@@ -53,8 +57,23 @@ class _LocalPool:
 class EnginePools:
     """Part of an Engine. Only the host's own container engine has `hosts`, and pools."""
 
-    def __init__(self, engine: EngineCore, hosts: HostTable | None, storage: EngineStorage) -> None:
-        self._engine, self._hosts, self._storage = engine, hosts, storage
+    def __init__(
+        self,
+        context: Context,
+        runtime: Runtime | SimulatedEngine,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
+        refresh: Callable[[], None],
+        hosts: HostTable | None,
+        storage: EngineStorage,
+    ) -> None:
+        self._context = context
+        self._runtime = runtime
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
+        self._hosts = hosts
+        self._storage = storage
         self._pools: dict[str, _LocalPool] = {}
         self._replicas: tuple[ObservedReplica, ...] | None = None
         self._signalled: dict[str, None] = {}
@@ -66,18 +85,18 @@ class EnginePools:
         """When it began, or the last order of a handover arrived."""
 
     def _now_ms(self) -> int:
-        return self._engine.context.now_ns() // NS_PER_MS
+        return self._context.now_ns() // NS_PER_MS
 
     # -- orders
 
     def start(self) -> None:
         """Continue with the stored orders."""
-        self._session = self._engine.context.wall_ns()
-        pools = None if self._hosts is None else self._engine.runtime.pools
+        self._session = self._context.wall_ns()
+        pools = None if self._hosts is None else self._runtime.pools
         try:
             notes = {} if pools is None else pools.read_notes()
         except EngineRefused as error:
-            self._engine.context.log.warning("pools wait for their orders reason=%s", error)
+            self._context.log.warning("pools wait for their orders reason=%s", error)
             return
         for stack, data in notes.items():
             note = PoolNote()
@@ -101,7 +120,7 @@ class EnginePools:
                 self._tell_fence()
 
     def _find_assignments(self) -> RunReplicas | None:
-        own = [one for one in self._engine.table.assignments.values() if one.cluster == CLUSTER]
+        own = [one for one in self._table.assignments.values() if one.cluster == CLUSTER]
         return max(own, key=lambda one: one.version, default=None)
 
     def _set_note(self, stack: str, note: PoolNote) -> None:
@@ -114,10 +133,10 @@ class EnginePools:
         self._instruct_keeper(stack)
         if self._ticked_ms is None:
             self._ticked_ms = self._awake_ms = now_ms
-            self._engine.context.after(0.0, _Tick())
+            self._context.after(0.0, _Tick())
 
     def _instruct_keeper(self, stack: str) -> None:
-        context, pools = self._engine.context, self._engine.runtime.pools
+        context, pools = self._context, self._runtime.pools
         if pools is not None:
             with suppress(NameTaken):
                 context.spawn(PoolKeeper, _keeper_of(stack), context.name, pools, stack, restart=Restart.never())
@@ -128,9 +147,12 @@ class EnginePools:
 
     # -- what the Engine asks
 
-    def find_obstacle(self, wanted: DesiredReplica) -> Cause | None:
-        """Say why a replica must not start with the volumes of a pool now."""
-        for local, order in self._list_ordered() if wanted.key.cluster == CLUSTER else ():
+    def check_start(self, wanted: DesiredReplica, then: Callable[[Cause | None], None]) -> None:
+        """Pass on why a replica must not start with the volumes of a pool now, or None."""
+        then(self._find_obstacle(wanted) if wanted.key.cluster == CLUSTER else None)
+
+    def _find_obstacle(self, wanted: DesiredReplica) -> Cause | None:
+        for local, order in self._list_ordered():
             if any(volume in order.volumes for volume in volumes_of_replica(wanted)):
                 if order.role != "source" or local.status.epoch != order.epoch:
                     return WaitsForPool(stack=order.stack, problem=local.status.problem or "it is being opened")
@@ -144,10 +166,8 @@ class EnginePools:
         """Check whether the fence has stopped a replica, which then starts again whatever its restart policy says."""
         return key.cluster == CLUSTER and any(key.task in local.note.fenced for local in self._pools.values())
 
-    def watch(self, replicas: tuple[ObservedReplica, ...]) -> None:
-        """This is everything that the engine has."""
-        self._replicas = replicas
-        self._note_fenced()
+    def listed(self, listing: Listing) -> None:
+        """Report at once during a handover, which waits for the replicas to end."""
         if any(order.handover is not None for _, order in self._list_ordered()):
             self._report_pools()
 
@@ -196,7 +216,7 @@ class EnginePools:
     # -- leases
 
     def _tick(self) -> None:
-        context, now_ms, ordered = self._engine.context, self._now_ms(), self._list_ordered()
+        context, now_ms, ordered = self._context, self._now_ms(), self._list_ordered()
         self._notice_stall(now_ms)
         silence_ms = 0
         for local, order in ordered:
@@ -233,7 +253,7 @@ class EnginePools:
                 self._tell_fence()
 
     def _renew_leases(self, local: _LocalPool, order: PoolOrder, now_ms: int) -> None:
-        context = self._engine.context
+        context = self._context
         for host in order.targets:
             request = RenewLease(
                 reply_to=engine_actor("container"),
@@ -251,7 +271,7 @@ class EnginePools:
                 self._knock_at(host)
 
     def _grant_lease(self, request: RenewLease) -> None:
-        context = self._engine.context
+        context = self._context
         for local, order in self._list_ordered():
             if (order.stack, order.epoch) == (request.stack, request.epoch) and order.role == "target":
                 local.promise.renew_promise(self._now_ms())
@@ -261,7 +281,7 @@ class EnginePools:
                     self._set_note(order.stack, replace(local.note, awaits_source=not local.note.awaits_source))
 
     def _knock_at(self, host: str) -> None:
-        context = self._engine.context
+        context = self._context
         with suppress(NameTaken):
             context.spawn(Knocker, f"knocker/{host}", context.name, self._hosts, host, restart=Restart.never())
 
@@ -276,7 +296,7 @@ class EnginePools:
 
     def _tell_fence(self) -> None:
         """The fence program needs the leases in case this server ends, and the status in case there is no leader."""
-        hosts, pools, now_ms = self._hosts, self._engine.runtime.pools, self._now_ms()
+        hosts, pools, now_ms = self._hosts, self._runtime.pools, self._now_ms()
         if hosts is None or pools is None:
             return
         self._notice_stall(now_ms)
@@ -293,9 +313,10 @@ class EnginePools:
     def _is_stopped(self, local: _LocalPool, order: PoolOrder) -> bool:
         return any(one.key.task in local.note.fenced for one in self._list_replicas(order))
 
-    def _note_fenced(self) -> None:
-        """Learn which replicas the fence program has stopped."""
-        pools = self._engine.runtime.pools
+    def note_fenced(self, listed: tuple[ObservedReplica, ...]) -> None:
+        """Take the engine's new list, and learn which of its replicas the fence program has stopped."""
+        self._replicas = listed
+        pools = self._runtime.pools
         own = [(local, order, self._list_replicas(order)) for local, order in self._list_ordered()]
         has_ended = any(one.state == "ended" for _, _, replicas in own for one in replicas)
         ids = pools.take_fenced() if pools is not None and has_ended else []
@@ -315,19 +336,19 @@ class EnginePools:
                 self._signal_replica(replica.id, is_kill=silence_ms >= leases.KILL_MS)
         fenced = tuple([one.key.task for one in own if one in running or one.key.task in local.note.fenced])
         if not set(fenced) <= set(local.note.fenced):
-            self._engine.context.log.warning("stopping replicas: another host may take over stack=%s", order.stack)
+            self._context.log.warning("stopping replicas: another host may take over stack=%s", order.stack)
             self._set_note(order.stack, replace(local.note, fenced=fenced))
 
     def _signal_replica(self, id: str, *, is_kill: bool) -> None:
         def done(_: object) -> None:
             self._signalled.pop(id, None)
-            self._engine.refresh()
+            self._refresh()
 
         if not is_kill:
-            self._engine.calls.run(Runtime.stop, id, "", lane="fence", then=done)
+            self._calls.run(Runtime.stop, id, "", lane="fence", then=done)
         elif id not in self._signalled:
             self._signalled[id] = None
-            self._engine.calls.run(Runtime.kill, id, lane="kill", then=done)
+            self._calls.run(Runtime.kill, id, lane="kill", then=done)
 
     # -- reports
 
@@ -337,11 +358,11 @@ class EnginePools:
             local.promise.renew_promise(self._now_ms())
         if (status.epoch, status.volumes) != (before.epoch, before.volumes):
             self._storage.expect_volumes()
-            self._engine.refresh()
+            self._refresh()
         self._report_pools()
 
     def _report_pools(self) -> None:
-        context, now_ms, assigned = self._engine.context, self._now_ms(), self._find_assignments()
+        context, now_ms, assigned = self._context, self._now_ms(), self._find_assignments()
         wall_ms = context.wall_ns() // NS_PER_MS
         self._notice_stall(now_ms)
         statuses = [

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ...messages import NodeAnswer
 from ...runtimes.interface import ObservedReplica
+from ...system import Context
 from ...units import ns_from_s
-from ..engine_part import EngineCore
 from ..images.engine_images import EngineImages
+from ..listing import Listing
+from ..replica_table import ReplicaTable
 from ..volumes.storage import EngineStorage
 
 PRUNE_S = 600.0
@@ -17,12 +21,21 @@ PRUNE_SOON_S = 3.0
 
 
 class Cleanup:
-    """Part of an Engine."""
+    """Part of an Engine. `is_busy` says whether replicas are being created or removed."""
 
-    def __init__(self, engine: EngineCore, images: EngineImages, storage: EngineStorage) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        context: Context,
+        table: ReplicaTable,
+        images: EngineImages,
+        storage: EngineStorage,
+        is_busy: Callable[[], bool],
+    ) -> None:
+        self._context = context
+        self._table = table
         self._images = images
         self._storage = storage
+        self._is_busy = is_busy
         self._due_ns = ns_from_s(PRUNE_S)
         self._stopped: dict[str, bool] = {}
         """The replicas that have got the stop signal, and whether they belong to a stack."""
@@ -40,22 +53,22 @@ class Cleanup:
         """Schedule a cleanup. The networks of a stack that was stopped go at once, because Docker Compose cannot start
         the project while they exist."""
         was_stopped = self._stopped.pop(replica.id, False)
-        is_last = was_stopped and all(wanted.stack != replica.stack for wanted in self._engine.table.wanted.values())
+        is_last = was_stopped and all(wanted.stack != replica.stack for wanted in self._table.wanted.values())
         self._run_within(0.0 if is_last else PRUNE_SOON_S)
 
     def replica_stopped(self, replica: ObservedReplica) -> None:
         self._stopped[replica.id] = bool(replica.stack)
 
-    def run_if_due(self, *, is_busy: bool) -> None:
-        """is_busy: replicas are being created or removed."""
-        context, table = self._engine.context, self._engine.table
+    def listed(self, listing: Listing) -> None:
+        """Clean up if that is due, unless something is in progress or a node's assignments are not known yet."""
+        context, table = self._context, self._table
         self._images.mark_used()
         is_complete = bool(table.here) and not table.incomplete_clusters()
-        if context.now_ns() < self._due_ns or is_busy or self._images.is_busy or not is_complete:
+        if context.now_ns() < self._due_ns or self._is_busy() or self._images.is_busy or not is_complete:
             return
         self._due_ns = context.now_ns() + ns_from_s(PRUNE_S)
         self._images.prune()
         self._storage.find_unused(table.here, context.name, context.send)
 
     def _run_within(self, delay_s: float) -> None:
-        self._due_ns = min(self._due_ns, self._engine.context.now_ns() + ns_from_s(delay_s))
+        self._due_ns = min(self._due_ns, self._context.now_ns() + ns_from_s(delay_s))

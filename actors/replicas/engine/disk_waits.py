@@ -6,13 +6,15 @@ anyway, for example because its data is here, the replica is tried again until t
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from ...causes.other_programs import may_blame_disk
 from ...messages.disks import DISK_PROBE, CheckDisk, DiskChecked
 from ...runtimes.interface import ReplicaKey
 from ...state.values.task_states import TaskState
-from ..engine_part import EngineCore
+from ...system import Context
+from ..replica_table import ReplicaTable
 
 WAIT_S = 6.0
 """Long enough for a fault to become a condition of this host."""
@@ -31,9 +33,10 @@ class _Wait:
 class DiskWaits:
     """Part of an Engine."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._table = engine.table
+    def __init__(self, context: Context, table: ReplicaTable, refresh: Callable[[], None]) -> None:
+        self._context = context
+        self._table = table
+        self._refresh = refresh
         self._waits: dict[ReplicaKey, _Wait] = {}
         self._refused_s: dict[tuple[str, str, int], float] = {}
         """When the disk last refused each slot, by cluster, service and slot."""
@@ -48,12 +51,12 @@ class DiskWaits:
                 # The disk may have been repaired since a repeated attempt.
                 wait.is_confirmed = bool(message.fault) or self._table.tracked[key].waits_for_disk
                 self._table.tracked[key].waits_for_disk = bool(message.fault)
-        self._engine.refresh()
+        self._refresh()
         return True
 
     def state_of_refused(self, key: ReplicaKey, reason: str) -> TaskState:
         """Decide the state of a replica that could not be created or started."""
-        context = self._engine.context
+        context = self._context
         if not may_blame_disk(reason) or not context.is_alive(DISK_PROBE):
             return TaskState.REJECTED
         wait = self._waits.setdefault(key, _Wait(until_s=context.now() + WAIT_S))
@@ -67,7 +70,7 @@ class DiskWaits:
 
     def _end_wait(self, key: ReplicaKey, wait: _Wait) -> None:
         """Hand the task back, or try it again."""
-        now_s, wanted = self._engine.context.now(), self._table.wanted[key]
+        now_s, wanted = self._context.now(), self._table.wanted[key]
         self._refused_s = {slot: at_s for slot, at_s in self._refused_s.items() if now_s < at_s + FORGET_S}
         slot = key.cluster, wanted.service, wanted.slot
         if slot in self._refused_s:

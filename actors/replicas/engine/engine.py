@@ -11,11 +11,15 @@ then finds out which replicas still answer.
 
 A replica that has ended is kept until its agent no longer lists it, which means that the leader knows about the end.
 Until then, the replica is the only record of it.
+
+Four places say what happens in which order: `_order_steps` after each list, `_may_try_start` and `_start_replica`
+before a start, and `_may_stop` before a stop.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
 from ...causes.kinds import Cause
@@ -41,6 +45,7 @@ from ..channels.engine_channels import EngineChannels
 from ..copies.engine_pools import EnginePools
 from ..engine_messages import CallResult, NodesHere, PullReport, ReplicaStates, RunReplicas
 from ..images.engine_images import EngineImages
+from ..listing import Listing
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 from ..volumes.engine_volumes import EngineVolumes
@@ -48,14 +53,15 @@ from ..volumes.second_writers import SecondWriters
 from ..volumes.vanished import check_volumes_exist
 from ..volumes.writer_checks import WriterChecks
 from .cleanup import Cleanup
-from .compose_habits import ComposeHabits
+from .compose_habits import ComposeHabits, Held
 from .kept_containers import KeptContainers
+from .listening import ListeningReplicas
 from .members import EngineMembers
 from .monitor import ReplicaMonitor
 from .names import ContainerNames
 from .outage import Outage
 from .ports import EnginePorts
-from .predecessors import Predecessors, newest
+from .predecessors import Predecessors, without_superseded
 from .questions import EngineQuestions
 from .reconcile import reconcile
 from .reports import AgentReports
@@ -67,14 +73,18 @@ __all__ = ["Engine", "NodesHere", "ReplicaStates", "RunReplicas"]
 WORKERS = 10
 POLL_S = 1.0
 RESTING_POLL_S = 8.0
-"""The same once all replicas run, and nothing has happened for CALM_S. Runtimes that cannot rule out changes still
-cause a list every second, see `Runtime.events`."""
+"""The interval of lists once all replicas run, and nothing has happened for CALM_S. Runtimes that cannot rule out
+changes still cause a list every second, see `Runtime.events`."""
 CALM_S = 10.0
 LIST_INTERVAL_MS = 50
 """The minimum interval between two lists. Reading a list costs the engine as much as a tenth of a start."""
 LIST_INTERVAL_PER_REPLICA_MS = 0.5
 """The minimum interval between two lists, for each replica in them. Longer lists take more time, so this applies to
 more than a hundred replicas."""
+
+Obstacle = Cause | Held
+StartCheck = Callable[[Callable[[Obstacle | None], None]], None]
+"""Passes on why a replica must not start, or None. It may ask the engine first."""
 
 
 class _Look(Message, frozen=True, kw_only=True, gc=False):
@@ -100,6 +110,7 @@ class Engine(Actor):
         self.calls = RuntimeCalls()
         self.table = ReplicaTable()
         self._lost_after_s = lost_after_s
+        self._hosts = hosts
         self._is_known = False
         """Whether the engine has ever returned a list."""
         self._active_ns = 0
@@ -110,44 +121,19 @@ class Engine(Actor):
         self._interval_ns = LIST_INTERVAL_MS * NS_PER_MS
         self._timer: Timer | None = None
         self._busy: dict[ReplicaKey, None] = {}
+        """Tasks that have a call in progress."""
         self._touched: dict[ReplicaKey, None] = {}
         """Tasks that had a call in progress at any time since the list was last requested."""
         self._deadlines: dict[str, int] = {}
         """When replicas that received the stop signal will be killed."""
-        self._predecessors = Predecessors()
-        self._last_output = LastOutput()
-        self._images = EngineImages(self)
-        self._volumes = EngineVolumes(self)
-        self._writers = WriterChecks(self)
-        self._members = EngineMembers(self)
-        self._pools = EnginePools(self, hosts, self._volumes.storage)
-        self._kept = KeptContainers(self, self._pools.has_stopped, self._store_output)
-        self._habits = ComposeHabits(self)
-        self._traefik = TraefikHealth(self)
-        self._second_writers = SecondWriters(self)
-        self._ports = EnginePorts(self, self._habits)
-        self._names = ContainerNames(self)
-        self._monitor = ReplicaMonitor(
-            self, self._volumes.pauses, self._members.has_served, self._pools.has_stopped, self._ports.listening
-        )
-        self._channels = EngineChannels(self)
-        self._cleanup = Cleanup(self, self._images, self._volumes.storage)
-        checks = self._monitor.checks
-        self._outage = Outage(self, checks, lost_after_s, self._follow_outage)
-        self._reports = AgentReports(
-            self, self._images, self._volumes, checks, self._predecessors, self._outage, self._habits
-        )
-        questions = EngineQuestions(self, self._images, self._volumes, self._ports, checks, self._last_output)
-        self._parts = (
-            *(self._monitor, questions, self._volumes, self._images, self._cleanup, self._members, self._pools),
-            self._second_writers,
-            self._ports.listening,
-        )
+        self._is_settled = False
+        """Whether the last list needed no call, and all of its replicas were running."""
 
     def on_start(self) -> None:
-        """Start the workers, and read the list."""
+        """Create the parts, start the workers, and read the list."""
         name = self.context.name
-        self._ports.start()
+        self._create_parts()
+        self._steps = self._order_steps()
         self._pools.start()
         self.context.send(HOST, EngineStarted())
         for number in range(WORKERS):
@@ -155,6 +141,92 @@ class Engine(Actor):
             self.calls.add_worker(f"{name}/worker/{number}")
         self.context.spawn(EngineWatcher, f"{name}/watcher", name, self.runtime)
         self.refresh()
+
+    def _create_parts(self) -> None:
+        """Create the parts, and give each of them only what it uses. Parts call the runtime through `calls`. Those that
+        get `runtime` hand it to actors with threads of their own, or use members that do not block."""
+        context, kind, runtime = self.context, self.kind, self.runtime
+        table, calls = self.table, self.calls
+        refresh, report = self.refresh, self.report
+
+        # Images and data
+        self._images = EngineImages(context, kind, runtime, table, calls, refresh, report)
+        self._volumes = EngineVolumes(context, kind, runtime, table, calls, refresh, report)
+        self._pools = EnginePools(context, runtime, table, calls, refresh, self._hosts, self._volumes.storage)
+        self._predecessors = Predecessors()
+        self._writers = WriterChecks(table, calls)
+        self._second_writers = SecondWriters(context, runtime, table, calls, report)
+        self._cleanup = Cleanup(context, table, self._images, self._volumes.storage, is_busy=lambda: bool(self._busy))
+
+        # What users of Docker Compose rely on
+        self._kept = KeptContainers(runtime, table, refresh, self._pools.has_stopped, self._store_output)
+        self._habits = ComposeHabits(runtime, table, calls)
+        self._names = ContainerNames(context, runtime, table, calls, refresh)
+
+        # Health and traffic
+        self._members = EngineMembers(context, runtime, table, refresh)
+        self._listening = ListeningReplicas(context, table, calls, refresh)
+        self._monitor = ReplicaMonitor(
+            context,
+            kind,
+            runtime,
+            table,
+            calls,
+            refresh,
+            pauses=self._volumes.pauses,
+            has_served=self._members.has_served,
+            is_fenced=self._pools.has_stopped,
+            listening=self._listening,
+        )
+        checks = self._monitor.checks
+        self._ports = EnginePorts(context, runtime, table, refresh, self._habits, self._listening)
+        self._traefik = TraefikHealth(context, table, calls, refresh)
+        self._outage = Outage(context, kind, runtime, table, checks, self._lost_after_s, self._follow_outage)
+
+        # Reports and answers
+        self._last_output = LastOutput()
+        self._channels = EngineChannels(context, runtime, table)
+        self._reports = AgentReports(
+            context, kind, table, self._images, self._volumes, checks, self._predecessors, self._outage, self._habits
+        )
+        questions = EngineQuestions(
+            context, kind, table, calls, self._images, self._volumes, self._ports, checks, self._last_output
+        )
+
+        # No two of these handle the same message, so their order does not matter.
+        self._receivers = (
+            self._monitor,
+            questions,
+            self._volumes,
+            self._images,
+            self._cleanup,
+            self._members,
+            self._pools,
+            self._second_writers,
+            self._listening,
+        )
+
+    def _order_steps(self) -> Sequence[Callable[[Listing], None]]:
+        """Return what is done with each new list, in order."""
+        return (
+            # Learn what the decisions need.
+            self._pools.listed,  # First, because a handover waits to hear that its replicas have ended.
+            self._predecessors.listed,  # Starts wait for the replicas that still write.
+            self._members.listed,  # The drivers of databases take the place of health checks.
+            self._monitor.listed,  # Health decides the states, and who gets traffic before a replica is stopped.
+            self._names.listed,  # A replica that is passing on its name is not stopped yet.
+            # Start, stop and remove replicas, and store their states.
+            self._correct_differences,
+            # These read the new states.
+            self._listening.listed,
+            self._reports.listed,
+            self._images.listed,  # Images for later versions are pulled after those that replicas wait for.
+            self._ports.listed,
+            self._cleanup.listed,  # It waits for all calls and pulls that the steps above have begun.
+            self._volumes.listed,
+            self._traefik.listed,
+            self._second_writers.listed,
+        )
 
     def on_receive(self, message: Any) -> None:
         """Handle a message, or find the part that does. Then give new calls to idle workers."""
@@ -176,7 +248,7 @@ class Engine(Actor):
             case MayHaveChanged() | _Look():
                 self._request_list()
             case _:
-                for part in self._parts:
+                for part in self._receivers:
                     if part.receive(message):
                         break
         for worker, call in self.calls.start():
@@ -187,8 +259,7 @@ class Engine(Actor):
 
     def report(self) -> None:
         """Send the agents what has changed."""
-        for place in self.table.assignments:
-            self._reports.send(place)
+        self._reports.send_changes()
 
     def statistics(self) -> dict[str, int | float | str]:
         return super().statistics() | {
@@ -202,6 +273,7 @@ class Engine(Actor):
     # -- what should run -------------------------------------------------------------------------------------
 
     def _assign(self, message: RunReplicas) -> None:
+        """Store what a node should run, and answer its agent."""
         place = (message.cluster, message.node)
         before = self.table.assignments.get(place)
         self.table.assignments[place] = message
@@ -214,13 +286,14 @@ class Engine(Actor):
             self._update_wanted()
         if before is not message:
             has_run = frozenset(message.has_run)
-            for one in message.wanted:
-                if one.key.task in has_run:
-                    tracked = self.table.tracked[one.key]
+            for wanted in message.wanted:
+                if wanted.key.task in has_run:
+                    tracked = self.table.tracked[wanted.key]
                     tracked.has_run = tracked.was_healthy = True
         self._reports.send(place, even_unchanged=True)
 
     def _set_nodes(self, message: NodesHere) -> None:
+        """Store which nodes of a cluster use this engine, and drop the assignments of the others."""
         self.table.here[message.cluster] = message.nodes
         if gone := [place for place in self.table.assignments if not self.table.is_here(place)]:
             for place in gone:
@@ -229,7 +302,9 @@ class Engine(Actor):
             self._update_wanted()
 
     def _update_wanted(self) -> None:
-        self.table.want(newest({one.key: one for node in self.table.assignments.values() for one in node.wanted}))
+        """Combine the assignments of all nodes into the replicas that should run."""
+        assignments = self.table.assignments.values()
+        self.table.want(without_superseded({wanted.key: wanted for node in assignments for wanted in node.wanted}))
         self._images.assigned()
         self._habits.assigned()
         self.refresh()
@@ -257,9 +332,10 @@ class Engine(Actor):
         self._requested_ns = self.context.now_ns()
         self._touched = dict(self._busy)
         self._outage.expect_list()
-        self.calls.run(Runtime.list_replicas, lane="list", then=self._listed)
+        self.calls.run(Runtime.list_replicas, lane="list", then=self._receive_list)
 
-    def _listed(self, result: CallResult[tuple[ObservedReplica, ...]]) -> None:
+    def _receive_list(self, result: CallResult[tuple[ObservedReplica, ...]]) -> None:
+        """Follow the list, or note that the engine does not respond. Then schedule the next list."""
         self._is_listing = False
         if not isinstance(self.runtime, SimulatedEngine):
             self._volumes.storage.check_disks()
@@ -271,7 +347,7 @@ class Engine(Actor):
             self._is_known = True
             interval_ms = max(LIST_INTERVAL_MS, LIST_INTERVAL_PER_REPLICA_MS * len(result.value))
             self._interval_ns = round(interval_ms * NS_PER_MS)
-            self._reconcile(result.value)
+            self._follow_list(result.value)
         if self._lists_again:
             self._request_list()
         elif self._timer is None:
@@ -279,6 +355,7 @@ class Engine(Actor):
             self._timer = self.context.after_ns(max(ns_from_s(poll_s), 2 * self._interval_ns), _Look())
 
     def _is_at_rest(self) -> bool:
+        """Check whether nothing has happened for a while and nothing is expected, so that lists can be rare."""
         is_calm = self.context.now_ns() - self._active_ns >= ns_from_s(CALM_S)
         if not is_calm or self.table.away or self._lost_after_s is not None:
             return False
@@ -294,49 +371,53 @@ class Engine(Actor):
             self._ports.publish()
         self.report()
 
-    def _reconcile(self, replicas: tuple[ObservedReplica, ...]) -> None:
-        """Compare the list with the assignments, correct the differences, and report the states."""
-        wanted = self.table.wanted
-        self._pools.watch(replicas)
+    def _follow_list(self, replicas: tuple[ObservedReplica, ...]) -> None:
+        """Find out which task each replica belongs to, and take the steps of `_order_steps`."""
+        self._pools.note_fenced(replicas)  # A container that the fence has stopped must not be kept.
         reassigned = self._kept.reassign(replicas, self._touched)
-        known = self._ports.listening.redirected(filter(self.table.knows_node_of, reassigned))
-        self._predecessors.see(reassigned)
+        known = self._listening.redirect_default_ports(filter(self.table.knows_node_of, reassigned))
         self.table.observe(known)
-        self._members.watch(replicas)
-        self._monitor.watch(known)
-        unpinned = {key: None for key, one in wanted.items() if not self._images.keeper.is_pinned(one)}
-        has_run = {key: None for key, tracked in self.table.tracked.items() if tracked.has_run}
-        calls, listed = reconcile(wanted, known, self._touched | unpinned, has_run)
-        states: dict[ReplicaKey, TaskState] = {}
-        for key, state in (listed | dict.fromkeys(unpinned, TaskState.PREPARING)).items():
-            if (actual := self._monitor.state_of(key, state) if key in wanted else state) is not None:
-                states[key] = actual
-        by_id = {one.id: one for one in known}
-        self._deadlines = {id: at_ns for id, at_ns in self._deadlines.items() if id in by_id}
-        self._names.listed(replicas, known)
-        for call in calls:
-            if call.key not in self._busy and self._is_time_for(call, states, by_id.get(call.id)):
-                self._call(call, by_id.get(call.id))
-        self._store(states, known)
-        self._ports.listening.run_checks()
-        is_waiting = calls or self._ports.listening.has_closed_ports or self._members.has_drivers
-        if is_waiting or any(state != TaskState.RUNNING for state in states.values()):
+        listing = Listing(replicas=replicas, reassigned=reassigned, known=known)
+        for step in self._steps:
+            step(listing)
+        if not self._is_settled or self._listening.has_closed_ports or self._members.has_drivers:
             self._active_ns = self.context.now_ns()
-        self.report()
-        self._images.prefetch()
-        self._ports.publish()
-        self._monitor.run_checks()
-        self._cleanup.run_if_due(is_busy=bool(self._busy))
-        self._volumes.listed(replicas)
-        self._traefik.listed(replicas)
-        self._second_writers.listed()
 
-    def _store(self, states: dict[ReplicaKey, TaskState], replicas: list[ObservedReplica]) -> None:
-        """Store the current states. Those of tasks with a call in progress stay unchanged."""
+    def _correct_differences(self, listing: Listing) -> None:
+        """Compare the list with the assignments, make the calls that are due, and store the states."""
         table = self.table
-        places = {one.key: (one.key.cluster, one.node) for one in replicas}
-        places |= {key: (key.cluster, one.node) for key, one in table.wanted.items()}
-        before, table.states = table.states, {place: {} for place in table.assignments}
+        unpinned = {key: None for key, wanted in table.wanted.items() if not self._images.keeper.is_pinned(wanted)}
+        has_run = {key: None for key, tracked in table.tracked.items() if tracked.has_run}
+        calls, listed_states = reconcile(table.wanted, listing.known, self._touched | unpinned, has_run)
+
+        # The list says whether a replica runs. The monitor adds whether it is healthy, or why it has ended.
+        states: dict[ReplicaKey, TaskState] = {}
+        for key, listed_state in (listed_states | dict.fromkeys(unpinned, TaskState.PREPARING)).items():
+            state = self._monitor.state_of(key, listed_state) if key in table.wanted else listed_state
+            if state is not None:
+                states[key] = state
+
+        by_id = {replica.id: replica for replica in listing.known}
+        self._deadlines = {id: at_ns for id, at_ns in self._deadlines.items() if id in by_id}
+        for call in calls:
+            if call.key in self._busy:
+                continue
+            if call.kind == "remove":
+                self._remove_replica(by_id[call.id])
+            elif call.kind == "stop":
+                self._stop_replica(by_id[call.id])
+            elif self._may_try_start(call, states):
+                self._start_replica(table.wanted[call.key], by_id.get(call.id))
+        self._store_states(states, listing.known)
+        self._is_settled = not calls and all(state == TaskState.RUNNING for state in states.values())
+
+    def _store_states(self, states: dict[ReplicaKey, TaskState], replicas: list[ObservedReplica]) -> None:
+        """Store the current states by node. A task with a call in progress keeps its previous state."""
+        table = self.table
+        places = {replica.key: (replica.key.cluster, replica.node) for replica in replicas}
+        places |= {key: (key.cluster, wanted.node) for key, wanted in table.wanted.items()}
+        before = table.states
+        table.states = {place: {} for place in table.assignments}
         # A replica that is being created will run, even if it is no longer wanted. Its successor has to wait for it.
         for key in [key for key in self._touched if key not in places]:
             for place, tasks in before.items():
@@ -349,86 +430,67 @@ class Engine(Actor):
             if state is not None and place in table.states:
                 table.states[place][key.task] = state
 
-    # -- calls to the engine ---------------------------------------------------------------------------------
+    # -- starting a replica ----------------------------------------------------------------------------------
 
-    def _is_time_for(
-        self, call: EngineCall, states: dict[ReplicaKey, TaskState], one: ObservedReplica | None
-    ) -> bool:
-        if call.kind in ("create", "start"):
-            wanted = self.table.wanted[call.key]
-            if self.table.tracked[call.key].refusal is not None or self._kept.is_storing(call.id):
-                return False
-            if call.kind == "create" and not self._images.keeper.has(wanted):
-                states[call.key] = TaskState.PREPARING
-                return False
-            return not self._predecessors.are_writing(wanted) and self._volumes.allow_start(wanted)
-        if call.kind != "stop" or one is None:
-            return True
-        if call.id in self._deadlines:
-            return self.context.now_ns() >= self._deadlines[call.id]
-        return self._traefik.may_stop(one) and self._ports.may_stop(one) and self._names.may_stop(one)
-
-    def _call(self, call: EngineCall, one: ObservedReplica | None) -> None:
-        self._busy[call.key] = self._touched[call.key] = None
-        if one is None or call.kind == "start":
-            self._start_replica(self.table.wanted[call.key], one)
-            return
-        self._kept.dismiss(one.id)
-        if call.kind == "remove":
-            self._remove(one)
-        elif one.id in self._deadlines:
-            self.calls.run(Runtime.kill, one.id, lane="call", then=self._when_done(one, "kill"))
-        else:
-            self._deadlines[one.id] = self.context.now_ns() + ns_from_s(one.grace_s)
-            self.context.after(one.grace_s, _Look())
-            self._cleanup.replica_stopped(one)
-            self.calls.run(Runtime.stop, one.id, "", lane="call", then=self._when_done(one, "stop"))
+    def _may_try_start(self, call: EngineCall, states: dict[ReplicaKey, TaskState]) -> bool:
+        """Check the conditions for a start that need no question to the engine. A replica that waits for its image is
+        marked as preparing in `states`."""
+        wanted = self.table.wanted[call.key]
+        if self.table.tracked[call.key].refusal is not None:
+            return False  # The engine has refused it, and would do so again.
+        if self._kept.is_storing(call.id):
+            return False  # The output of the container's previous task is being stored.
+        if call.kind == "create" and not self._images.keeper.has(wanted):
+            states[call.key] = TaskState.PREPARING
+            return False
+        if self._predecessors.are_writing(wanted):
+            return False  # The previous replica of its slot still has the data open.
+        return self._volumes.allow_start(wanted)  # No restore is replacing its data, or has to come first.
 
     def _start_replica(self, wanted: DesiredReplica, existing: ObservedReplica | None) -> None:
-        """Start a replica, unless it is meant to stay stopped, or its data has vanished or is in use. In that case,
-        the next list tries again."""
+        """Run the checks that protect a replica's data, and start it if all pass. Otherwise, the next list tries again.
+        `existing` is its container, if it has one already."""
+        self._begin_call(wanted.key)
         kept = None if existing is None else self._kept.find(existing.id)
         if kept is not None:
             self._kept.note_resume(kept.id, wanted)
+        checks: list[StartCheck] = [
+            # No user has stopped it, and Docker Compose does not run its service.
+            partial(self._habits.check_start, wanted, kept),
+            # With copies, this host is the source, and no other host can have taken over.
+            partial(self._pools.check_start, wanted),
+            # Nobody has deleted its volumes, which the engine would create again, empty.
+            partial(check_volumes_exist, self.calls, wanted),
+            # There is no second writer. This is last, because a replica that passes counts as a writer from then on.
+            partial(self._writers.check_writers, wanted),
+        ]
+        _find_obstacle(checks, then=partial(self._start_or_wait, wanted, existing, kept))
 
-        def check_data(may_start: bool) -> None:
-            if not may_start:
-                wait(None)
-            elif obstacle := self._pools.find_obstacle(wanted):
-                decide(obstacle)
-            else:
-                check_volumes_exist(self.calls, wanted, check_writers)
-
-        def check_writers(obstacle: Cause | None) -> None:
-            if obstacle:
-                decide(obstacle)
-            else:
-                self._writers.check_writers(wanted, decide)
-
-        def wait(obstacle: Cause | None) -> None:
-            if wanted.key not in self.table.wanted:
-                self._release(wanted.key, has_run=False)
-                return
-            self.table.tracked[wanted.key].data_obstacle = obstacle
+    def _start_or_wait(
+        self,
+        wanted: DesiredReplica,
+        existing: ObservedReplica | None,
+        kept: ObservedReplica | None,
+        obstacle: Obstacle | None,
+    ) -> None:
+        """Act on the result of the checks. The replica may have been withdrawn while they ran."""
+        if wanted.key not in self.table.wanted:
+            self._end_call(wanted.key, has_run=False)
+            return
+        self.table.tracked[wanted.key].data_obstacle = None if isinstance(obstacle, Held) else obstacle
+        if obstacle is not None:
+            # Nothing has changed in the engine, so there is no reason for a new list.
             del self._busy[wanted.key]
             self._touched.pop(wanted.key, None)
             self.report()
+        elif existing is None:
+            self._create_replica(wanted)
+        elif kept is None:
+            self.calls.run(Runtime.start, existing.id, lane="call", then=self._when_done(existing, "start"))
+        else:
+            self.calls.run(Runtime.resume, kept.id, wanted, lane="call", then=self._when_done(existing, "start"))
 
-        def decide(obstacle: Cause | None) -> None:
-            if obstacle or wanted.key not in self.table.wanted:
-                wait(obstacle)
-                return
-            self.table.tracked[wanted.key].data_obstacle = None
-            if existing is None:
-                self._create(wanted)
-            elif kept is None:
-                self.calls.run(Runtime.start, existing.id, lane="call", then=self._when_done(existing, "start"))
-            else:
-                self.calls.run(Runtime.resume, kept.id, wanted, lane="call", then=self._when_done(existing, "start"))
-
-        self._habits.check_start(wanted, kept, check_data)
-
-    def _create(self, wanted: DesiredReplica) -> None:
+    def _create_replica(self, wanted: DesiredReplica) -> None:
         def done(result: CallResult[str]) -> None:
             if result.problem == "gone" and self._images.keeper.is_gone(wanted.image):
                 pass  # The image was removed in the meantime, and is pulled again.
@@ -436,45 +498,86 @@ class Engine(Actor):
                 self.table.tracked[wanted.key].refusal = result.reason
             if wanted.spec.volumes:
                 self._volumes.storage.expect_volumes()
-            self._release(wanted.key, has_run=not result.problem)
+            self._end_call(wanted.key, has_run=not result.problem)
 
         self.calls.run(Runtime.create, self._images.keeper.on_this_machine(wanted), lane="call", then=done)
 
-    def _remove(self, one: ObservedReplica) -> None:
+    # -- stopping and removing a replica ---------------------------------------------------------------------
+
+    def _may_stop(self, replica: ObservedReplica) -> bool:
+        """Check whether a replica can be stopped without anybody noticing. A check may begin what it waits for, and
+        is only asked once those above it have passed."""
+        checks = (
+            # The user's own Traefik has switched to another replica. This takes longest.
+            self._traefik.may_stop,
+            # Our proxy sends it no more clients.
+            self._ports.may_stop,
+            # Its successor has its name.
+            self._names.may_stop,
+        )
+        return all(check(replica) for check in checks)
+
+    def _stop_replica(self, replica: ObservedReplica) -> None:
+        """Send the stop signal once the checks allow it, and kill the replica after its grace period."""
+        now_ns = self.context.now_ns()
+        deadline_ns = self._deadlines.get(replica.id)
+        is_due = self._may_stop(replica) if deadline_ns is None else now_ns >= deadline_ns
+        if not is_due:
+            return
+        self._begin_call(replica.key)
+        self._kept.dismiss(replica.id)
+        if deadline_ns is None:
+            self._deadlines[replica.id] = now_ns + ns_from_s(replica.grace_s)
+            self.context.after(replica.grace_s, _Look())
+            self._cleanup.replica_stopped(replica)
+            self.calls.run(Runtime.stop, replica.id, "", lane="call", then=self._when_done(replica, "stop"))
+        else:
+            self.calls.run(Runtime.kill, replica.id, lane="call", then=self._when_done(replica, "kill"))
+
+    def _remove_replica(self, replica: ObservedReplica) -> None:
         """Remove a replica, after storing its last output."""
 
         def remove() -> None:
-            self.calls.run(Runtime.remove, one.id, lane="call", then=self._when_done(one, "remove"))
+            self.calls.run(Runtime.remove, replica.id, lane="call", then=self._when_done(replica, "remove"))
 
-        if one.has_run:
-            self._store_output(one, remove)
+        self._begin_call(replica.key)
+        self._kept.dismiss(replica.id)
+        if replica.has_run:
+            self._store_output(replica, remove)
         else:
             remove()
 
-    def _store_output(self, one: ObservedReplica, then: Callable[[], None]) -> None:
+    def _store_output(self, replica: ObservedReplica, then: Callable[[], None]) -> None:
         def stored(result: CallResult[tuple[OutputLine, ...]]) -> None:
             if not result.problem:
-                self._last_output.keep(one, result.value, self.context.now_ns())
+                self._last_output.keep(replica, result.value, self.context.now_ns())
             then()
 
-        self.calls.run(Runtime.keep_output, one, lane="save", then=stored)
+        self.calls.run(Runtime.keep_output, replica, lane="save", then=stored)
 
-    def _when_done(self, one: ObservedReplica, method: str) -> Callable[[CallResult[None]], None]:
-        """The function that receives the result of a call about an existing replica."""
+    # -- calls in progress -----------------------------------------------------------------------------------
+
+    def _begin_call(self, key: ReplicaKey) -> None:
+        """Mark a task as busy, so that lists are ignored for it until one was requested after the call."""
+        self._busy[key] = None
+        self._touched[key] = None
+
+    def _when_done(self, replica: ObservedReplica, method: str) -> Callable[[CallResult[None]], None]:
+        """Return the function that receives the result of a call about an existing replica."""
 
         def done(result: CallResult[None]) -> None:
             if result.problem == "refused" and method == "start":
-                self.table.tracked[one.key].refusal = result.reason
+                self.table.tracked[replica.key].refusal = result.reason
             elif result.problem == "refused":
-                self.context.log.warning("engine refuses method=%s id=%s reason=%s", method, one.id, result.reason)
+                self.context.log.warning("engine refuses method=%s id=%s reason=%s", method, replica.id, result.reason)
             elif method == "remove":
-                self._cleanup.replica_removed(one)
-            self._release(one.key, has_run=method == "start" and not result.problem)
+                self._cleanup.replica_removed(replica)
+            self._end_call(replica.key, has_run=method == "start" and not result.problem)
 
         return done
 
-    def _release(self, key: ReplicaKey, *, has_run: bool) -> None:
-        """A call has ended. A replica that was started has run, even if it has ended before the next list."""
+    def _end_call(self, key: ReplicaKey, *, has_run: bool) -> None:
+        """Release a task, and read the list. A replica that was started has run, even if it ends before that list."""
         self._busy.pop(key, None)
         self._writers.finish_start(key)
         if has_run and key in self.table.wanted:
@@ -482,6 +585,18 @@ class Engine(Actor):
         self.refresh()
 
 
+def _find_obstacle(checks: Sequence[StartCheck], then: Callable[[Obstacle | None], None]) -> None:
+    """Run the checks one after the other, and pass on the first obstacle, or None if all pass."""
+
+    def checked(obstacle: Obstacle | None) -> None:
+        if obstacle is None and len(checks) > 1:
+            _find_obstacle(checks[1:], then)
+        else:
+            then(obstacle)
+
+    checks[0](checked)
+
+
 def _needs_of(message: RunReplicas) -> tuple[object, ...]:
-    """The parts that change what the engine has to do."""
+    """Return the parts of the assignments that change what the engine has to do."""
     return message.wanted, message.next, message.lookups, message.kept_slots, message.ranks

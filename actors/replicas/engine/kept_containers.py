@@ -10,8 +10,9 @@ from collections.abc import Callable, Collection, Iterable
 
 from msgspec.structs import replace
 
-from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
-from ..engine_part import EngineCore
+from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey, Runtime
+from ...runtimes.simulated.runtime import SimulatedEngine
+from ..replica_table import ReplicaTable
 
 _Slot = tuple[str, str, int, int]
 """The cluster, the service, the slot, and the version."""
@@ -22,12 +23,15 @@ class KeptContainers:
 
     def __init__(
         self,
-        engine: EngineCore,
+        runtime: Runtime | SimulatedEngine,
+        table: ReplicaTable,
+        refresh: Callable[[], None],
         is_fenced: Callable[[ReplicaKey], bool],
         store_output: Callable[[ObservedReplica, Callable[[], None]], None],
     ) -> None:
-        self._engine = engine
-        self._table = engine.table
+        self._runtime = runtime
+        self._table = table
+        self._refresh = refresh
         self._is_fenced = is_fenced
         self._store_output = store_output
         self._kept: dict[str, ObservedReplica] = {}
@@ -44,7 +48,7 @@ class KeptContainers:
         """Return the engine's list with kept containers as those of their next tasks, or without them. `busy`: the
         tasks that had a call in progress while the list was read."""
         wanted, kept_slots = self._table.wanted, self._list_kept_slots()
-        if not (kept_slots or self._kept or self._resuming or self._engine.runtime.compose_stacks):
+        if not (kept_slots or self._kept or self._resuming or self._runtime.compose_stacks):
             self._dismissed.clear()
             return list(replicas)
         self._forget_others(replicas, busy)
@@ -98,7 +102,7 @@ class KeptContainers:
 
         def stored() -> None:
             self._is_stored[run] = True
-            self._engine.refresh()
+            self._refresh()
 
         if run not in self._is_stored:
             self._is_stored[run] = False

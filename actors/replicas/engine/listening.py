@@ -6,7 +6,7 @@ Without a health check, the new replicas of a service with a canary only get cli
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 
 import msgspec
 
@@ -15,9 +15,12 @@ from ...problems.clients import Listeners, is_only_local, say_where_it_listens
 from ...runtimes.interface import DesiredReplica, ObservedReplica, PortCheck, Runtime
 from ...state.specs.domains import DEFAULT_PORT
 from ...state.values.task_states import TaskState
+from ...system import Context
 from ...units import NS_PER_S, ns_from_s
 from ..engine_messages import CallResult
-from ..engine_part import EngineCore
+from ..listing import Listing
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 
 _SOON_S, _LATER_S = 0.5, 5.0
 """The time between two checks of a replica, in its first minute and afterwards."""
@@ -51,16 +54,18 @@ class _Watched(msgspec.Struct, kw_only=True):
 class ListeningReplicas:
     """Part of an Engine."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._table = engine.table
+    def __init__(self, context: Context, table: ReplicaTable, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
+        self._context = context
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
         self._watched: dict[str, _Watched] = {}
         """By the engine's ID."""
 
     def receive(self, message: object) -> bool:
         """Handle its own timer. Returns False for all other messages."""
         if isinstance(message, _CheckPorts):
-            self.run_checks()
+            self._run_due_checks()
         return isinstance(message, _CheckPorts)
 
     def find_awaited_port(self, seen: ObservedReplica) -> int:
@@ -98,7 +103,7 @@ class ListeningReplicas:
         return not (self._table.tracked[wanted.key].was_healthy or self._gets_clients(wanted))
 
     def _age_s(self, watched: _Watched) -> float:
-        return (self._engine.context.now_ns() - watched.began_ns) / NS_PER_S
+        return (self._context.now_ns() - watched.began_ns) / NS_PER_S
 
     def _are_unused(self, ports: tuple[int, ...], seen: ObservedReplica) -> bool:
         """Check whether a replica of the same service serves here without listening on these ports."""
@@ -109,7 +114,7 @@ class ListeningReplicas:
             if (watched := self._watched.get(id)) and self._gets_clients(self._table.wanted[other.key])
         )
 
-    def redirected(self, replicas: Iterable[ObservedReplica]) -> list[ObservedReplica]:
+    def redirect_default_ports(self, replicas: Iterable[ObservedReplica]) -> list[ObservedReplica]:
         """The engine's list, in which the default port of domains leads to that of the image where only this is open.
         Replicas that are not in it are forgotten."""
         before, self._watched, found = self._watched, {}, []
@@ -122,9 +127,12 @@ class ListeningReplicas:
             found.append(one)
         return found
 
-    def run_checks(self) -> None:
-        """Start the checks that are due. Called after each list."""
-        now_ns = self._engine.context.now_ns()
+    def listed(self, listing: Listing) -> None:
+        """Begin to watch new replicas, and start the checks that are due."""
+        self._run_due_checks()
+
+    def _run_due_checks(self) -> None:
+        now_ns = self._context.now_ns()
         for id, seen in self._table.running.items():
             if not _has_ports(seen) or seen.key not in self._table.wanted:
                 continue
@@ -145,7 +153,7 @@ class ListeningReplicas:
 
     def doubt(self, services: Collection[tuple[str, str]]) -> None:
         """The proxy could not connect to replicas of these services, each with its cluster."""
-        now_ns = self._engine.context.now_ns()
+        now_ns = self._context.now_ns()
         for id, seen in self._table.running.items() if services else ():
             watched = self._watched.get(id)
             if watched is not None and watched.due_ns is None and (seen.key.cluster, seen.service) in services:
@@ -153,7 +161,7 @@ class ListeningReplicas:
 
     def report(self, cluster: str) -> list[Listeners]:
         """For each port of each service, how many of its replicas here listen."""
-        now_ns = self._engine.context.now_ns()
+        now_ns = self._context.now_ns()
         found: dict[tuple[str, int], Listeners] = {}
         for id, seen in self._table.running.items():
             watched, wanted = self._watched.get(id), self._table.wanted.get(seen.key)
@@ -180,7 +188,7 @@ class ListeningReplicas:
 
     def _check(self, seen: ObservedReplica, wanted: DesiredReplica, watched: _Watched) -> None:
         def done(result: CallResult[PortCheck]) -> None:
-            now_ns, before = self._engine.context.now_ns(), watched.found
+            now_ns, before = self._context.now_ns(), watched.found
             is_early = now_ns - watched.began_ns < ns_from_s(_EARLY_S)
             watched.is_checking, watched.due_ns = False, now_ns + ns_from_s(_SOON_S if is_early else _LATER_S)
             if result.problem:
@@ -197,15 +205,15 @@ class ListeningReplicas:
             if is_awaited and result.value.closed:
                 pause_s = min(max(_MIN_PAUSE_S, self._age_s(watched) * _PAUSE_SHARE), _SOON_S)
                 watched.due_ns = now_ns + ns_from_s(pause_s)
-                self._engine.context.after(pause_s, _CheckPorts())
+                self._context.after(pause_s, _CheckPorts())
             if result.value.instead != before.instead or (is_awaited and result.value.closed != before.closed):
-                self._engine.refresh()
+                self._refresh()
 
         watched.is_checking = True
         if watched.found.instead:
             default = DEFAULT_PORT.target
             seen = msgspec.structs.replace(seen, ports=tuple([one for one in seen.ports if one[0] != default]))
-        calls = self._engine.calls
+        calls = self._calls
         calls.run(Runtime.check_ports, seen, watched.ports, _default_port(wanted), lane="ports", then=done)
 
 

@@ -6,11 +6,12 @@ its primary again after a restart of this program, whether or not the cluster ha
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable
 
 from ...messages import ChannelTarget, MembersReport, Message
 from ...runtimes.channel_buffers import ChannelBuffers
-from ...runtimes.interface import DesiredReplica, EngineAway, EngineRefused, ObservedReplica, OpenEnd
+from ...runtimes.interface import DesiredReplica, EngineAway, EngineRefused, ObservedReplica, OpenEnd, Runtime
+from ...runtimes.simulated.runtime import SimulatedEngine
 from ...standbys.driver import (
     TALK,
     DriverReport,
@@ -21,10 +22,11 @@ from ...standbys.driver import (
     volume_target,
 )
 from ...standbys.watch import MemberStatus
+from ...system import Context
 from ...units import NS_PER_MS
 from ..engine_messages import OrderReplicas
-from ..engine_part import EngineCore
-from ..replica_table import Place
+from ..listing import Listing
+from ..replica_table import Place, ReplicaTable
 
 AGAIN_MS = 500
 """The shortest time between two attempts to reach a driver."""
@@ -40,27 +42,28 @@ class _News(Message, frozen=True, kw_only=True, gc=False):
 class _Driver:
     """The connection to the driver of one member."""
 
-    def __init__(self, engine: EngineCore, replica: ObservedReplica) -> None:
-        self._engine = engine
+    def __init__(self, context: Context, runtime: Runtime | SimulatedEngine, replica: ObservedReplica) -> None:
+        self._context = context
+        self._runtime = runtime
         self.replica = replica
         self.report: DriverReport | None = None
         self.has_served = False
         """Whether it has been the primary, or a standby that streams."""
         self.mount = ""
         """The innermost one that contains its data."""
-        self.heard_ns = engine.context.now_ns()
+        self.heard_ns = context.now_ns()
         self._order: MemberOrder | None = None
         self._end: OpenEnd | None = None
         self._connect()
 
     def _connect(self) -> None:
-        context, news = self._engine.context, _News(id=self.replica.id)
+        context, news = self._context, _News(id=self.replica.id)
         name, system = context.name, context.system
         # The other end has a thread of its own, which only systems accept messages from.
         self._buffers = ChannelBuffers(lambda: system.send(name, news))
         self._connected_ns, self._read, self._rest = context.now_ns(), 0, b""
         try:
-            self._end = self._engine.runtime.open_channel(
+            self._end = self._runtime.open_channel(
                 self.replica, ChannelTarget(command=TALK, stdin=True), self._buffers
             )
         except (EngineAway, EngineRefused) as error:
@@ -68,7 +71,7 @@ class _Driver:
         self._send()
 
     def stay_connected(self) -> None:
-        is_due = self._engine.context.now_ns() - self._connected_ns >= AGAIN_MS * NS_PER_MS
+        is_due = self._context.now_ns() - self._connected_ns >= AGAIN_MS * NS_PER_MS
         if self._buffers.exit_code is not None and is_due:
             self.close()
             self._connect()
@@ -95,16 +98,20 @@ class _Driver:
             self._rest = rest[:LONGEST_LINE]
             self.mount = max([self.mount, *map(read_mount, lines)], key=len)
             if report := next(filter(None, map(read_report, reversed(lines))), None):
-                self.report, self.heard_ns = report, self._engine.context.now_ns()
+                self.report, self.heard_ns = report, self._context.now_ns()
                 self.has_served |= bool(report.rank) or report.streams
 
 
 class EngineMembers:
     """Part of an Engine."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._table = engine.table
+    def __init__(
+        self, context: Context, runtime: Runtime | SimulatedEngine, table: ReplicaTable, refresh: Callable[[], None]
+    ) -> None:
+        self._context = context
+        self._runtime = runtime
+        self._table = table
+        self._refresh = refresh
         self._drivers: dict[str, _Driver] = {}
         """By the engine's ID of the replica."""
 
@@ -117,16 +124,16 @@ class EngineMembers:
                 self._hear(self._drivers[id])
         return isinstance(message, OrderReplicas | _News)
 
-    def watch(self, replicas: Iterable[ObservedReplica]) -> None:
-        """This is everything that the engine has."""
-        running = {one.id: one for one in replicas if one.is_member and one.state == "running"}
+    def listed(self, listing: Listing) -> None:
+        """Keep a connection to the driver of each running member, and close the others."""
+        running = {one.id: one for one in listing.replicas if one.is_member and one.state == "running"}
         gone = [self._drivers.pop(id) for id in list(self._drivers) if id not in running]
         for driver in gone:
             driver.close()
             self._report(_place_of(driver.replica))
         for id, one in running.items():
             if id not in self._drivers:
-                self._drivers[id] = _Driver(self._engine, one)
+                self._drivers[id] = _Driver(self._context, self._runtime, one)
             self._drivers[id].replica = one
             self._drivers[id].stay_connected()
         if gone:
@@ -162,11 +169,11 @@ class EngineMembers:
         if before is None or before.said != driver.report.said or before.streams != driver.report.streams:
             self._report(_place_of(driver.replica))
         if self._tell_ranks() or driver.has_served != had_served:
-            self._engine.refresh()
+            self._refresh()
 
     def _tell_ranks(self) -> bool:
         """Returns whether they have changed."""
-        runtime = self._engine.runtime
+        runtime = self._runtime
         before = runtime.ranks
         runtime.ranks = {id: one.report.rank for id, one in self._drivers.items() if one.report is not None}
         return runtime.ranks != before
@@ -177,10 +184,10 @@ class EngineMembers:
         assigned = self._table.assignments.get(place)
         if assigned is None or self._table.away:
             return
-        now_ns, drivers = self._engine.context.now_ns(), {one.replica.key: one for one in self._drivers.values()}
+        now_ns, drivers = self._context.now_ns(), {one.replica.key: one for one in self._drivers.values()}
         wanted, is_listed = [one for one in assigned.wanted if one.spec.standbys], place in self._table.states
         members = [_status(one, drivers.get(one.key), now_ns, is_listed=is_listed) for one in wanted]
-        self._engine.context.send(assigned.agent, MembersReport(node=assigned.node, members=tuple(members)))
+        self._context.send(assigned.agent, MembersReport(node=assigned.node, members=tuple(members)))
 
 
 def _place_of(replica: ObservedReplica) -> Place:

@@ -5,15 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ...messages import Message
-from ...runtimes.interface import ObservedReplica, Pauses, ReplicaKey, Runtime
+from ...runtimes.interface import Kind, ObservedReplica, Pauses, ReplicaKey, Runtime
+from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.specs.containers import Healthcheck
 from ...state.values.commands import Ended
 from ...state.values.task_states import TaskState
-from ...system import Timer
+from ...system import Context, Timer
 from ...units import ns_from_s
 from ..engine_messages import CallResult
-from ..engine_part import EngineCore
-from ..runtime_calls import LIMITS
+from ..listing import Listing
+from ..replica_table import ReplicaTable
+from ..runtime_calls import LIMITS, RuntimeCalls
 from .disk_waits import DiskWaits
 from .health import HealthChecks
 from .listening import ListeningReplicas
@@ -34,7 +36,12 @@ class ReplicaMonitor:
 
     def __init__(
         self,
-        engine: EngineCore,
+        context: Context,
+        kind: Kind,
+        runtime: Runtime | SimulatedEngine,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
+        refresh: Callable[[], None],
         pauses: Callable[[ReplicaKey], Pauses],
         has_served: Callable[[str], bool],
         is_fenced: Callable[[ReplicaKey], bool],
@@ -43,11 +50,15 @@ class ReplicaMonitor:
         self._listening = listening
         self._is_fenced = is_fenced
         self._has_served = has_served
-        self._engine = engine
+        self._context = context
+        self._kind = kind
+        self._runtime = runtime
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
         self._pauses = pauses
-        self._table = engine.table
         self._slow_starts = SlowStarts()
-        self._disk_waits = DiskWaits(engine)
+        self._disk_waits = DiskWaits(context, table, refresh)
         self._timer: Timer | None = None
         self._asking: set[str] = set()
         self.checks = HealthChecks()
@@ -57,10 +68,15 @@ class ReplicaMonitor:
         if not isinstance(message, _Check):
             return self._disk_waits.receive(message)
         self._timer = None
-        self.run_checks()
+        self._run_due_checks()
         return True
 
-    def watch(self, replicas: list[ObservedReplica]) -> None:
+    def listed(self, listing: Listing) -> None:
+        """Follow the health of the running replicas, and start the checks that are due."""
+        self._watch_health(listing.known)
+        self._run_due_checks()
+
+    def _watch_health(self, replicas: list[ObservedReplica]) -> None:
         """Schedule the checks of running replicas, and tell the runtime which of these replicas are not healthy."""
         running = self._table.running
         checks = [
@@ -69,7 +85,7 @@ class ReplicaMonitor:
             if not one.is_member
             for wanted in (self._table.wanted[one.key],)
         ]
-        now_ns = self._engine.context.now_ns()
+        now_ns = self._context.now_ns()
         self.checks.watch(checks, now_ns)
         for tracked in [self._table.tracked[one.key] for one in running.values()]:
             if tracked.started_ns is None and not tracked.was_healthy:
@@ -81,16 +97,16 @@ class ReplicaMonitor:
             for id, one in running.items()
             if not self.checks.has_working_check(id) and self._listening.find_awaited_port(one)
         }
-        self._engine.runtime.health = {id: is_healthy for id, is_healthy in health.items() if not is_healthy}
+        self._runtime.health = {id: is_healthy for id, is_healthy in health.items() if not is_healthy}
         # Only now, or a replica on replaced data would have the new rank before it is out of service.
-        runtime, ranks = self._engine.runtime, self._table.service_ranks()
+        runtime, ranks = self._runtime, self._table.service_ranks()
         before, runtime.service_ranks = runtime.service_ranks, ranks
         if ranks != before and any([*ranks.values(), *before.values()]):
-            self._engine.refresh()
+            self._refresh()
 
-    def run_checks(self) -> None:
+    def _run_due_checks(self) -> None:
         """Start the checks that are due, and wait for the next one."""
-        context, calls = self._engine.context, self._engine.calls
+        context, calls = self._context, self._calls
         now_ns = context.now_ns()
         for id, check in self.checks.due(now_ns, LIMITS["check"] - calls.count("check")):
             self._run_check(self._table.running[id], check)
@@ -111,12 +127,12 @@ class ReplicaMonitor:
             if problem:
                 problem = without_own_secrets(problem, ": ", self._table.wanted.get(one.key))
             if problem == "" and one.key in self._table.tracked:
-                self._table.tracked[one.key].note_ready("health", self._engine.context.now_ns())
-            if self.checks.answered(one.id, problem, self._engine.context.now_ns()):
-                self._engine.refresh()
-            self.run_checks()
+                self._table.tracked[one.key].note_ready("health", self._context.now_ns())
+            if self.checks.answered(one.id, problem, self._context.now_ns()):
+                self._refresh()
+            self._run_due_checks()
 
-        self._engine.calls.run(Runtime.is_healthy, one, check, lane="check", then=done)
+        self._calls.run(Runtime.is_healthy, one, check, lane="check", then=done)
 
     def state_of(self, key: ReplicaKey, state: TaskState) -> TaskState | None:
         """The state of an assigned replica that has this `state` according to the list. None if it is not known yet."""
@@ -157,7 +173,7 @@ class ReplicaMonitor:
     def _state_by_ports(self, one: ObservedReplica) -> TaskState:
         """The state of a running replica that has no health check."""
         tracked, port = self._table.tracked[one.key], self._listening.find_awaited_port(one)
-        is_late = self._engine.context.now_ns() - (tracked.started_ns or 0) >= ns_from_s(LATE_S)
+        is_late = self._context.now_ns() - (tracked.started_ns or 0) >= ns_from_s(LATE_S)
         tracked.late_port = port if is_late else 0
         if port and (reason := self._listening.why_too_late(one)):
             tracked.has_ended, tracked.end = True, Ended(task=one.key.task, reason=reason)
@@ -174,11 +190,11 @@ class ReplicaMonitor:
             self._asking.discard(one.id)
             tracked.is_stopping = result.problem == "away" or result.value is True
             if not tracked.is_stopping:
-                self._engine.refresh()
+                self._refresh()
 
         if one.id not in self._asking:
             self._asking.add(one.id)
-            self._engine.calls.run(Runtime.is_stopping, one.id, lane="call", then=answered)
+            self._calls.run(Runtime.is_stopping, one.id, lane="call", then=answered)
         return True
 
     def _has_network_again(self, key: ReplicaKey) -> bool:
@@ -189,20 +205,20 @@ class ReplicaMonitor:
 
     def _unhealthy(self, one: ObservedReplica) -> Ended:
         reason = f"unhealthy: {self.checks.problem(one.id)}"
-        started_s = self.checks.started_for_s(one.id, self._engine.context.now_ns())
+        started_s = self.checks.started_for_s(one.id, self._context.now_ns())
         if started_s is not None:
             reason += f"; {self._slow_starts.was_too_slow(self._table.wanted[one.key], started_s)}"
         return Ended(task=one.key.task, reason=reason)
 
     def _find_reason(self, key: ReplicaKey) -> None:
         """Ask the engine why a replica has ended."""
-        tracked, calls = self._table.tracked[key], self._engine.calls
+        tracked, calls = self._table.tracked[key], self._calls
         tracked.has_ended, one = True, tracked.current
         can_be_stopped = self._table.wanted[key].is_kept and not self._is_fenced(key)
         if one is None:
             # What vanished while nobody watched may have been lost with a disk.
             tracked.was_interrupted = is_stopped = can_be_stopped and tracked.was_listed
-            reason = f"the {self._engine.kind} was removed by another program"
+            reason = f"the {self._kind} was removed by another program"
             tracked.end = Ended(task=key.task, reason=reason, is_stopped=is_stopped)
             return
 
@@ -213,7 +229,7 @@ class ReplicaMonitor:
                 tracked.was_interrupted = True
                 reason = "stopped by another program"
                 tracked.end = Ended(task=key.task, exit_code=one.exit_code, reason=reason, is_stopped=True)
-                self._engine.refresh()
+                self._refresh()
             else:
                 calls.run(Runtime.was_interrupted, one.id, lane="call", then=found)
 
@@ -232,7 +248,7 @@ class ReplicaMonitor:
                 elif tracked.was_interrupted:
                     reason = f"ended because the engine or its machine stopped\n{reason}".strip()
                 tracked.end = Ended(task=key.task, exit_code=one.exit_code, reason=reason)
-                self._engine.refresh()
+                self._refresh()
 
         if can_be_stopped:
             calls.run(Runtime.was_stopped, one.id, lane="call", then=examined)

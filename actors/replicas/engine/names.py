@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable
 
 from ...runtimes.interface import ObservedReplica, Runtime
 from ...runtimes.resource_names import compose_name
+from ...runtimes.simulated.runtime import SimulatedEngine
+from ...system import Context
 from ...units import ns_from_s
 from ..engine_messages import CallResult
-from ..engine_part import EngineCore
+from ..listing import Listing
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 
 RETRY_S = 30.0
 """The time until a failed renaming is tried again. Another program's container may have the name."""
@@ -17,22 +21,32 @@ RETRY_S = 30.0
 class ContainerNames:
     """Part of an Engine."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._table = engine.table
+    def __init__(
+        self,
+        context: Context,
+        runtime: Runtime | SimulatedEngine,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
+        refresh: Callable[[], None],
+    ) -> None:
+        self._context = context
+        self._runtime = runtime
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
         self._in_progress: dict[str, str] = {}
         """The names that are being given, each with the ID of the container that had it, if any."""
         self._failed_ns: dict[tuple[str, str, str], int] = {}
         """By (ID, name, ID of the container that had it)."""
 
-    def listed(self, replicas: Sequence[ObservedReplica], known: Sequence[ObservedReplica]) -> None:
+    def listed(self, listing: Listing) -> None:
         """Give the names that are free, and those of leaving replicas, which must be among the `known` ones."""
-        if not self._engine.runtime.compose_stacks:
+        if not self._runtime.compose_stacks:
             return
-        now_ns = self._engine.context.now_ns()
+        now_ns = self._context.now_ns()
         self._failed_ns = {key: at for key, at in self._failed_ns.items() if now_ns - at < ns_from_s(RETRY_S)}
-        holders = {one.name: one.id for one in replicas}
-        leaving = {one.id for one in known if one.key not in self._table.wanted}
+        holders = {one.name: one.id for one in listing.replicas}
+        leaving = {one.id for one in listing.known if one.key not in self._table.wanted}
         for one in self._table.running.values():
             wanted = self._table.wanted[one.key]
             name = compose_name(wanted) if one.name and not wanted.spec.container_name else ""
@@ -47,16 +61,16 @@ class ContainerNames:
 
     def _give(self, id: str, name: str, holder: str) -> None:
         def rename(_: CallResult[None] | None = None) -> None:
-            self._engine.calls.run(Runtime.rename, id, name, lane="call", then=finish)
+            self._calls.run(Runtime.rename, id, name, lane="call", then=finish)
 
         def finish(result: CallResult[None]) -> None:
             del self._in_progress[name]
             if result.problem:
-                self._failed_ns[id, name, holder] = self._engine.context.now_ns()
-            self._engine.refresh()
+                self._failed_ns[id, name, holder] = self._context.now_ns()
+            self._refresh()
 
         self._in_progress[name] = holder
         if holder:  # It gets the name that Compose gives to containers that it replaces.
-            self._engine.calls.run(Runtime.rename, holder, f"{holder[:12]}_{name}", lane="call", then=rename)
+            self._calls.run(Runtime.rename, holder, f"{holder[:12]}_{name}", lane="call", then=rename)
         else:
             rename()

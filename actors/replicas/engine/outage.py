@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from ...messages import EngineOutage, Message
-from ...runtimes.interface import ObservedReplica, Runtime
-from ...system import Timer
+from ...runtimes.interface import Kind, ObservedReplica, Runtime
+from ...runtimes.simulated.runtime import SimulatedEngine
+from ...system import Context, Timer
 from ..engine_messages import CallResult, RunReplicas
-from ..engine_part import EngineCore
+from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 from .health import HealthChecks
 from .worker import EngineWorker
@@ -27,10 +28,22 @@ class Outage:
     `on_check` is called every second while the engine does not respond."""
 
     def __init__(
-        self, engine: EngineCore, checks: HealthChecks, lost_after_s: float | None, on_check: Callable[[], None]
+        self,
+        context: Context,
+        kind: Kind,
+        runtime: Runtime | SimulatedEngine,
+        table: ReplicaTable,
+        checks: HealthChecks,
+        lost_after_s: float | None,
+        on_check: Callable[[], None],
     ) -> None:
-        self._engine, self._table = engine, engine.table
-        self._checks, self._lost_after_s, self._on_check = checks, lost_after_s, on_check
+        self._context = context
+        self._kind = kind
+        self._runtime = runtime
+        self._table = table
+        self._checks = checks
+        self._lost_after_s = lost_after_s
+        self._on_check = on_check
         self._silent_since_s: float | None = None
         self._answered_s = 0.0
         """That of the runtime at the last look."""
@@ -43,16 +56,16 @@ class Outage:
     def expect_list(self) -> None:
         """Start to count, because the list was requested."""
         if self._silent_since_s is None:
-            self._silent_since_s, self._answered_s = self._engine.context.now(), self._engine.runtime.answered_s
-            self._timer = self._engine.context.after(CHECK_S, _CheckSilence())
+            self._silent_since_s, self._answered_s = self._context.now(), self._runtime.answered_s
+            self._timer = self._context.after(CHECK_S, _CheckSilence())
 
     def note_list(self) -> None:
         """End the outage, if there is one, because the engine has returned its list."""
         if self._timer is not None:
             self._timer.cancel()
         if self._table.away:
-            self._engine.context.log.info("engine answers again kind=%s", self._engine.kind)
-            self._engine.context.emit("engine-back", runtime=self._engine.kind)
+            self._context.log.info("engine answers again kind=%s", self._kind)
+            self._context.emit("engine-back", runtime=self._kind)
         self._silent_since_s, self._timer, self._is_broken = None, None, False
         self._table.away, self._table.is_lost, self._table.answers = "", False, {}
 
@@ -60,8 +73,8 @@ class Outage:
         """Record why the engine does not respond."""
         is_new, self._table.away = not self._table.away, reason
         if is_new:
-            self._engine.context.log.warning("engine does not answer kind=%s reason=%s", self._engine.kind, reason)
-            self._engine.context.emit("engine-away", runtime=self._engine.kind, reason=reason)
+            self._context.log.warning("engine does not answer kind=%s reason=%s", self._kind, reason)
+            self._context.emit("engine-away", runtime=self._kind, reason=reason)
 
     def receive(self, message: object) -> bool:
         """Handle its own timer, and the answers of its own worker. Returns False for all other messages."""
@@ -92,16 +105,16 @@ class Outage:
         """A call to a frozen engine takes much longer to fail, so this does not wait for it."""
         if self._silent_since_s is None:
             return
-        context, table = self._engine.context, self._table
+        context, table = self._context, self._table
         if self._timer is not None:
             self._timer.cancel()
         self._timer = context.after(CHECK_S, _CheckSilence())
-        if self._engine.runtime.answered_s != self._answered_s and not table.away:
+        if self._runtime.answered_s != self._answered_s and not table.away:
             # The list is only late, because the engine is busy, or the runtime has other work first.
-            self._silent_since_s, self._answered_s = context.now(), self._engine.runtime.answered_s
+            self._silent_since_s, self._answered_s = context.now(), self._runtime.answered_s
         limit_s = self._lost_after_s or BROKEN_AFTER_S
         if context.now() - self._silent_since_s >= limit_s:
-            self.note_failure(table.away or f"the {self._engine.kind} engine has not answered for {limit_s:g} s")
+            self.note_failure(table.away or f"the {self._kind} engine has not answered for {limit_s:g} s")
             self._is_broken, table.is_lost = self._lost_after_s is None, self._lost_after_s is not None
         if table.away:
             if self._lost_after_s is None and table.running and not self._calls.count("check"):
@@ -109,7 +122,7 @@ class Outage:
             self._on_check()
 
     def _probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> None:
-        context = self._engine.context
+        context = self._context
 
         def done(result: CallResult[Mapping[str, bool]]) -> None:
             if self._table.away and not result.problem:
@@ -119,7 +132,7 @@ class Outage:
 
         if not self._worker:
             self._worker = f"{context.name}/worker/outage"
-            context.spawn(EngineWorker, self._worker, context.name, self._engine.runtime)
+            context.spawn(EngineWorker, self._worker, context.name, self._runtime)
             self._calls.add_worker(self._worker)
         self._calls.run(Runtime.probe_replicas, replicas, lane="check", then=done)
         for worker, call in self._calls.start():

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ...ingress.ports.failing_ports import FailingPort
 from ...ingress.ports.publisher import PORT_PUBLISHER, PortsServed, PortStatus, ServePorts
 from ...ingress.ports.serving_replicas import ServingReplicas, published_ports
-from ...runtimes.interface import DesiredReplica, ObservedReplica
+from ...runtimes.interface import DesiredReplica, ObservedReplica, Runtime
+from ...runtimes.simulated.runtime import SimulatedEngine
+from ...system import Context
 from ...units import ns_from_s
-from ..engine_part import EngineCore
+from ..listing import Listing
+from ..replica_table import ReplicaTable
 from .compose_habits import ComposeHabits
 from .listening import ListeningReplicas
 
@@ -20,29 +25,37 @@ FIRST_KNOWN_S = 60.0
 class EnginePorts:
     """Part of an Engine."""
 
-    def __init__(self, engine: EngineCore, habits: ComposeHabits) -> None:
+    def __init__(
+        self,
+        context: Context,
+        runtime: Runtime | SimulatedEngine,
+        table: ReplicaTable,
+        refresh: Callable[[], None],
+        habits: ComposeHabits,
+        listening: ListeningReplicas,
+    ) -> None:
         self._habits = habits
-        self._engine = engine
-        self._table = engine.table
-        self._serving = ServingReplicas(0)
-        self._waits_until_ns = 0
+        self._context = context
+        self._runtime = runtime
+        self._table = table
+        self._refresh = refresh
+        self._serving = ServingReplicas(context.now_ns())
+        self._waits_until_ns = context.now_ns() + ns_from_s(FIRST_KNOWN_S)
         self.statuses: tuple[PortStatus, ...] = ()
         self.failing: tuple[FailingPort, ...] = ()
-        self.listening = ListeningReplicas(engine)
-
-    def start(self) -> None:
-        now_ns = self._engine.context.now_ns()
-        self._serving = ServingReplicas(now_ns)
-        self._waits_until_ns = now_ns + ns_from_s(FIRST_KNOWN_S)
+        self.listening = listening
 
     def assigned(self) -> None:
         """A node has reported what it should run."""
-        self._waits_until_ns = min(self._waits_until_ns, self._engine.context.now_ns() + ns_from_s(KNOWN_S))
+        self._waits_until_ns = min(self._waits_until_ns, self._context.now_ns() + ns_from_s(KNOWN_S))
+
+    def listed(self, listing: Listing) -> None:
+        self.publish()
 
     def publish(self) -> None:
         """Report which replicas serve which port. After a start, the ports of a cluster stay unchanged until the
         assignments of all its nodes are known. The wait for unreachable nodes is limited."""
-        context = self._engine.context
+        context = self._context
         if not context.is_alive(PORT_PUBLISHER):
             return
         unknown = self._table.incomplete_clusters() if context.now_ns() < self._waits_until_ns else []
@@ -50,7 +63,7 @@ class EnginePorts:
         ranks = {cluster: known for cluster, known in self._table.service_ranks().items() if known}
         of_rivals = self._habits.list_rival_ports(wanted, ranks)
         wanted = [one for one in wanted if not self._habits.yields_ports(one)]
-        ports = published_ports([(one, self._server(one)) for one in wanted], self._engine.runtime.ranks, ranks)
+        ports = published_ports([(one, self._server(one)) for one in wanted], self._runtime.ranks, ranks)
         ports += of_rivals
         # Nothing is known until the first cluster has reported which of its nodes run here.
         is_complete = bool(self._table.here) and not unknown
@@ -61,7 +74,7 @@ class EnginePorts:
 
     def may_stop(self, one: ObservedReplica) -> bool:
         """Whether the proxy no longer needs this replica."""
-        context = self._engine.context
+        context = self._context
         return not context.is_alive(PORT_PUBLISHER) or self._serving.may_stop(one, context.now_ns())
 
     def served(self, message: PortsServed) -> None:
@@ -72,19 +85,19 @@ class EnginePorts:
                 self._emit(port)
         self.statuses, self.failing = message.ports, message.clients.failing
         self.listening.doubt(message.clients.refusing)
-        self._engine.refresh()
+        self._refresh()
 
     def _server(self, one: DesiredReplica) -> ObservedReplica | None:
         """The replica of this task, if it is ready for clients."""
         tracked, is_ready = self._table.tracked[one.key], self._table.is_ready(one.key)
         if tracked.current is not None and tracked.current.is_member:
-            is_ready = bool(self._engine.runtime.ranks.get(tracked.current.id))
+            is_ready = bool(self._runtime.ranks.get(tracked.current.id))
         current = tracked.current
         is_running = current is not None and current.state == "running" and self._table.answers.get(current.id, True)
         return current if is_ready and is_running and not self._table.is_lost else None
 
     def _emit(self, port: PortStatus) -> None:
-        context, kind = self._engine.context, "port-failed" if port.problem else "port-open"
+        context, kind = self._context, "port-failed" if port.problem else "port-open"
         cluster = port.cluster.partition(":")[0]
         context.emit(kind, cluster=cluster, service=port.service, port=port.number, reason=port.problem)
         if port.problem:

@@ -6,17 +6,18 @@ others, its replicas are still running, and two databases would write to the sam
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
-from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
+from ...runtimes.interface import DesiredReplica, ReplicaKey
 from ...state.specs.volumes import is_written_alone
+from ..listing import Listing
 
 Slot = tuple[str, str, int]
 """The cluster, the service, and the number."""
 
 
-def newest(wanted: Mapping[ReplicaKey, DesiredReplica]) -> dict[ReplicaKey, DesiredReplica]:
-    """Without replicas that have a successor. Their nodes have not been told yet."""
+def without_superseded(wanted: Mapping[ReplicaKey, DesiredReplica]) -> dict[ReplicaKey, DesiredReplica]:
+    """Leave out the replicas that have a successor. Their nodes have not been told yet."""
     last: dict[Slot, int] = {}
     for key, one in wanted.items():
         if _writes_alone(one):
@@ -31,10 +32,10 @@ class Predecessors:
         self._running: dict[Slot, list[ReplicaKey]] = {}
         self._members: list[Slot] = []
 
-    def see(self, replicas: Iterable[ObservedReplica]) -> None:
-        """This is everything that the engine has."""
+    def listed(self, listing: Listing) -> None:
+        """Note which slots have running replicas, including those of nodes whose assignments are not known."""
         self._running, self._members = {}, []
-        for one in replicas:
+        for one in listing.reassigned:
             if one.state == "running":
                 self._running.setdefault((one.key.cluster, one.service, one.slot), []).append(one.key)
                 self._members += [(one.key.cluster, one.service, one.slot)] if one.is_member else []

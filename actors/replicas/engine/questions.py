@@ -12,6 +12,7 @@ from ...messages.drills import BlockTraffic
 from ...runtimes.interface import (
     DesiredReplica,
     EndedOutput,
+    Kind,
     MachineUsage,
     OutputLine,
     ReplicaKey,
@@ -20,10 +21,12 @@ from ...runtimes.interface import (
 )
 from ...runtimes.last_output import LastOutput, matching
 from ...runtimes.permissions import HostAccess
+from ...system import Context
 from ...units import NS_PER_S
 from ..engine_messages import CallResult, CheckAccess, DescribeAccess, MeasureReplicas, ReplicasUse
-from ..engine_part import EngineCore
 from ..images.engine_images import EngineImages
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 from ..usage import used_by_service
 from ..volumes.engine_volumes import EngineVolumes
 from .answers import (
@@ -51,15 +54,20 @@ class EngineQuestions:
 
     def __init__(
         self,
-        engine: EngineCore,
+        context: Context,
+        kind: Kind,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
         images: EngineImages,
         volumes: EngineVolumes,
         ports: EnginePorts,
         checks: HealthChecks,
         last_output: LastOutput,
     ) -> None:
-        self._engine = engine
-        self._table = engine.table
+        self._context = context
+        self._kind = kind
+        self._table = table
+        self._calls = calls
         self._images = images
         self._volumes = volumes
         self._ports = ports
@@ -94,7 +102,7 @@ class EngineQuestions:
 
     def _read_output(self, question: ReadOutput) -> None:
         present = {key.task: key for key in self._table.current() if key.cluster == question.cluster}
-        remembered = self._last_output.asked_for(question, present.values(), self._engine.context.now_ns())
+        remembered = self._last_output.asked_for(question, present.values(), self._context.now_ns())
 
         def found(result: CallResult[EndedOutput]) -> None:
             """What is stored on the disk is more than what is remembered, but may be missing."""
@@ -106,7 +114,7 @@ class EngineQuestions:
         is_stored = question.with_ended or question.is_previous
         if is_stored and self._searches < MOST_SEARCHES:
             self._searches += 1
-            self._engine.calls.run(Runtime.ended_output, question, frozenset(present), lane="search", then=found)
+            self._calls.run(Runtime.ended_output, question, frozenset(present), lane="search", then=found)
         else:
             self._collect(question, EndedOutput(found=tuple(remembered), is_complete=not is_stored))
 
@@ -125,7 +133,7 @@ class EngineQuestions:
                 gathering.add(wanted, () if result.problem else matching(result.value, question))
 
             since_ns = after.get(wanted.key.task, question.since_ns)
-            self._engine.calls.run(Runtime.logs, seen.id, since_ns, tail, lane="read", then=done)
+            self._calls.run(Runtime.logs, seen.id, since_ns, tail, lane="read", then=done)
 
     def _describe(self, question: DescribeReplicas) -> None:
         asked = {
@@ -149,7 +157,7 @@ class EngineQuestions:
             value["pull_problem"] = refusal.reason
         if question.with_health:
             health = engine_health(
-                self._engine.kind,
+                self._kind,
                 question.cluster,
                 self._table.away,
                 self._volumes.storage.full_disks,
@@ -172,7 +180,7 @@ class EngineQuestions:
                 used = None if result.problem or result.value is None else structs.asdict(result.value)
                 self._answer(question, value | {"machine": used})
 
-            self._engine.calls.run(Runtime.machine_usage, lane="read", then=measured)
+            self._calls.run(Runtime.machine_usage, lane="read", then=measured)
         else:
             self._answer(question, value)
 
@@ -199,15 +207,15 @@ class EngineQuestions:
                 self._used = {
                     id: used for id, used in self._used.items() if id in self._table.running
                 } | result.value
-                self._used_ns = self._engine.context.now_ns()
-            answer = ReplicasUse(kind=self._engine.kind, round=question.round, services=services)
-            self._engine.context.send(question.agent, answer)
+                self._used_ns = self._context.now_ns()
+            answer = ReplicasUse(kind=self._kind, round=question.round, services=services)
+            self._context.send(question.agent, answer)
 
-        self._engine.calls.run(Runtime.usage, tuple([id for _, id in replicas]), lane="read", then=done)
+        self._calls.run(Runtime.usage, tuple([id for _, id in replicas]), lane="read", then=done)
 
     def _usage(self, cluster: str) -> list[dict[str, Any]]:
         """What the running replicas of a cluster used when the leader last asked."""
-        if self._engine.context.now_ns() - self._used_ns > MEASURED_S * NS_PER_S:
+        if self._context.now_ns() - self._used_ns > MEASURED_S * NS_PER_S:
             return []
         running = [one for one in self._table.running.values() if one.key.cluster == cluster and one.id in self._used]
         return [{"service": one.service, "slot": one.slot} | structs.asdict(self._used[one.id]) for one in running]
@@ -215,25 +223,25 @@ class EngineQuestions:
     def _check_access(self, question: CheckAccess) -> None:
         def done(result: CallResult[tuple[tuple[str, str], ...]]) -> None:
             value = () if result.problem else result.value
-            self._engine.context.send(
+            self._context.send(
                 question.reply_to, NodeAnswer(ref=question.ref, node=question.engine, value=value)
             )
 
         arguments = question.services, question.cluster, question.stack
-        self._engine.calls.run(Runtime.refusals, *arguments, lane="read", then=done)
+        self._calls.run(Runtime.refusals, *arguments, lane="read", then=done)
 
     def _describe_access(self, question: DescribeAccess) -> None:
         def done(result: CallResult[HostAccess]) -> None:
             value = result.reason if result.problem else result.value
-            self._engine.context.send(
+            self._context.send(
                 question.reply_to, NodeAnswer(ref=question.ref, node=question.engine, value=value)
             )
 
-        self._engine.calls.run(Runtime.host_access, lane="read", then=done)
+        self._calls.run(Runtime.host_access, lane="read", then=done)
 
     def _block_traffic(self, order: BlockTraffic) -> None:
         """The answer could not leave afterwards, so it follows a trial."""
-        request, context = order.request, self._engine.context
+        request, context = order.request, self._context
         published = [port.published for wanted in self._table.wanted.values() for port in wanted.spec.ports]
         ports = (*order.outage.closed_ports, *published, *[port.number for port in self._ports.statuses])
         outage = structs.replace(order.outage, closed_ports=tuple(sorted(dict.fromkeys(filter(None, ports)))))
@@ -246,13 +254,13 @@ class EngineQuestions:
             problem = result.reason if result.problem else ""
             context.send(request.reply_to, NodeAnswer(ref=request.ref, node=request.host, value=problem))
             if not problem:
-                self._engine.calls.run(Runtime.block_traffic, outage, False, lane="call", then=begun)
+                self._calls.run(Runtime.block_traffic, outage, False, lane="call", then=begun)
 
-        self._engine.calls.run(Runtime.block_traffic, outage, True, lane="call", then=tried)
+        self._calls.run(Runtime.block_traffic, outage, True, lane="call", then=tried)
 
     def _answer(self, question: ReadOutput | DescribeReplicas | AskMetrics, value: Any) -> None:
-        self._engine.context.send(
-            question.reply_to, NodeAnswer(ref=question.ref, node=self._engine.context.name, value=value)
+        self._context.send(
+            question.reply_to, NodeAnswer(ref=question.ref, node=self._context.name, value=value)
         )
 
 

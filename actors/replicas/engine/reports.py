@@ -15,14 +15,15 @@ from ...causes.kinds import (
     WaitsForPredecessor,
 )
 from ...causes.stored import encode
-from ...runtimes.interface import DesiredReplica, ReplicaKey
+from ...runtimes.interface import DesiredReplica, Kind, ReplicaKey
 from ...state.values.commands import Ended, Notice
 from ...state.values.task_states import TaskState
+from ...system import Context
 from ..engine_messages import ReplicaStates
-from ..engine_part import EngineCore
 from ..engine_replicas import NOTHING_YET
 from ..images.engine_images import EngineImages
-from ..replica_table import Place
+from ..listing import Listing
+from ..replica_table import Place, ReplicaTable
 from ..volumes.engine_volumes import EngineVolumes
 from .compose_habits import ComposeHabits
 from .health import HealthChecks
@@ -35,7 +36,9 @@ class AgentReports:
 
     def __init__(
         self,
-        engine: EngineCore,
+        context: Context,
+        kind: Kind,
+        table: ReplicaTable,
         images: EngineImages,
         volumes: EngineVolumes,
         checks: HealthChecks,
@@ -44,14 +47,23 @@ class AgentReports:
         habits: ComposeHabits,
     ) -> None:
         self._habits = habits
-        self._engine = engine
-        self._table = engine.table
+        self._context = context
+        self._kind = kind
+        self._table = table
         self._images = images
         self._volumes = volumes
         self._checks = checks
         self._predecessors = predecessors
         self._outage = outage
         self._sent: dict[Place, ReplicaStates] = {}
+
+    def listed(self, listing: Listing) -> None:
+        self.send_changes()
+
+    def send_changes(self) -> None:
+        """Send each agent its report, if that has changed."""
+        for place in self._table.assignments:
+            self.send(place)
 
     def send(self, place: Place, *, even_unchanged: bool = False) -> None:
         """Send an agent its report if that has changed. Before the first list, only an outage is reported."""
@@ -62,7 +74,7 @@ class AgentReports:
             return
         ended = [self._end_of(one.key, place) for one in assigned.wanted]
         message = ReplicaStates(
-            kind=self._engine.kind,
+            kind=self._kind,
             version=assigned.version if place in table.states else NOTHING_YET,
             states=tuple(table.states.get(place, {}).items()),
             ended=tuple([one for one in ended if one is not None]),
@@ -79,7 +91,7 @@ class AgentReports:
         )
         if even_unchanged or message != self._sent.get(place):
             self._sent[place] = message
-            self._engine.context.send(assigned.agent, message)
+            self._context.send(assigned.agent, message)
 
     def _end_of(self, key: ReplicaKey, place: Place) -> Ended | None:
         """A replica that was refused may still be waiting for the disk."""

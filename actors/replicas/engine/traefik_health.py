@@ -6,13 +6,16 @@ update with `start-first` therefore get a check whose result is set here. `docs/
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable
 
 from ...runtimes.interface import ObservedReplica, Runtime
 from ...runtimes.traefik_labels import is_behind_traefik
+from ...system import Context
 from ...units import ns_from_s
 from ..engine_messages import CallResult
-from ..engine_part import EngineCore
+from ..listing import Listing
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 
 SETTLE_S = 4.0
 """Traefik applies a change up to 2 s late (`providersThrottleDuration`). The rest is for requests in progress."""
@@ -23,19 +26,21 @@ MAX_WAIT_S = 120.0
 class TraefikHealth:
     """Part of an Engine."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._table = engine.table
+    def __init__(self, context: Context, table: ReplicaTable, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
+        self._context = context
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
         self._shown: dict[str, bool] = {}
         """The health that running containers were last given. All attributes have IDs of containers."""
         self._busy: set[str] = set()
         self._stops_ns: dict[str, int] = {}
         """When those that wait for their stop will get it, at the latest."""
 
-    def listed(self, replicas: Sequence[ObservedReplica]) -> None:
+    def listed(self, listing: Listing) -> None:
         """Show which replicas are ready for requests."""
         if self._shown or self._stops_ns:
-            running = {one.id for one in replicas if one.state == "running"}
+            running = {one.id for one in listing.replicas if one.state == "running"}
             self._shown = {id: is_healthy for id, is_healthy in self._shown.items() if id in running}
             self._stops_ns = {id: at_ns for id, at_ns in self._stops_ns.items() if id in running}
         for one in self._table.running.values():
@@ -47,7 +52,7 @@ class TraefikHealth:
         service, running = (old.key.cluster, old.service), self._table.running.values()
         others = [one for one in running if (one.key.cluster, one.service) == service]
         others = [one for one in others if is_behind_traefik(self._table.wanted[one.key])]
-        has_successor, now_ns = any(map(_is_routed, others)), self._engine.context.now_ns()
+        has_successor, now_ns = any(map(_is_routed, others)), self._context.now_ns()
         if not others:
             return True
         if old.id not in self._stops_ns:
@@ -67,13 +72,13 @@ class TraefikHealth:
             self._busy.discard(one.id)
             if not result.problem:
                 self._shown[one.id] = is_healthy
-                self._engine.refresh()
+                self._refresh()
             elif result.problem == "refused":
-                self._engine.context.log.warning("health cannot be shown id=%s reason=%s", one.id, result.reason)
+                self._context.log.warning("health cannot be shown id=%s reason=%s", one.id, result.reason)
 
         if one.id not in self._busy and self._shown.get(one.id) != is_healthy:
             self._busy.add(one.id)
-            self._engine.calls.run(Runtime.show_health, one.id, is_healthy, lane="call", then=done)
+            self._calls.run(Runtime.show_health, one.id, is_healthy, lane="call", then=done)
 
 
 def _is_routed(one: ObservedReplica) -> bool:

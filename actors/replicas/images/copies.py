@@ -24,7 +24,7 @@ Done = Callable[[FetchStatus], None]
 
 
 class ImageCopies:
-    """Part of an Engine, whose `context` is available once it has started.
+    """Part of `ImageSources`.
 
     It gets one image at a time, so the second of two replicas that need the same one finds it here.
     """
@@ -33,7 +33,7 @@ class ImageCopies:
         self,
         kind: Kind,
         runtime: Runtime | SimulatedEngine,
-        context: Callable[[], Context],
+        context: Context,
         calls: RuntimeCalls,
     ) -> None:
         self._kind = kind
@@ -87,7 +87,7 @@ class ImageCopies:
             others = self._others()
             if others:
                 self._count += 1
-                context = self._context()
+                context = self._context
                 self._fetcher = f"image-fetcher/{_mark(context.name, context.wall_ns(), self._count)}"
                 arguments = context.name, self._runtime, wanted, others
                 context.spawn(ImageFetcher, self._fetcher, *arguments, restart=Restart.never())
@@ -98,7 +98,7 @@ class ImageCopies:
 
     def _others(self) -> tuple[str, ...]:
         """Whom to ask. Whoever controls a worker must not choose what runs on other hosts."""
-        context, name = self._context(), engine_actor(self._kind)
+        context, name = self._context, engine_actor(self._kind)
         own = (name,) if context.name != name and context.is_alive(name) else ()
         if self._hosts is None:
             return own
@@ -106,7 +106,7 @@ class ImageCopies:
         return (*own, *[f"{name}@{host}" for host in self._hosts.connected if host not in workers])
 
     def _answer(self, question: FindImage) -> None:
-        context = self._context()
+        context = self._context
 
         def found(result: CallResult[ImageHere | None]) -> None:
             image = result.value
@@ -116,7 +116,7 @@ class ImageCopies:
         self._calls.run(RuntimeImages.find, question.image, question.platform, lane="read", then=found)
 
     def _send(self, request: SendImage) -> None:
-        context = self._context()
+        context = self._context
         sender = f"image-sender/{_mark(request.reply_to, request.image)}"
         if context.is_alive(sender):
             return

@@ -7,12 +7,15 @@ from collections.abc import Callable, Iterator
 from ...messages import FindImage, ImageStatus, NodeAnswer, SendImage
 from ...messages.disks import DiskRepaired
 from ...messages.uploads import OpenUpload, SurveyImage, UploadPart
-from ...runtimes.interface import DesiredReplica, Runtime, RuntimeImages
+from ...runtimes.interface import DesiredReplica, Kind, Runtime, RuntimeImages
+from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.values.registry_logins import RegistryLogin
-from ...system import Terminated
+from ...system import Context, Terminated
 from ...transport.host_table import HostTable
 from ..engine_messages import CallResult, CheckLogin, KnownLogins, RunReplicas, engine_actor
-from ..engine_part import EngineCore
+from ..listing import Listing
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 from .fetcher import FetchStatus
 from .inventory import ImageInventory
 from .keeper import ImageKeeper
@@ -25,14 +28,26 @@ from .uploads import ImageUploads
 class EngineImages:
     """Part of an Engine."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._table = engine.table
-        self.sources = ImageSources(engine)
-        self.keeper = ImageKeeper(self.sources.pull, self._refuse, lambda: engine.context.now_ns())
+    def __init__(
+        self,
+        context: Context,
+        kind: Kind,
+        runtime: Runtime | SimulatedEngine,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
+        refresh: Callable[[], None],
+        report: Callable[[], None],
+    ) -> None:
+        self._context = context
+        self._runtime = runtime
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
+        self.sources = ImageSources(context, kind, runtime, calls, refresh)
+        self.keeper = ImageKeeper(self.sources.pull, self._refuse, context.now_ns)
         self.newest = NewestImages(self.sources.look_up)
-        self._inventory = ImageInventory(engine, self.keeper)
-        self._uploads = ImageUploads(engine, self.keeper)
+        self._inventory = ImageInventory(context, table, calls, refresh, report, self.keeper)
+        self._uploads = ImageUploads(context, runtime, calls, self.keeper)
 
     def receive(self, message: object) -> bool:
         """Handle a message about images. Returns False for all others."""
@@ -41,7 +56,7 @@ class EngineImages:
                 self._set_logins({login.registry: login for login in message.logins})
             case DiskRepaired():
                 self.keeper.end_pauses()
-                self._engine.refresh()
+                self._refresh()
             case CheckLogin():
                 self._check_login(message)
             case SurveyImage() | OpenUpload() | UploadPart() | UploadEnded():
@@ -54,11 +69,11 @@ class EngineImages:
 
     def _set_logins(self, logins: dict[str, RegistryLogin]) -> None:
         """A new login may be what a refused pull was missing."""
-        images = self._engine.runtime.images
+        images = self._runtime.images
         if logins != images.logins:
             images.logins = logins
             self.keeper.end_pauses()
-            self._engine.refresh()
+            self._refresh()
 
     def assigned(self) -> None:
         """Forget the images of versions that will no longer run here."""
@@ -68,7 +83,7 @@ class EngineImages:
         self.keeper.want(replicas)
         self.newest.want([(node.cluster, one) for node in self._table.assignments.values() for one in node.lookups])
 
-    def prefetch(self) -> None:
+    def listed(self, listing: Listing) -> None:
         """Look for newer images, and pull those of versions that may run here soon."""
         self.newest.ask()
         if self.sources.copies.has_other_engines:
@@ -86,16 +101,16 @@ class EngineImages:
         """Note which images are needed now."""
         kept = [image for node in self._table.assignments.values() for image in node.kept_images]
         self._uploads.note_deployed(kept)
-        self.keeper.use(self._replicas(), self._engine.context.now_ns(), kept)
+        self.keeper.use(self._replicas(), self._context.now_ns(), kept)
 
     @property
     def is_busy(self) -> bool:
         """Whether an image is on its way."""
-        return bool(self._engine.calls.count("image")) or self.sources.copies.is_busy
+        return bool(self._calls.count("image")) or self.sources.copies.is_busy
 
     def prune(self) -> None:
         """Remove the images that no replica needs."""
-        context = self._engine.context
+        context = self._context
 
         def done(result: CallResult[None]) -> None:
             if result.problem == "refused":
@@ -104,7 +119,7 @@ class EngineImages:
         needed = self.keeper.needed(context.now_ns()).union(self._uploads.list_needed())
         self._uploads.forget_others(needed)
         self._inventory.forget_others(needed)
-        self._engine.calls.run(Runtime.prune, needed, lane="image", then=done)
+        self._calls.run(Runtime.prune, needed, lane="image", then=done)
 
     def list_statuses(self, assigned: RunReplicas) -> tuple[ImageStatus, ...]:
         """List what the leader should know about the images on a node."""
@@ -137,6 +152,6 @@ class EngineImages:
 
         def done(result: CallResult[None]) -> None:
             answer = NodeAnswer(ref=question.ref, node=engine_actor("container"), value=result.reason)
-            self._engine.context.send(question.reply_to, answer)
+            self._context.send(question.reply_to, answer)
 
-        self._engine.calls.run(RuntimeImages.check_login, question.login, lane="read", then=done)
+        self._calls.run(RuntimeImages.check_login, question.login, lane="read", then=done)

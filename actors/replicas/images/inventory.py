@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 
 from ...messages import ImageStatus
 from ...runtimes.interface import DesiredReplica, ImageHere, RuntimeImages
+from ...system import Context
 from ...units import ns_from_s
 from ..engine_messages import CallResult
-from ..engine_part import EngineCore
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 from .keeper import ImageKeeper
 
 CHECK_S = 60.0
@@ -19,8 +21,20 @@ CHECK_S = 60.0
 class ImageInventory:
     """Part of `EngineImages`."""
 
-    def __init__(self, engine: EngineCore, keeper: ImageKeeper) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        context: Context,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
+        refresh: Callable[[], None],
+        report: Callable[[], None],
+        keeper: ImageKeeper,
+    ) -> None:
+        self._context = context
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
+        self._send_reports = report
         self._keeper = keeper
         self._examined: set[str] = set()
         self._local: dict[tuple[str, str], DesiredReplica] = {}
@@ -30,7 +44,7 @@ class ImageInventory:
 
     def examine_images(self) -> None:
         """Ask the engine about new images with a digest, and from time to time about images without a replica."""
-        table, now_ns = self._engine.table, self._engine.context.now_ns()
+        table, now_ns = self._table, self._context.now_ns()
         used = {one.image: one for key, one in table.wanted.items() if one.image and table.tracked[key].has_run}
         spare = {one.image: one for one in table.upcoming() if one.image and self._keeper.image_here(one)}
         due = {image: one for image, one in (spare | used).items() if "@" in image and image not in self._examined}
@@ -39,7 +53,7 @@ class ImageInventory:
             due |= {one.image: one for one in (*self._local.values(), *spare.values()) if one.image not in used}
         for image, one in due.items():
             self._examined.add(image)
-            self._engine.calls.run(RuntimeImages.find, image, "", lane="read", then=partial(self._record_image, one))
+            self._calls.run(RuntimeImages.find, image, "", lane="read", then=partial(self._record_image, one))
 
     def _record_image(self, one: DesiredReplica, result: CallResult[ImageHere | None]) -> None:
         key = one.key.cluster, one.image
@@ -48,10 +62,10 @@ class ImageInventory:
         elif result.value is None:
             self._local.pop(key, None)
             if self._keeper.is_gone(one.image):
-                self._engine.refresh()
+                self._refresh()
         elif result.value.may_be_local and key not in self._local:
             self._local[key] = one
-            self._engine.report()
+            self._send_reports()
 
     def list_statuses(self, cluster: str) -> Iterable[ImageStatus]:
         """List the images of a cluster that may have been built or loaded, although they have a digest."""

@@ -8,10 +8,20 @@ from functools import partial
 import msgspec
 
 from ...runtimes.image_uploads import is_image_id
-from ...runtimes.interface import DesiredReplica, ImageHere, PullProgress, RuntimeImages, WantedImage
+from ...runtimes.interface import (
+    DesiredReplica,
+    ImageHere,
+    Kind,
+    PullProgress,
+    Runtime,
+    RuntimeImages,
+    WantedImage,
+)
+from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.specs.service import ServiceSpec
+from ...system import Context
 from ..engine_messages import CallResult
-from ..engine_part import EngineCore
+from ..runtime_calls import RuntimeCalls
 from .builds import may_be_built
 from .copies import ImageCopies
 from .fetcher import FetchStatus
@@ -22,10 +32,18 @@ Done = Callable[[CallResult[str]], None]
 class ImageSources:
     """Part of `EngineImages`."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._calls = engine.calls
-        self.copies = ImageCopies(engine.kind, engine.runtime, lambda: engine.context, engine.calls)
+    def __init__(
+        self,
+        context: Context,
+        kind: Kind,
+        runtime: Runtime | SimulatedEngine,
+        calls: RuntimeCalls,
+        refresh: Callable[[], None],
+    ) -> None:
+        self._context = context
+        self._calls = calls
+        self._refresh = refresh
+        self.copies = ImageCopies(kind, runtime, context, calls)
         self.progress: dict[str, PullProgress] = {}
         """Of current pulls, by the name or pinned name with which they were requested."""
         self.with_volumes: dict[tuple[str, str, int], None] = {}
@@ -90,11 +108,11 @@ class ImageSources:
             if more.value:
                 self.with_volumes[one.key.cluster, one.service, one.version] = None
             done(msgspec.structs.replace(result, problem=more.problem, reason=more.reason))
-            self._engine.refresh()
+            self._refresh()
 
         if result.problem:
             done(result)
-            self._engine.refresh()
+            self._refresh()
         else:
             self._calls.run(RuntimeImages.has_volumes, one, result.value, lane="image", then=known)
 
@@ -119,7 +137,7 @@ class ImageSources:
 
         def ended(result: CallResult[str]) -> None:
             done(result)
-            self._engine.refresh()
+            self._refresh()
 
         self._calls.pull(RuntimeImages.newest, spec, pinned, progress=progress, then=found)
 
@@ -128,6 +146,6 @@ class ImageSources:
         self.progress[image] = progress
         cluster, node = place
         percent = round(100 * progress.done / progress.total) if progress.total else 0
-        self._engine.context.emit(
+        self._context.emit(
             "image-pull", cluster=cluster.partition(":")[0], node=node, image=progress.image, percent=percent
         )

@@ -17,11 +17,12 @@ import msgspec
 from ...messages import NodeAnswer
 from ...messages.uploads import MAX_UPLOAD_BYTES, OpenUpload, SurveyImage, UploadPart
 from ...runtimes.image_uploads import read_upload
-from ...runtimes.interface import EngineRefused, ImageSurvey, ImageUpload, RuntimeImages
+from ...runtimes.interface import EngineRefused, ImageSurvey, ImageUpload, Runtime, RuntimeImages
+from ...runtimes.simulated.runtime import SimulatedEngine
 from ...storage.disk_space import MIB, Disk
-from ...system import Restart
+from ...system import Context, Restart
 from ..engine_messages import CallResult
-from ..engine_part import EngineCore
+from ..runtime_calls import RuntimeCalls
 from .keeper import ImageKeeper
 from .upload_receiver import StopUpload, UploadEnded, UploadReceiver
 
@@ -46,8 +47,12 @@ class _Upload(msgspec.Struct):
 class ImageUploads:
     """Part of `EngineImages`."""
 
-    def __init__(self, engine: EngineCore, keeper: ImageKeeper) -> None:
-        self._engine = engine
+    def __init__(
+        self, context: Context, runtime: Runtime | SimulatedEngine, calls: RuntimeCalls, keeper: ImageKeeper
+    ) -> None:
+        self._context = context
+        self._runtime = runtime
+        self._calls = calls
         self._keeper = keeper
         self._receivers: dict[str, _Upload] = {}
         """By name, oldest first."""
@@ -94,7 +99,7 @@ class ImageUploads:
             self._answer(question, plan)
 
         arguments = question.image, question.layers, question.tag, question.mark
-        self._engine.calls.run(RuntimeImages.survey, *arguments, lane="read", then=surveyed)
+        self._calls.run(RuntimeImages.survey, *arguments, lane="read", then=surveyed)
 
     def _check(self, request: OpenUpload) -> None:
         try:
@@ -103,27 +108,27 @@ class ImageUploads:
             self._answer(request, error=str(error))
             return
         then = partial(self._open, request, upload)
-        self._engine.calls.run(RuntimeImages.survey, "", upload.unsent_layers, "", 0, lane="read", then=then)
+        self._calls.run(RuntimeImages.survey, "", upload.unsent_layers, "", 0, lane="read", then=then)
 
     def _open(self, request: OpenUpload, upload: ImageUpload, surveyed: CallResult[ImageSurvey]) -> None:
         if surveyed.problem:
             self._answer(request, error=surveyed.reason)
             return
-        context, found = self._engine.context, surveyed.value
+        context, found = self._context, surveyed.value
         self._end_earlier(request.owner, upload.id)
         if problem := self._explain_refusal(request, found.disk):
             self._answer(request, error=problem)
             return
         id = f"{context.random.getrandbits(64):016x}"
         base = found.base if found.shared_layers == len(upload.unsent_layers) else ""
-        arguments = context.name, self._engine.runtime, upload, base
+        arguments = context.name, self._runtime, upload, base
         context.spawn(UploadReceiver, _receiver_of(id), *arguments, restart=Restart.never())
         self._receivers[_receiver_of(id)] = _Upload(request.owner, upload.id, base, sum(upload.sizes))
         self._answer(request, id)
 
     def _end_earlier(self, owner: str, image: str) -> None:
         """End an earlier attempt with the same image, and the oldest receivers of a stack that has too many."""
-        context = self._engine.context
+        context = self._context
         self._receivers = {name: upload for name, upload in self._receivers.items() if context.is_alive(name)}
         own = [name for name, upload in self._receivers.items() if upload.owner == owner]
         own.sort(key=lambda name: (self._receivers[name].image != image, self._receivers[name].is_running))
@@ -157,20 +162,20 @@ class ImageUploads:
     def _pass_on(self, part: UploadPart) -> None:
         name = _receiver_of(part.upload)
         upload = self._receivers.get(name)
-        if upload is not None and upload.owner == part.owner and self._engine.context.is_alive(name):
-            self._engine.context.send(name, part)
+        if upload is not None and upload.owner == part.owner and self._context.is_alive(name):
+            self._context.send(name, part)
         else:
             self._answer(part)
 
     def _list_running(self) -> list[_Upload]:
-        context = self._engine.context
+        context = self._context
         return [upload for name, upload in self._receivers.items() if upload.is_running and context.is_alive(name)]
 
     def _keep(self, image: str) -> None:
-        self._keeper.use((), self._engine.context.now_ns(), (image,))
+        self._keeper.use((), self._context.now_ns(), (image,))
 
     def _answer(self, to: SurveyImage | OpenUpload | UploadPart, value: Any = None, error: str | None = None) -> None:
-        self._engine.context.send(to.reply_to, NodeAnswer(ref=to.ref, node=to.name, value=value, error=error))
+        self._context.send(to.reply_to, NodeAnswer(ref=to.ref, node=to.name, value=value, error=error))
 
 
 def _receiver_of(upload: str) -> str:

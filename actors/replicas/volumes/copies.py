@@ -19,11 +19,9 @@ JobKey = tuple[str, int, str]
 
 
 class VolumeCopies:
-    """Part of an Engine, whose `context` is available once it has started."""
+    """Part of `EngineVolumes`."""
 
-    def __init__(
-        self, kind: Kind, runtime: Runtime | SimulatedEngine, context: Callable[[], Context]
-    ) -> None:
+    def __init__(self, kind: Kind, runtime: Runtime | SimulatedEngine, context: Context) -> None:
         self._kind = kind
         self._runtime = runtime
         self._context = context
@@ -33,7 +31,7 @@ class VolumeCopies:
     def send(self, cluster: str, job: VolumeJob, name: str, done: Callable[[CopyStatus], None]) -> None:
         """Begin this round of a job, unless it has begun, for the volume that this engine calls `name`. A job can have
         several volumes."""
-        context = self._context()
+        context = self._context
         mark = sha256(f"{cluster}/{job.id}/{job.volume}/{name}".encode()).hexdigest()[:16]
         sender, place = f"volume-sender/{mark}", f"@{job.to_host}" if job.to_host else ""
         self._done[sender] = (cluster, job.id, job.volume), done
@@ -61,13 +59,13 @@ class VolumeCopies:
         kept = dict.fromkeys(jobs)
         for sender in [sender for sender, (job, _) in self._done.items() if job not in kept]:
             del self._done[sender]
-            if self._context().is_alive(sender):
-                self._context().stop(sender)
+            if self._context.is_alive(sender):
+                self._context.stop(sender)
 
     def receive(self, request: ReceiveVolume, *, is_used: bool) -> None:
         """Another engine, of this host or another one, sends a volume. A host that was cut off may still do so when
         replicas already run with the copy."""
-        context = self._context()
+        context = self._context
         if is_used:
             if context.is_alive(request.receiver):
                 context.stop(request.receiver)

@@ -8,16 +8,21 @@ from typing import Any
 from ...messages import NodeAnswer, ReceiveVolume, RemoveEngineVolume, VolumeJobStatus
 from ...runtimes.interface import (
     DesiredReplica,
+    Kind,
     NamedVolume,
-    ObservedReplica,
     Pauses,
     ReplicaKey,
+    Runtime,
     RuntimeVolumes,
 )
 from ...runtimes.resource_names import names_in_cluster
+from ...runtimes.simulated.runtime import SimulatedEngine
+from ...system import Context
 from ...units import NS_PER_S
 from ..engine_messages import CallResult, RunReplicas
-from ..engine_part import EngineCore
+from ..listing import Listing
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 from .backup_jobs import BackupJobs
 from .copies import VolumeCopies
 from .expected import ExpectedVolumes
@@ -29,17 +34,26 @@ from .storage import EngineStorage
 class EngineVolumes:
     """Part of an Engine. A new message about volumes needs only a case in `receive`."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        def now_ns() -> int:
-            return engine.context.now_ns()
-
-        self._engine = engine
-        self.storage = EngineStorage(engine.calls, now_ns, engine.report)
-        self._copies = VolumeCopies(engine.kind, engine.runtime, lambda: engine.context)
-        self._backups = BackupJobs(engine.calls, self.storage)
-        self._expected = ExpectedVolumes(engine, self.storage)
+    def __init__(
+        self,
+        context: Context,
+        kind: Kind,
+        runtime: Runtime | SimulatedEngine,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
+        refresh: Callable[[], None],
+        report: Callable[[], None],
+    ) -> None:
+        self._context = context
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
+        self.storage = EngineStorage(calls, context.now_ns, report)
+        self._copies = VolumeCopies(kind, runtime, context)
+        self._backups = BackupJobs(calls, self.storage)
+        self._expected = ExpectedVolumes(context, table, calls, refresh, report, self.storage)
         self.jobs = VolumeJobs(
-            self.storage, self._copies, self._backups, now_ns, lambda: engine.table.wanted.values(), engine.report
+            self.storage, self._copies, self._backups, context.now_ns, lambda: table.wanted.values(), report
         )
 
     def receive(self, message: object) -> bool:
@@ -57,7 +71,7 @@ class EngineVolumes:
 
     def assigned(self) -> None:
         """The jobs of a node have changed."""
-        self.jobs.want(self._engine.table.assignments.values())
+        self.jobs.want(self._table.assignments.values())
         self._expected.assigned()
 
     def allow_start(self, one: DesiredReplica) -> bool:
@@ -66,12 +80,12 @@ class EngineVolumes:
 
     def pauses(self, key: ReplicaKey) -> Pauses:
         """How often backups have paused a replica so far."""
-        one = self._engine.table.wanted.get(key) if self._backups else None
+        one = self._table.wanted.get(key) if self._backups else None
         return Pauses() if one is None else self._backups.pauses(key.cluster, volumes_of_replica(one))
 
-    def listed(self, replicas: tuple[ObservedReplica, ...]) -> None:
+    def listed(self, listing: Listing) -> None:
         """Begin what is due. The engine has just listed its replicas, so it responds."""
-        self.storage.list_volumes(replicas)
+        self.storage.list_volumes(listing.replicas)
         self._expected.check_directories()
         self.jobs.go_on()
 
@@ -84,22 +98,22 @@ class EngineVolumes:
 
         def done(result: CallResult[tuple[NamedVolume, ...]]) -> None:
             found = () if result.problem else result.value
-            now_s = self._engine.context.wall_ns() / NS_PER_S
+            now_s = self._context.wall_ns() / NS_PER_S
             views = [_view(one, name, now_s) for one in found for name in names_in_cluster((one.name,), cluster)]
-            then({"nodes": list(self._engine.table.here.get(cluster, ())), "volumes": views})
+            then({"nodes": list(self._table.here.get(cluster, ())), "volumes": views})
 
-        self._engine.calls.run(RuntimeVolumes.measured, lane="read", then=done)
+        self._calls.run(RuntimeVolumes.measured, lane="read", then=done)
 
     def _remove(self, request: RemoveEngineVolume) -> None:
         def answer(problem: str) -> None:
             message = NodeAnswer(ref=request.ref, node=request.name, value={"problem": problem})
-            self._engine.context.send(request.reply_to, message)
+            self._context.send(request.reply_to, message)
 
         def done(problem: str) -> None:
-            self._engine.refresh()
+            self._refresh()
             answer(problem)
 
-        if request.node in self._engine.table.here.get(request.cluster, ()):
+        if request.node in self._table.here.get(request.cluster, ()):
             self.storage.remove_volume(request.cluster, request.volume, done)
         else:
             answer("")

@@ -11,9 +11,11 @@ from collections.abc import Callable
 from ...messages import VolumeJob, VolumeJobStatus
 from ...runtimes.interface import DesiredReplica, DirectoryState, ReplicaKey, RuntimeVolumes
 from ...state.specs.directories import is_directory
+from ...system import Context
 from ...units import ns_from_s
 from ..engine_messages import CallResult, RunReplicas
-from ..engine_part import EngineCore
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 from .jobs import volumes_of_replica
 from .storage import VOLUMES_S, EngineStorage
 
@@ -21,8 +23,20 @@ from .storage import VOLUMES_S, EngineStorage
 class ExpectedVolumes:
     """Carries out the jobs `expect`."""
 
-    def __init__(self, engine: EngineCore, storage: EngineStorage) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        context: Context,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
+        refresh: Callable[[], None],
+        report: Callable[[], None],
+        storage: EngineStorage,
+    ) -> None:
+        self._context = context
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
+        self._send_reports = report
         self._storage = storage
         self._jobs: dict[tuple[str, str], VolumeJob] = {}
         """By cluster and volume."""
@@ -32,7 +46,7 @@ class ExpectedVolumes:
         """Whether a volume has been looked for since its replica was ready to start. False while that is being done."""
 
     def assigned(self) -> None:
-        table = self._engine.table
+        table = self._table
         jobs = [(message.cluster, job) for message in table.assignments.values() for job in message.jobs]
         self._jobs = {(cluster, job.volume): job for cluster, job in jobs if job.kind == "expect"}
         self._directories = {job: state for job, state in self._directories.items() if job in self._jobs.values()}
@@ -40,7 +54,7 @@ class ExpectedVolumes:
 
     def check_directories(self) -> None:
         """Look at new ones, and at all of them if it is time."""
-        now_ns = self._engine.context.now_ns()
+        now_ns = self._context.now_ns()
         is_due = now_ns >= self._directories_ns
         if is_due:
             self._directories_ns = now_ns + ns_from_s(VOLUMES_S)
@@ -73,7 +87,7 @@ class ExpectedVolumes:
                 self._is_checked.pop((key, job.volume), None)
             elif (key, job.volume) in self._is_checked:
                 self._is_checked[key, job.volume] = True
-                self._engine.refresh()
+                self._refresh()
 
         if (key, job.volume) not in self._is_checked:
             self._is_checked[key, job.volume] = False
@@ -94,7 +108,7 @@ class ExpectedVolumes:
         def done(result: CallResult[DirectoryState | None]) -> None:
             if not result.problem and self._directories.get(job, False) != result.value:
                 self._directories[job] = result.value
-                self._engine.report()
+                self._send_reports()
             then(not result.problem)
 
-        self._engine.calls.run(RuntimeVolumes.directory, job.volume, lane="read", then=done)
+        self._calls.run(RuntimeVolumes.directory, job.volume, lane="read", then=done)

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 
 from ...causes.kinds import SecondWriter
 from ...messages import Message
-from ...runtimes.interface import DataMount, EngineRefused, ReplicaKey, RuntimeVolumes, VolumeWriter
+from ...runtimes.interface import DataMount, EngineRefused, ReplicaKey, Runtime, RuntimeVolumes, VolumeWriter
+from ...runtimes.simulated.runtime import SimulatedEngine
 from ...runtimes.volume_writers import data_mounts
+from ...system import Context
 from ...units import ns_from_s
 from ..engine_messages import CallResult
-from ..engine_part import EngineCore
+from ..listing import Listing
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 
 LOOK_S = 5.0
 """The time from a change in the engine to the next look, and between looks while there is a second writer."""
@@ -25,17 +30,27 @@ class _LookForWriters(Message, frozen=True, kw_only=True, gc=False):
 class SecondWriters:
     """Part of an Engine. It does nothing while the engine's containers do not change."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._table = engine.table
+    def __init__(
+        self,
+        context: Context,
+        runtime: Runtime | SimulatedEngine,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
+        report: Callable[[], None],
+    ) -> None:
+        self._context = context
+        self._runtime = runtime
+        self._table = table
+        self._calls = calls
+        self._send_reports = report
         self._changes = 0
         self._is_due = False
         self._since_ns: dict[str, int] = {}
         """When each container was first seen writing, by name."""
 
-    def listed(self) -> None:
-        """Look soon if the engine may have new containers. It has just listed its replicas."""
-        changes = self._engine.runtime.foreign_changes
+    def listed(self, listing: Listing) -> None:
+        """Look soon if the engine may have new containers."""
+        changes = self._runtime.foreign_changes
         if changes != self._changes and self._table.running:
             self._changes = changes
             self._look_soon()
@@ -51,7 +66,7 @@ class SecondWriters:
                 self._note_writers(exclusive, [writer for writer in result.value if writer.key is None])
 
         if mounts := tuple(dict.fromkeys([mount for own in exclusive.values() for mount in own])):
-            self._engine.calls.run(RuntimeVolumes.writers, mounts, lane="read", then=found)
+            self._calls.run(RuntimeVolumes.writers, mounts, lane="read", then=found)
         else:
             self._note_writers({}, [])
         return True
@@ -59,7 +74,7 @@ class SecondWriters:
     def _look_soon(self) -> None:
         if not self._is_due:
             self._is_due = True
-            self._engine.context.after(LOOK_S, _LookForWriters())
+            self._context.after(LOOK_S, _LookForWriters())
 
     def _list_exclusive(self) -> dict[ReplicaKey, list[DataMount]]:
         """List the data of running replicas that is not declared as shared."""
@@ -72,7 +87,7 @@ class SecondWriters:
         return exclusive
 
     def _note_writers(self, exclusive: dict[ReplicaKey, list[DataMount]], writers: list[VolumeWriter]) -> None:
-        now_ns = self._engine.context.now_ns()
+        now_ns = self._context.now_ns()
         self._since_ns = {writer.name: self._since_ns.get(writer.name, now_ns) for writer in writers}
         lasting = [writer for writer in writers if now_ns - self._since_ns[writer.name] >= ns_from_s(TOLERATED_S)]
         for key, tracked in self._table.tracked.items():
@@ -83,6 +98,6 @@ class SecondWriters:
                 if mount in exclusive.get(key, ())
             ]
             tracked.second_writer = facts[0] if facts else None
-        self._engine.report()
+        self._send_reports()
         if writers:
             self._look_soon()

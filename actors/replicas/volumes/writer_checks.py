@@ -22,15 +22,16 @@ from ...runtimes.volume_writers import as_writer, data_mounts, select_writers
 from ...state.specs.volumes import allows_outsiders, written_mounts
 from ...state.values.volume_sharing import AllowedWriters
 from ..engine_messages import CallResult
-from ..engine_part import EngineCore
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 
 
 class WriterChecks:
     """Part of an Engine."""
 
-    def __init__(self, engine: EngineCore) -> None:
-        self._engine = engine
-        self._table = engine.table
+    def __init__(self, table: ReplicaTable, calls: RuntimeCalls) -> None:
+        self._table = table
+        self._calls = calls
         self._starting: dict[ReplicaKey, VolumeWriter] = {}
         """Replicas that have passed their check, and that the engine may not list yet."""
         self._unlisted: dict[ReplicaKey, list[VolumeWriter]] = {}
@@ -59,7 +60,7 @@ class WriterChecks:
             then(reason)
 
         self._unlisted[wanted.key] = list(self._starting.values())
-        self._engine.calls.run(RuntimeVolumes.writers, mounts, lane="call", then=decide)
+        self._calls.run(RuntimeVolumes.writers, mounts, lane="call", then=decide)
 
     def finish_start(self, key: ReplicaKey) -> None:
         """Note that the engine has started a replica, or has failed to."""

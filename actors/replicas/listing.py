@@ -1,0 +1,18 @@
+"""The engine's list of replicas, as the parts of an Engine receive it in their hook `listed`."""
+
+from __future__ import annotations
+
+import msgspec
+
+from ..runtimes.interface import ObservedReplica
+
+
+class Listing(msgspec.Struct, frozen=True, kw_only=True):
+    """Three views of one list. By the time that parts receive it, `ReplicaTable.running` is up to date, too."""
+
+    replicas: tuple[ObservedReplica, ...]
+    """Everything that the engine has, exactly as it was listed."""
+    reassigned: list[ObservedReplica]
+    """The same, with each kept container as the replica of its next task, or hidden until that task arrives."""
+    known: list[ObservedReplica]
+    """The reassigned replicas of nodes whose assignments are known. Only these may be started, stopped or renamed."""
