@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from threading import Thread
 
 from ...interface import EngineAway
 from ...restic.commands import Result
 from ..client.api import EngineApi, EngineFailure
 from ..client.sdk_internals import close_attachment
-
-_TRIES, _AGAIN_S = 200, 0.01
+from .exit_codes import GONE, read_exit_code
 
 
 class BackgroundCommand:
@@ -51,14 +48,5 @@ class BackgroundCommand:
             return None
         if self._failure is not None:
             raise self._failure
-        return Result(self._exit_code(), self._output.decode(errors="replace"), self.errors)
-
-    def _exit_code(self) -> int:
-        """The output may end slightly earlier than the command."""
-        with suppress(EngineFailure), self.api.client() as client:
-            for _ in range(_TRIES):
-                state = client.exec_inspect(self.id)
-                if not state["Running"] and state["ExitCode"] is not None:
-                    return int(state["ExitCode"])
-                time.sleep(_AGAIN_S)
-        return 137  # The container no longer exists.
+        code = read_exit_code(self.api, self.id)
+        return Result(GONE if code is None else code, self._output.decode(errors="replace"), self.errors)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import signal
-import time
 from queue import Empty, SimpleQueue
 from threading import Thread
 
@@ -12,8 +11,10 @@ from ....causes.stored import encode
 from ....state.specs.containers import Healthcheck
 from ...reasons import problem_of
 from ..client.api import EngineApi, EngineFailure
+from .exit_codes import read_exit_code
 from .signals import send_to_exec
 
+_ENDS_WITHIN_S = 0.2
 _MISSING = ("executable file not found", "no such file or directory", "permission denied")
 """How Podman rejects a program that does not exist in the container, or cannot be executed. Docker returns 126 or 127.
 """
@@ -30,7 +31,8 @@ class ContainerChecks:
 
     def run(self, container: str, check: Healthcheck) -> str:
         """Empty if the container is healthy, otherwise the problem."""
-        if container in self._overdue and self._exit_code(self._overdue[container]) is None:
+        overdue = self._overdue.get(container)
+        if overdue and read_exit_code(self._api, overdue, wait_s=_ENDS_WITHIN_S) is None:
             return "the previous check is still running"
         self._overdue.pop(container, None)
         kind, *command = check.test
@@ -49,7 +51,7 @@ class ContainerChecks:
             return f"the check did not end within {check.timeout_s:g} s"
         if isinstance(output, str):
             return output
-        code = self._exit_code(check_id)
+        code = read_exit_code(self._api, check_id, wait_s=_ENDS_WITHIN_S)
         return "the check did not end" if code is None else problem_of(code, output)
 
     def _output(self, check_id: str) -> bytes | str:
@@ -62,19 +64,6 @@ class ContainerChecks:
             return encode(CheckCannotRun(str(failure))) if is_missing else f"the check did not start: {failure}"
         except Exception as error:  # The caller needs an answer, whatever the error is.
             return f"the check did not start: {error}"
-
-    def _exit_code(self, check_id: str) -> int | None:
-        """None while it runs. Its output may end slightly earlier."""
-        for _ in range(20):
-            try:
-                with self._api.client() as client:
-                    told = client.exec_inspect(check_id)
-            except EngineFailure:
-                return 137  # The container no longer exists.
-            if not told["Running"] and told["ExitCode"] is not None:
-                return int(told["ExitCode"])
-            time.sleep(0.01)
-        return None
 
     def _end(self, container: str, check_id: str) -> None:
         """Kill the check with all of its processes."""

@@ -17,11 +17,12 @@ from ....causes.stored import split_details
 from ....state.specs.containers import EngineOptions, StartCommand
 from ...interface import EngineAway, EngineRefused
 from ..client.api import EngineApi
-from ..request_body import LABEL
+from ..labels import LABEL
+from .exit_codes import read_exit_code
 
 POST_START, PRE_STOP = f"{LABEL}post-start", f"{LABEL}pre-stop"
 MAX_PRE_STOP_S = 300.0
-MOST_OUTPUT = 300
+MAX_OUTPUT = 300
 """The number of characters to report, from the end."""
 _logger = logging.getLogger("raftyard")
 _encoded = msgspec.json.Encoder().encode
@@ -113,20 +114,22 @@ class ContainerHooks:
                 return f"{hook.command[0]}: {problem}" + (f": {output}" if output and shows_output else "")
         return ""
 
-    def _problem_of(self, container: str, one: StartCommand) -> tuple[str, str]:
+    def _problem_of(self, container: str, hook: StartCommand) -> tuple[str, str]:
         """Run a command. Return why it has failed, if it has, and its output or the answer of the engine."""
         try:
             with self._api.client() as client:
                 id: str = client.exec_create(
                     container,
-                    list(one.command),
-                    user=one.user,
-                    workdir=one.working_dir or None,
-                    privileged=one.privileged,
-                    environment=[f"{name}={value}" for name, value in one.env.items()],
+                    list(hook.command),
+                    user=hook.user,
+                    workdir=hook.working_dir or None,
+                    privileged=hook.privileged,
+                    environment=[f"{name}={value}" for name, value in hook.env.items()],
                 )["Id"]
                 output = bytes(client.exec_start(id)).decode(errors="replace").strip()
-                code = client.exec_inspect(id)["ExitCode"]
+            code = read_exit_code(self._api, id)
         except Exception as error:  # Whatever it is, nobody else reports it.
             return split_details(str(error))
-        return f"exit code {code}" if code else "", output[-MOST_OUTPUT:]
+        if code is None:
+            return "the engine reports no exit code", output[-MAX_OUTPUT:]
+        return f"exit code {code}" if code else "", output[-MAX_OUTPUT:]

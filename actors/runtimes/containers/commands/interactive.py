@@ -15,13 +15,13 @@ from ...interface import EngineRefused
 from ...reasons import signal_number
 from ..client.api import EngineApi, EngineFailure
 from ..client.sdk_internals import close_attachment, take_buffered_bytes, unwrap_socket
+from .exit_codes import read_exit_code
 from .signals import send_to_exec
 
 _HEAD = struct.Struct(">BxxxL")
 _ERRORS = 2
 _MARK = "RAFTYARD_COMMAND"
 """An environment variable that distinguishes the processes of each command."""
-_GONE = 137
 _MISSING = ("executable file not found", "no such file or directory", "not found in $PATH")
 _FORBIDDEN = ("permission denied", "unable to find user", "no matching entries in passwd", "chdir to")
 
@@ -56,17 +56,8 @@ class ContainerCommand:
             self.resize(target.rows, target.columns)
 
     def exit_code(self, *, has_output: bool) -> int | None:
-        if has_output or self._exit_code is not None:
-            return self._exit_code
-        try:
-            with self._api.client() as client:
-                told = client.exec_inspect(self._id)
-        except EngineFailure:
-            self._exit_code = _GONE  # The container no longer exists.
-        else:
-            # Podman reports -1 when the container has ended.
-            if not told["Running"] and told["ExitCode"] is not None:
-                self._exit_code = told["ExitCode"] if told["ExitCode"] >= 0 else _GONE
+        if not has_output and self._exit_code is None:
+            self._exit_code = read_exit_code(self._api, self._id, wait_s=0)
         return self._exit_code
 
     def resize(self, rows: int, columns: int) -> None:

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import os
 import signal
-import time
 from contextlib import suppress
 from pathlib import Path
 
 from ...process_table import session_members
 from ..client.api import EngineApi, EngineFailure
+from .exit_codes import poll_command
 
 _SEND_INSIDE = 'for p in /proc/[0-9]*; do grep -q "$1" $p/environ 2>/dev/null && kill -$0 ${p#/proc/}; done'
-_TRIES, _AGAIN_S = 250, 0.02
+_STARTS_WITHIN_S = 5.0
 
 
 def send_to_exec(api: EngineApi, container: str, exec_id: str, number: int, mark: str = "") -> None:
@@ -29,13 +29,11 @@ def send_to_exec(api: EngineApi, container: str, exec_id: str, number: int, mark
 
 
 def _wait_for_pid(api: EngineApi, exec_id: str) -> int:
-    """Return 0 if the command has not started. Docker can pass on its first output before it knows the process."""
-    with api.client() as client:
-        for _ in range(_TRIES):
-            state = client.exec_inspect(exec_id)
-            if state.get("Pid") or state["ExitCode"] is not None:
-                return int(state.get("Pid") or 0)
-            time.sleep(_AGAIN_S)
+    """Return the process of a command, or 0 if it has not started. Docker can pass on its first output before it knows
+    the process."""
+    for state in poll_command(api, exec_id, _STARTS_WITHIN_S):
+        if state.get("Pid") or state["ExitCode"] is not None:
+            return int(state.get("Pid") or 0)
     return 0
 
 
