@@ -18,8 +18,8 @@ import msgspec
 
 from .containers.client.api import EngineApi, EngineFailure
 from .containers.copies.leftovers import leave_pools
+from .containers.labels import LABEL
 from .containers.networks.spanning_networks import SpanningNetworks
-from .containers.request_body import LABEL
 from .containers.stack_resources import StackResources
 from .containers.volumes.anonymous import remove_slot_volumes
 from .interface import EngineRefused, Kind

@@ -15,7 +15,7 @@ from shared_cluster import Lab, SharedCluster, print_logs
 from yard_process import ROOT, free_base, until
 
 from benchmarks._hosts import Host
-from raftyard.actors.runtimes.containers.request_body import LABEL
+from raftyard.actors.runtimes.containers.labels import LABEL
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import Runtime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from engine_case import HOME, ended, wanted
 
-from raftyard.actors.runtimes.containers.request_body import LABEL
+from raftyard.actors.runtimes.containers.labels import LABEL
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import DataMount, Runtime
 from raftyard.actors.state.specs.containers import Mount

@@ -14,7 +14,7 @@ from ...state.specs.volumes import written_mounts
 from ..interface import DesiredReplica
 from ..resource_names import compose_name, compose_number
 from .compose_containers import COMPOSE
-from .request_body import LABEL
+from .labels import LABEL
 
 HOSTNAME = f"{LABEL}hostname"
 """The label with the host name, which the engine's list lacks. Without it, that is the beginning of the ID."""

@@ -11,8 +11,8 @@ import msgspec
 from ..interface import ComposeRival
 from .compose_containers import ComposeContainer, project_filter, read_compose_containers
 from .container_list import list_exposed_ports
+from .labels import LABEL
 from .networks.local_replicas import NAMES, ReplicaNames
-from .request_body import LABEL
 
 STARTS_WITHIN_S = 30.0
 """A container that Compose has created and not started for this long is left over."""

@@ -20,6 +20,11 @@ _NEVER = "0001-01-01"
 """An unset time in Go."""
 
 
+def has_started(state: Mapping[str, Any]) -> bool:
+    """Check whether a container, described by its `State`, has ever been started."""
+    return not state["StartedAt"].startswith(_NEVER)
+
+
 def ended_with_engine(api: EngineApi, state: Mapping[str, Any]) -> bool:
     """Whether the container, described by its `State`, ended before the engine's current start. While the engine runs,
     the end of a container is noticed within a second, so an earlier one was caused by the stop."""
@@ -41,7 +46,7 @@ def stopped_by_client(api: EngineApi, details: Mapping[str, Any]) -> bool:
     state = details["State"]
     if state["Running"]:
         return True  # Somebody has started it again already.
-    if api.is_podman or state["StartedAt"].startswith(_NEVER):
+    if api.is_podman or not has_started(state):
         return False
     until_s = max(_seconds(state["FinishedAt"]), 0.0 if api.is_remote else time.time())
     return _was_told_to_stop(api, details, _seconds(state["StartedAt"]), until_s) and not ended_with_engine(api, state)

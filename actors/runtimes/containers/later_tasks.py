@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from ...storage.durable_files import make_folder, replace_file
-from .request_body import LABEL
+from .labels import LABEL
 
 _logger = logging.getLogger("raftyard")
 

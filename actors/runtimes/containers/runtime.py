@@ -9,14 +9,13 @@ recognised.
 from __future__ import annotations
 
 import os
-import re
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from ipaddress import ip_network
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
 import msgspec
 
@@ -42,7 +41,6 @@ from ..interface import (
     ObservedReplica,
     OutputLine,
     PortCheck,
-    ReplicaKey,
     ReplicaUsage,
 )
 from ..machine_usage import MachineMeter
@@ -50,63 +48,54 @@ from ..output_store import LINES, OUTPUT, OutputStore
 from ..permissions import HostAccess, Policy
 from ..reasons import why_ended
 from ..resource_names import compose_name
-from ..traefik_labels import find_traefik_ports, needs_shown_health
+from ..traefik_labels import needs_shown_health
 from .access_checks import AccessChecks
 from .client.api import EngineApi, EngineFailure, Identity, refusing
 from .commands.health import ContainerChecks
-from .commands.hooks import POST_START, ContainerHooks, hook_labels, time_to_stop_s
+from .commands.hooks import POST_START, ContainerHooks
 from .commands.interactive import ContainerCommand
-from .compose_likeness import (
-    HOSTNAME,
-    find_unlinked_networks,
-    like_compose,
-    needs_lasting_hostname,
-    with_hostname,
-)
+from .compose_likeness import find_unlinked_networks, needs_lasting_hostname, with_hostname
 from .compose_rivals import ComposeRivals
-from .container_list import ContainerList, list_exposed_ports
+from .container_list import ContainerList
 from .copies.access import PoolAccess
 from .disk_usage import EngineDisks
-from .engine_stops import ended_ns, ended_with_engine, is_being_stopped, started_before, stopped_by_client
+from .endpoints import networks_of
+from .engine_stops import ended_ns, ended_with_engine, has_started, is_being_stopped, stopped_by_client
 from .host_outage import block_traffic
 from .images.store import Images
+from .labels import LABEL
 from .later_tasks import LaterTask, LaterTasks
 from .listening import check_ports
 from .logs.frames import read_logs
 from .logs.podman import PodmanLogs
-from .members import as_member, member_address
-from .networks.local_replicas import MEMBER
 from .networks.spanning_networks import SpanningNetworks
+from .observation import ReplicaObserver, inspect_state
 from .podman import for_podman
 from .request_body import (
-    LABEL,
-    archive_of,
-    container_body,
+    ContainerRequest,
+    EngineFacts,
+    build_request,
     container_name,
     container_name_of,
-    endpoints,
     image_of,
-    networks_of,
     still_fits,
 )
 from .shared_namespaces import resolve_namespaces
-from .shown_health import SHOWS_HEALTH, can_show_health, read_engine_health, show_health, with_shown_health
+from .shown_health import can_show_health, show_health
 from .signs_of_life import probe_containers
 from .stack_resources import StackResources
 from .usage import ContainerUsage
 from .volumes.adopted import find_hostname
 from .volumes.store import ContainerVolumes
 
-_TRIES = 5
+_MAX_TRIES = 5
 _OF_HOST = ("address already in use", "port is already allocated", "no space left", "read-only file system")
 """Why a start fails although nothing is wrong with the container."""
-_NEVER = "0001-01-01"
-"""An unset time in Go."""
 
 
 class DockerRuntime:
     """A `Runtime` whose replicas are containers. The file `images` in `folder` stores which images it has pulled.
-    `certs` and `known` are those of the EngineApi."""
+    `certs` and `known` are passed on to the EngineApi."""
 
     def __init__(
         self,
@@ -149,6 +138,7 @@ class DockerRuntime:
         self._checks = ContainerChecks(self._api)
         self._usage = ContainerUsage(self._api)
         self._hooks = ContainerHooks(self._api)
+        self._observer = ReplicaObserver(self._api, self.networks, self._shared, self._hooks, self._start_errors)
         self._podman_logs = PodmanLogs(self._api)
         self._meter = MachineMeter(self._folder)
         self._output = output or OutputStore(self._folder / OUTPUT)
@@ -200,8 +190,8 @@ class DockerRuntime:
             return f" on {self._api.version} at {self._api.url}"
 
     def gateway(self) -> str:
-        """The address that `host-gateway` means in containers, as far as it is known. Empty if it is not one of this
-        machine's own bridges."""
+        """Return the address that `host-gateway` means in containers. Empty if it is not known yet, or is not on one
+        of this machine's own bridges."""
         return self._gateway or ""
 
     def published_ports(self) -> set[int]:
@@ -211,12 +201,13 @@ class DockerRuntime:
     def _gateway_of(self, client: Any) -> str:
         if self._api.is_podman or self._api.publishes_at:
             return ""
-        found = [network for network in client.networks(names=["bridge"]) if network["Name"] == "bridge"]
-        pools = (found[0].get("IPAM") or {}).get("Config") or () if found else ()
-        for pool in pools:
-            if "." in pool.get("Subnet", ""):
-                # Docker only names it if it was configured.
-                return str(pool.get("Gateway") or ip_network(pool["Subnet"], strict=False)[1])
+        for network in client.networks(names=["bridge"]):
+            if network["Name"] != "bridge":  # The filter also matches parts of names.
+                continue
+            for pool in (network.get("IPAM") or {}).get("Config") or ():
+                if "." in pool.get("Subnet", ""):
+                    # Docker only names the gateway if it was configured.
+                    return str(pool.get("Gateway") or ip_network(pool["Subnet"], strict=False)[1])
         return ""
 
     def list_replicas(self) -> tuple[ObservedReplica, ...]:
@@ -229,124 +220,35 @@ class DockerRuntime:
             with_rivals = self._rivals.look(client, rows, self.compose_stacks)
         if is_first:
             self.images.hold_images_of(rows)
-        self.rivals = self._rivals.by_service(self._address_of)
+        self.rivals = self._rivals.by_service(self._observer.address_of)
         if not self.networks.tell(with_rivals) and self._is_unchanged(rows):
             return self._seen[1]
         self._seen_later = self._later.known
         if self._api.is_podman:
             self._resume_removals(rows)
-        by_id = {row["Id"]: row for row in rows}
-        found = [self._see(self._later.relabelled(row), by_id) for row in rows if row["State"] != "removing"]
-        replicas = tuple(sorted((one for one in found if one is not None), key=lambda one: (one.key, one.id)))
+        replicas = self._observer.read_replicas([self._later.relabelled(row) for row in rows])
+        for replica in replicas:
+            if replica.state == "running":
+                self._podman_logs.keep(replica.id)
         self._seen = rows, replicas
         return replicas
 
     def _is_unchanged(self, rows: list[Mapping[str, Any]]) -> bool:
-        """Whether `_see` would find the same as last time. It inspects containers that have only been created."""
+        """Check whether the last replicas are still true. A container that was only created may have started."""
         known, replicas = self._seen
         return (
             rows is known
             and self._seen_later is self._later.known
             and all(row["State"] != "created" for row in rows)
-            and all(one.start_problem == self._hooks.problem(one.id) for one in replicas)
+            and all(replica.start_problem == self._hooks.problem(replica.id) for replica in replicas)
         )
 
     def _resume_removals(self, rows: list[Mapping[str, Any]]) -> None:
-        """Podman does not resume a removal after a crash, so the container would keep its name and volumes."""
+        """Finish the removals that a crash of Podman has interrupted, whose containers would keep their volumes."""
         for row in rows:
             if row["State"] == "removing" and row["Id"] not in self._removing:
                 with suppress(EngineRefused):
                     self.remove(row["Id"])
-
-    def _see(self, row: Mapping[str, Any], by_id: Mapping[str, Mapping[str, Any]]) -> ObservedReplica | None:
-        labels = {
-            name.removeprefix(LABEL): value for name, value in row["Labels"].items() if name.startswith(LABEL)
-        }
-        id = row["Id"]
-        state, exit_code, has_run = _state_of(row)
-        is_whole = not any(name.startswith("/new-") for name in row["Names"])
-        if state == "created" and is_whole:
-            details = self._inspect_state(id)
-            if details is None:
-                return None
-            state, exit_code, has_run = _since_created(details, could_start=id not in self._start_errors)
-        kind, _, owner = (row.get("HostConfig") or {}).get("NetworkMode", "").partition(":")
-        with_network = by_id.get(owner, row) if kind == "container" else row
-        if state == "running":
-            self._podman_logs.keep(id)
-        address, ports = self._reached(with_network, labels.get("ports", "").split())
-        check, shows_health = labels.get("healthcheck"), SHOWS_HEALTH in row["Labels"]
-        return ObservedReplica(
-            id=id,
-            key=ReplicaKey(labels["home"], labels["cluster"], int(labels["task"])),
-            kind="container",
-            state=state,
-            digest=labels["digest"],
-            whole=is_whole,
-            has_run=has_run,
-            exit_code=exit_code,
-            node=labels["node"],
-            service=labels["service"],
-            slot=int(labels["slot"]),
-            stack=labels["stack"],
-            address=address,
-            ports=ports,
-            healthcheck=msgspec.json.decode(check, type=Healthcheck) if check else None,
-            grace_s=time_to_stop_s(row["Labels"]),
-            start_problem=self._hooks.problem(id),
-            outdated_volumes=tuple(labels.get("outdated-volumes", "").split()),
-            networks=self.networks.problems_of(row, labels["stack"]),
-            no_addresses=self.networks.without_addresses(row),
-            is_cut_off=self.networks.is_cut_off(row),
-            is_member=MEMBER in row["Labels"],
-            member_address=member_address(row) if MEMBER in row["Labels"] else "",
-            version=int(labels.get("version", 0)),
-            name=min(row["Names"] or [""], key=lambda name: name.count("/")).lstrip("/"),
-            hostname=labels.get("hostname", id[:12]),
-            engine_health=read_engine_health(row),
-            shows_health=shows_health,
-            traefik_ports=find_traefik_ports(row["Labels"], list_exposed_ports(row)) if shows_health else (),
-            has_lost_network=kind == "container" and state == "running" and self._has_lost_network(id, owner),
-        )
-
-    def _has_lost_network(self, id: str, owner: str) -> bool:
-        """Check whether the container whose network this one shares has been removed or started again."""
-        own, theirs = self._inspect_state(id), self._inspect_state(owner)
-        return own is not None and (theirs is None or started_before(own, theirs))
-
-    def _inspect_state(self, id: str) -> dict[str, Any] | None:
-        """The engine's description of the container's state, or None if it no longer exists."""
-        try:
-            with self._api.client() as client:
-                state: dict[str, Any] = client.inspect_container(id)["State"]
-                return state
-        except EngineFailure as failure:
-            if failure.status == 404:
-                return None
-            raise EngineRefused(str(failure)) from failure
-
-    def _reached(self, row: Mapping[str, Any], inside: list[str]) -> tuple[str, tuple[tuple[int, int], ...]]:
-        """The address at which this machine reaches the container's ports."""
-        at = self._api.publishes_at
-        ports = tuple((int(port), int(port)) for port in inside)
-        networks = (row.get("NetworkSettings") or {}).get("Networks") or {}
-        if "host" in networks or (row.get("HostConfig") or {}).get("NetworkMode") == "host":
-            return at or "127.0.0.1", ports
-        if at:
-            published = {
-                port["PrivatePort"]: port["PublicPort"]
-                for port in row.get("Ports") or ()
-                if "PublicPort" in port
-            }
-            return at, tuple((port, published.get(port, 0)) for port, _ in ports)
-        joined = [name for name, network in networks.items() if network["IPAddress"]]
-        if len(joined) > 1:
-            joined.sort(key=lambda name: self._shared.is_on_lan(networks, name))
-        return networks[joined[0]]["IPAddress"] if joined else "", ports
-
-    def _address_of(self, row: Mapping[str, Any]) -> str:
-        """Empty unless this machine reaches all ports of the container."""
-        return "" if self._api.publishes_at else self._reached(row, [])[0]
 
     def close(self) -> None:
         """Stop watching log files. Replicas keep running."""
@@ -358,15 +260,15 @@ class DockerRuntime:
     def refusals(
         self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str = "0", stack: str = ""
     ) -> tuple[tuple[str, str], ...]:
-        found = []
+        refused = []
         for name, spec in services:
             try:
                 self._access.permit_spec(spec, cluster, stack, is_preview=True)
                 if spec.copies > 1:
                     self._pools.check_requirements(cluster)
             except EngineRefused as error:
-                found.append((name, str(error)))
-        return tuple(found)
+                refused.append((name, str(error)))
+        return tuple(refused)
 
     def host_access(self) -> HostAccess:
         return self._access.describe_access()
@@ -375,67 +277,72 @@ class DockerRuntime:
         block_traffic(self._api, self._home, outage, is_trial=is_trial)
 
     def create(self, wanted: DesiredReplica) -> str:
-        spec = self._access.permit_spec(wanted.spec, wanted.key.cluster, wanted.stack)
-        wanted = msgspec.structs.replace(wanted, spec=spec, image=self.images.name_here(wanted.image))
-        wanted = resolve_namespaces(wanted, self.list_replicas)
+        """Create and start a container, after the volumes and networks that it needs."""
+        permitted = self._permit(wanted)
         pooled = self._pools.volumes_if_any()
-        new_in_pools = pooled.provide_for_replica(wanted) if pooled else ()
-        with refusing(self._api) as client:
-            if wanted.spec.standbys:
-                wanted = as_member(wanted, self.images.config(image_of(wanted)))
-            check = None if wanted.spec.healthcheck else self.images.healthcheck(image_of(wanted))
-            wanted = self.volumes.slots.provided(wanted, self.images.volumes(image_of(wanted)))
-            if needs_lasting_hostname(wanted):
-                wanted = with_hostname(wanted, find_hostname(self._api, wanted))
-            with self._shared.ensured(wanted, new_in_pools) as (wanted, outdated):
-                resolvers = self.networks.resolvers(networks_of(wanted))
-                aliased = self.networks.aliased(networks_of(wanted))
-                unlinked = find_unlinked_networks(self._list.last_rows, wanted)
-                body = container_body(
-                    wanted,
-                    publish_at=self._api.publishes_at,
-                    host_ip=self._host_ip,
-                    healthcheck=check,
-                    resolvers=resolvers,
-                    aliased=aliased,
-                    unlinked=unlinked,
-                )
-                if wanted.like_compose is not None:
-                    image_id = client.inspect_image(image_of(wanted))["Id"]
-                    body = like_compose(body, wanted, image_id, runs_checks=not self._api.is_podman)
-                if needs_shown_health(wanted) and can_show_health(self._api):
-                    body = with_shown_health(body)
-                if wanted.spec.hostname:
-                    body["Labels"][HOSTNAME] = wanted.spec.hostname
-                body["Labels"][f"{LABEL}folder"] = str(self._folder)
-                body["Labels"] |= hook_labels(wanted.spec.engine_options)
-                body["Labels"] |= self.networks.labels(wanted)
-                if outdated:
-                    body["Labels"][f"{LABEL}outdated-volumes"] = " ".join(outdated)
-                if self._api.is_podman:
-                    body = for_podman(
-                        body,
-                        self._api.version,
-                        usual_runtime=self._api.usual_runtime,
-                        profiles=None if self._api.is_remote else self._folder / "seccomp",
-                    )
-                new = f"new-{self._life}-{wanted.key.task}-{time.monotonic_ns()}"
-                with self._shared.preparation.mounting_files(wanted.spec, body) as body:
-                    id: str = client.create_container_from_config(body, new)["Id"]
-                try:
-                    self._podman_logs.prepare(id)
-                    self._complete(client, id, wanted, endpoints(wanted, resolvers, aliased, unlinked))
-                except BaseException as error:
-                    client.remove_container(id, v=True, force=True)
-                    if isinstance(error, EngineFailure):  # The image is there, whatever the engine does not find.
-                        raise EngineRefused(str(error)) from error
-                    raise
-        self._start(id, body["Labels"].get(POST_START, ""))
+        new_in_pools = pooled.provide_for_replica(permitted) if pooled else ()
+        with refusing(self._api), self._shared.ensured(self._localize(permitted), new_in_pools) as (replica, outdated):
+            request = build_request(replica, self._gather_facts(replica, outdated))
+            id = self._send_request(replica, request)
+        self._start(id, request.body["Labels"][POST_START])
         return id
 
-    def _complete(self, client: Any, id: str, wanted: DesiredReplica, networks: Mapping[str, Any]) -> None:
-        """Create everything that a container needs before it may have its final name."""
-        for name, endpoint in list(networks.items())[1:]:
+    def _permit(self, wanted: DesiredReplica) -> DesiredReplica:
+        """Resolve the host paths and namespaces that a replica uses. Raises EngineRefused if it may not have them."""
+        spec = self._access.permit_spec(wanted.spec, wanted.key.cluster, wanted.stack)
+        return resolve_namespaces(msgspec.structs.replace(wanted, spec=spec), self.list_replicas)
+
+    def _localize(self, wanted: DesiredReplica) -> DesiredReplica:
+        """Give a replica the image, the anonymous volumes and the host name that its slot has in this engine."""
+        with_image = msgspec.structs.replace(wanted, image=self.images.name_here(wanted.image))
+        replica = self.volumes.slots.provided(with_image, self.images.volumes(image_of(with_image)))
+        if needs_lasting_hostname(replica):
+            return with_hostname(replica, find_hostname(self._api, replica))
+        return replica
+
+    def _gather_facts(self, replica: DesiredReplica, outdated_volumes: tuple[str, ...]) -> EngineFacts:
+        image, networks, spec = image_of(replica), networks_of(replica), replica.spec
+        with self._api.client() as client:
+            image_id = client.inspect_image(image)["Id"] if replica.like_compose else ""
+        return EngineFacts(
+            folder=str(self._folder),
+            runs_checks=not self._api.is_podman,
+            shows_health=needs_shown_health(replica) and can_show_health(self._api),
+            publish_at=self._api.publishes_at,
+            host_ip=self._host_ip,
+            image_id=image_id,
+            image_config=self.images.config(image) if spec.standbys else {},
+            image_check=None if spec.healthcheck or spec.standbys else self.images.healthcheck(image),
+            resolvers=self.networks.resolvers(networks),
+            aliased=frozenset(self.networks.aliased(networks)),
+            unlinked=find_unlinked_networks(self._list.last_rows, replica),
+            network_labels=self.networks.labels(replica),
+            outdated_volumes=outdated_volumes,
+        )
+
+    def _send_request(self, replica: DesiredReplica, request: ContainerRequest) -> str:
+        """Create a complete container and return its ID, or leave none behind."""
+        body = request.body
+        if self._api.is_podman:
+            profiles = None if self._api.is_remote else self._folder / "seccomp"
+            body = for_podman(body, self._api.version, usual_runtime=self._api.usual_runtime, profiles=profiles)
+        temporary_name = f"new-{self._life}-{replica.key.task}-{time.monotonic_ns()}"
+        with self._api.client() as client:
+            with self._shared.preparation.mounting_files(replica.spec, body) as body:
+                id: str = client.create_container_from_config(body, temporary_name)["Id"]
+            try:
+                self._podman_logs.prepare(id)
+                self._complete(client, id, replica, request)
+            except BaseException as error:
+                client.remove_container(id, v=True, force=True)
+                if isinstance(error, EngineFailure):  # The image is there, whatever the engine does not find.
+                    raise EngineRefused(str(error)) from error
+                raise
+        return id
+
+    def _complete(self, client: Any, id: str, wanted: DesiredReplica, request: ContainerRequest) -> None:
+        """Give a new container its other networks and its files, and then its final name."""
+        for name, endpoint in request.further_networks.items():
             address = endpoint.get("IPAMConfig", {})
             client.connect_container_to_network(
                 id,
@@ -445,8 +352,8 @@ class DockerRuntime:
                 ipv4_address=address.get("IPv4Address"),
                 ipv6_address=address.get("IPv6Address"),
             )
-        for place, archive in archive_of(wanted.spec):
-            self._insist("put_archive", id, place, archive)
+        for place, archive in request.archives:
+            self._call_with_retries("put_archive", id, place, archive)
         try:
             with self._api.client():
                 client.rename(id, container_name(wanted))
@@ -460,7 +367,9 @@ class DockerRuntime:
         """Give the container the name in the spec, which its predecessor may still have. If another program's container
         or another replica has it, this one keeps its unique name."""
         name = wanted.spec.container_name or compose_name(wanted)
-        for is_last in (False, True) if name else ():
+        if not name:
+            return
+        for is_last in (False, True):
             try:
                 with self._api.client() as client:
                     client.rename(id, name)
@@ -487,10 +396,10 @@ class DockerRuntime:
                 raise
         return True
 
-    def _insist(self, call: str, *arguments: object) -> None:
+    def _call_with_retries(self, call: str, *arguments: object) -> None:
         """Make a call that can safely be repeated. When Podman is busy, some fail for unrelated reasons: `broken
         pipe`, `mounting storage`."""
-        for tries_left in reversed(range(_TRIES if self._api.is_podman else 1)):
+        for tries_left in reversed(range(_MAX_TRIES if self._api.is_podman else 1)):
             try:
                 with self._api.client() as client:
                     getattr(client, call)(*arguments)
@@ -502,19 +411,18 @@ class DockerRuntime:
     def start(self, id: str) -> None:
         """Start a container. If the engine cannot start it, `list_replicas` shows that it has ended, and
         `why_ended` the reason."""
-        details = self._inspect_state(id)
+        details = inspect_state(self._api, id)
         if details is None:
             raise EngineConflict(f"container {id[:12]} is gone")
-        if details["StartedAt"].startswith(_NEVER):
+        if not has_started(details):
             with refusing(self._api) as client:
                 labels = client.inspect_container(id)["Config"]["Labels"] or {}
             self._start(id, labels.get(POST_START, ""))
 
     def resume(self, id: str, wanted: DesiredReplica) -> None:
-        spec = self._access.permit_spec(wanted.spec, wanted.key.cluster, wanted.stack)
-        wanted = resolve_namespaces(msgspec.structs.replace(wanted, spec=spec), self.list_replicas)
+        permitted = self._permit(wanted)
         if pooled := self._pools.volumes_if_any():
-            pooled.provide_for_replica(wanted)
+            pooled.provide_for_replica(permitted)
         try:
             with self._api.client() as client:
                 details = client.inspect_container(id)
@@ -526,8 +434,8 @@ class DockerRuntime:
                 with suppress(EngineRefused):  # Some logging drivers cannot be read.
                     since_ns = max([since_ns, *[line.time_ns for line in self.logs(id, since_ns, 1)]])
             # The connector has to run first, for example after a reboot.
-            with refusing(self._api), self._shared.ensured(wanted) as (wanted, _):
-                self._start_again(details, wanted)
+            with refusing(self._api), self._shared.ensured(permitted) as (replica, _):
+                self._start_again(details, replica)
         later = LaterTask(task=wanted.key.task, node=wanted.node, since_ns=since_ns)
         self._later.record(id, later, {row["Id"] for row in self._list.last_rows})
 
@@ -552,9 +460,9 @@ class DockerRuntime:
         show_health(self._api, id, is_healthy)
 
     def _start(self, id: str, commands: str) -> None:
-        """`commands` are those for the time after the start."""
+        """Start a container, and then its `post_start` commands."""
         try:
-            self._insist("start", id)
+            self._call_with_retries("start", id)
         except EngineFailure as failure:
             if failure.status == 404 and "No such container" in str(failure):
                 raise EngineConflict(f"container {id[:12]} is gone") from failure
@@ -579,7 +487,7 @@ class DockerRuntime:
         except EngineFailure as failure:
             if failure.status == 404:
                 raise EngineRefused(str(failure), is_gone=True) from failure
-            details = self._inspect_state(id)
+            details = inspect_state(self._api, id)
             if details is not None and details["Running"]:
                 raise EngineRefused(str(failure)) from failure
 
@@ -608,7 +516,7 @@ class DockerRuntime:
         self._hooks.forget(id)
 
     def why_ended(self, id: str) -> str:
-        details = self._inspect_state(id)
+        details = inspect_state(self._api, id)
         if details is None:
             return "its container is gone"
         error = self._start_errors.get(id) or details.get("Error") or ""
@@ -620,7 +528,7 @@ class DockerRuntime:
         )
 
     def was_interrupted(self, id: str) -> bool:
-        details = self._inspect_state(id)
+        details = inspect_state(self._api, id)
         return details is not None and id not in self._start_errors and ended_with_engine(self._api, details)
 
     def was_stopped(self, id: str) -> bool:
@@ -650,7 +558,7 @@ class DockerRuntime:
         return Transfer(buffers, lambda: ContainerCommand(self._api, seen.id, target))
 
     def logs(self, id: str, since_ns: int, tail: int | None) -> tuple[OutputLine, ...]:
-        details = self._inspect_state(id)
+        details = inspect_state(self._api, id)
         has_ended = details is not None and not details["Running"]
         if (later := self._later.known.get(id)) is not None:
             since_ns = max(since_ns, later.since_ns)
@@ -673,12 +581,14 @@ class DockerRuntime:
         return self._usage.read(ids)
 
     def disks(self, with_uses: bool) -> tuple[FullDisk, ...]:
-        found = full_disks(self._folder, self.disk.look(), self._disk_uses, with_uses=with_uses)
-        return tuple(msgspec.structs.replace(one, lacks_volumes=not self.disk.has_volumes(one.path)) for one in found)
+        full = full_disks(self._folder, self.disk.look(), self._disk_uses, with_uses=with_uses)
+        return tuple(msgspec.structs.replace(disk, lacks_volumes=not self.disk.has_volumes(disk.path)) for disk in full)
 
     def _disk_uses(self, disk: Disk) -> tuple[tuple[str, int], ...]:
-        pooled = self._pools.volumes_if_any() if self.disk.has_volumes(disk.path) else None
-        return *self.disk.uses(disk), *([("pools of copies", pooled.measure_files_mib())] if pooled else [])
+        uses = list(self.disk.uses(disk))
+        if self.disk.has_volumes(disk.path) and (pooled := self._pools.volumes_if_any()):
+            uses.append(("pools of copies", pooled.measure_files_mib()))
+        return tuple(uses)
 
     def machine_usage(self) -> MachineUsage | None:
         return None if self._api.is_remote else self._meter.measure(self.disk.look())
@@ -686,29 +596,3 @@ class DockerRuntime:
     def prune(self, images: frozenset[str]) -> None:
         self.images.prune(images)
         self._shared.prune()
-
-
-
-def _since_created(
-    details: Mapping[str, Any], *, could_start: bool
-) -> tuple[Literal["created", "running", "ended"], int | None, bool]:
-    """The state of a container that the list shows as created. It may have started or completed since, and one that
-    could not be started must not be tried forever."""
-    if details["Running"]:
-        return "running", None, True
-    if not details["StartedAt"].startswith(_NEVER):
-        return "ended", details["ExitCode"], True
-    if details.get("Error") or not could_start:
-        return "ended", details["ExitCode"] or 127, True
-    return "created", None, False
-
-
-def _state_of(row: Mapping[str, Any]) -> tuple[Literal["created", "running", "ended"], int | None, bool]:
-    """The state, the exit code, and whether the container has run, according to the engine's list."""
-    state = row["State"]
-    if state in ("created", "configured", "initialized"):
-        return "created", None, False
-    if state in ("running", "paused", "restarting", "stopping"):
-        return "running", None, True
-    code = re.match(r"Exited \((\d+)\)", row.get("Status", ""))
-    return "ended", int(code[1]) if code else None, True

@@ -16,7 +16,7 @@ from typing import Any, Literal
 
 from ..interface import EngineRefused
 from .client.api import EngineApi, refusing
-from .request_body import LABEL
+from .labels import LABEL
 
 SHOWS_HEALTH = f"{LABEL}shows-health"
 _FOLDER, _FILE = "/.raftyard", "healthy"

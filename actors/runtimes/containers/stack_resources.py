@@ -17,11 +17,12 @@ from ..resource_names import check_cluster, volume_name
 from .client.api import EngineApi, EngineFailure
 from .compose_likeness import network_labels
 from .copies.labels import is_pointer
+from .endpoints import networks_of
+from .labels import LABEL
 from .network_names import original_name
 from .networks.connector_request import LABEL as CONNECTOR
 from .networks.podman_networks import create_in_podman
 from .networks.spanning_networks import SpanningNetworks
-from .request_body import LABEL, networks_of
 from .volumes.preparation import VolumePreparation
 
 _ON_LAN = ("macvlan", "ipvlan")

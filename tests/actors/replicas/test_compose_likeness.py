@@ -6,11 +6,11 @@ from test_request_body import wanted
 
 from raftyard.actors.runtimes.containers.compose_likeness import (
     find_unlinked_networks,
-    like_compose,
     needs_lasting_hostname,
     with_hostname,
 )
-from raftyard.actors.runtimes.containers.request_body import container_body, endpoints, still_fits
+from raftyard.actors.runtimes.containers.endpoints import endpoints
+from raftyard.actors.runtimes.containers.request_body import EngineFacts, build_request, still_fits
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.values.like_compose import LikeCompose
 
@@ -46,7 +46,7 @@ def test_the_host_name_is_that_of_the_container_taken_over_then_that_of_the_slot
 
 def test_ranges_of_exposed_ports_are_expanded_and_other_texts_ignored():
     replica = like(wanted(), expose=("80", "7000-7001/udp", "http", "99999"))
-    body = like_compose(container_body(replica), replica, "sha256:1", runs_checks=True)
+    body = build_request(replica, EngineFacts()).body
     assert list(body["ExposedPorts"]) == ["80/tcp", "7000/udp", "7001/udp"]
 
 
@@ -58,7 +58,7 @@ def test_the_engine_knows_the_short_name_but_replicas_ask_the_connector():
 def test_the_engine_does_not_learn_a_name_that_an_older_replica_would_get_from_it():
     def aliases(*siblings_of_db):
         db = replace(like(wanted(), siblings=siblings_of_db), service="shop_db")
-        row = like_compose(container_body(db), db, "sha256:1", runs_checks=True)
+        row = build_request(db, EngineFacts()).body
         unlinked = find_unlinked_networks([row | {"NetworkSettings": {"Networks": {"shop_default": {}}}}], web)
         return endpoints(web, {"shop_default": "10.64.0.2"}, (), unlinked)["shop_default"]["Aliases"]
 
@@ -71,6 +71,6 @@ def test_the_engine_does_not_learn_a_name_that_an_older_replica_would_get_from_i
 
 def test_a_container_is_not_started_again_once_its_mount_leads_elsewhere():
     before, after = (wanted(volumes=(Mount(type="bind", source=path, target="/data"),)) for path in ("/a", "/b"))
-    details = container_body(before) | {"NetworkSettings": {"Networks": {"shop_default": {}}}}
+    details = build_request(before, EngineFacts()).body | {"NetworkSettings": {"Networks": {"shop_default": {}}}}
     assert still_fits(details, before)
     assert not still_fits(details, after)

@@ -11,16 +11,12 @@ import pytest
 
 from raftyard.actors.runtimes.containers.access_policy import Policy, permitted
 from raftyard.actors.runtimes.containers.client.address import usual_engine
+from raftyard.actors.runtimes.containers.container_files import archive_of, file_volumes
+from raftyard.actors.runtimes.containers.endpoints import endpoints
+from raftyard.actors.runtimes.containers.images.healthcheck import image_healthcheck
 from raftyard.actors.runtimes.containers.images.names import is_for, pinned_name, split, with_tag
-from raftyard.actors.runtimes.containers.request_body import (
-    archive_of,
-    container_body,
-    container_name,
-    endpoints,
-    file_volumes,
-    image_healthcheck,
-)
-from raftyard.actors.runtimes.containers.runtime import _since_created
+from raftyard.actors.runtimes.containers.observation import progress_since_created
+from raftyard.actors.runtimes.containers.request_body import EngineFacts, build_request, container_name
 from raftyard.actors.runtimes.interface import DesiredReplica, EngineRefused, ReplicaKey
 from raftyard.actors.state.specs.containers import (
     EngineOptions,
@@ -48,6 +44,10 @@ def wanted(cluster: str = "0", stack: str = "shop", **spec: Any) -> DesiredRepli
         image="web@sha256:1",
         digest="d1",
     )
+
+
+def container_body(replica: DesiredReplica, **facts: Any) -> dict[str, Any]:
+    return build_request(replica, EngineFacts(**facts)).body
 
 
 def host(**spec: Any) -> dict[str, Any]:
@@ -314,7 +314,7 @@ def test_a_created_container_is_started_only_if_it_never_was(
     running: bool, started: str, code: int, error: str, became: tuple[str, int | None, bool]
 ):
     told = {"Running": running, "StartedAt": started, "ExitCode": code, "Error": error}
-    assert _since_created(told, could_start=True) == became
+    assert progress_since_created(told, could_start=True) == became
 
 
 def test_in_a_shared_network_the_own_stack_comes_first():

@@ -21,6 +21,7 @@ from raftyard.actors.programs.connector.dns import DnsServer, answer_locally, fo
 from raftyard.actors.programs.connector.names import Names, engine_resolvers
 from raftyard.actors.programs.connector.replicas import Service, with_rank
 from raftyard.actors.programs.connector.resolvers import Resolvers
+from raftyard.actors.runtimes.containers.endpoints import endpoints, networks_of
 from raftyard.actors.runtimes.containers.networks.connector_container import (
     ConnectorContainer,
     ConnectorReport,
@@ -35,7 +36,7 @@ from raftyard.actors.runtimes.containers.networks.shared_addresses import (
     overlapping,
 )
 from raftyard.actors.runtimes.containers.networks.spanning_networks import SpanningNetworks
-from raftyard.actors.runtimes.containers.request_body import endpoints, labels_of, networks_of
+from raftyard.actors.runtimes.containers.request_body import labels_of
 from raftyard.actors.runtimes.interface import EngineConflict
 from raftyard.actors.state.specs.containers import Network, Subnet
 

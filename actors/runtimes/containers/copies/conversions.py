@@ -8,7 +8,7 @@ from ...interface import EngineRefused
 from ...resource_names import check_name
 from ..client.api import EngineApi, refusing
 from ..compose_containers import OFFER
-from ..request_body import LABEL
+from ..labels import LABEL
 from .labels import POOL, is_pointer
 from .pointers import Pointers, Volume, is_convertible
 from .program import MAX_COPY_S, PoolProgram

@@ -9,7 +9,7 @@ from typing import Any
 
 from ...interface import EngineAway, EngineConflict, EngineRefused
 from ..client.api import EngineApi, refusing
-from ..request_body import LABEL
+from ..labels import LABEL
 from .labels import POOL, is_pointer
 from .program import Description, Entry, PoolProgram
 

@@ -27,10 +27,10 @@ from ...interface import (
 )
 from ..client.api import EngineApi, EngineFailure, refusing
 from ..client.sdk_internals import forget_logins
-from ..request_body import image_healthcheck
 from ..volumes.anonymous import anonymous_mounts
 from .archives import ImageReader, ImageWriter, saved_image
 from .engine_calls import remove_image, reported_error
+from .healthcheck import image_healthcheck
 from .holds import ImageHolds, without_holds
 from .layers import count_shared, layers_of, most_shared
 from .names import (

@@ -8,7 +8,8 @@ from typing import Any
 import msgspec
 
 from ..compose_containers import COMPOSE
-from ..request_body import LABEL, slot_names
+from ..endpoints import slot_names
+from ..labels import LABEL
 
 NAMES = "raftyard.names"
 """On replicas, with a `ReplicaNames`."""

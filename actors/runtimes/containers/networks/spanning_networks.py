@@ -24,8 +24,8 @@ from ....programs.connector.wireguard import VXLAN_BYTES, VXLAN_PORT
 from ....state.specs.containers import Network
 from ...interface import DesiredReplica, EngineAway, EngineConflict, EngineRefused
 from ..client.api import EngineApi, EngineFailure, version_numbers
+from ..endpoints import links_of, names_of, networks_of
 from ..network_names import original_name
-from ..request_body import links_of, names_of, networks_of
 from .connector_container import ConnectorContainer, ConnectorReport
 from .connector_request import FIRST_ID
 from .local_replicas import NAMES, EngineNames, ReplicaNames, cluster_of, describe, told_by

@@ -17,7 +17,8 @@ from ...interface import DesiredReplica, SlotData
 from ...resource_names import name_of_slot_volume, slot_volume_name
 from ..client.api import EngineApi, EngineFailure
 from ..compose_containers import ADOPTS
-from ..request_body import LABEL, file_volumes
+from ..container_files import file_volumes
+from ..labels import LABEL
 from .adopted import find_predecessors, provide_volume, remove_placeholders, volumes_in_effect
 
 SLOT_LABEL = f"{LABEL}slot-volume"

@@ -23,7 +23,7 @@ from ..commands.background import BackgroundCommand
 from ..commands.pauses import ContainerPauses
 from ..commands.signals import send_to_exec
 from ..helper_containers import HelperContainers
-from ..request_body import LABEL
+from ..labels import LABEL
 from .restic_container import DATA, ResticCommand, body_for
 
 _BACKUP = f"{LABEL}backup-of"

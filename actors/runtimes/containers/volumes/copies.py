@@ -23,7 +23,7 @@ from ..client.api import EngineApi, EngineFailure
 from ..compose_containers import ADOPTS
 from ..copies.labels import POOL
 from ..helper_containers import HelperContainers, machine_program
-from ..request_body import LABEL
+from ..labels import LABEL
 from .anonymous import name_here
 from .directories import JOURNAL
 

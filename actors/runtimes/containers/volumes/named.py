@@ -14,7 +14,7 @@ from ..client.api import EngineApi, EngineFailure
 from ..compose_containers import ADOPTS
 from ..copies.access import PoolAccess
 from ..helper_containers import IMAGE
-from ..request_body import LABEL
+from ..labels import LABEL
 from .anonymous import SLOT_LABEL, slot_of
 
 _ANONYMOUS = re.compile(r"[0-9a-f]{64}")

@@ -14,8 +14,8 @@ from ....state.specs.containers import VolumeOwner
 from ....state.specs.service import ServiceSpec
 from ...interface import EngineRefused
 from ..client.api import EngineApi
+from ..container_files import files_inside_mounts, tar_of_files
 from ..helper_containers import HelperContainers, machine_program
-from ..request_body import files_inside_mounts, tar_of_files
 
 _LABEL = "raftyard.preparation"
 _FILES = "/.raftyard-files"

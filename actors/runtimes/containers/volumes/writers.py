@@ -12,8 +12,8 @@ from ...interface import DataMount, ReplicaKey, VolumeWriter
 from ...volume_writers import select_writers
 from ..client.api import EngineApi
 from ..helper_containers import IMAGE
+from ..labels import LABEL
 from ..later_tasks import LaterTasks
-from ..request_body import LABEL
 
 _MAY_WRITE = ("running", "paused", "restarting", "stopping")
 
