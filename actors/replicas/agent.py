@@ -44,14 +44,14 @@ from .usage import UsageCollector
 NOTHING_YET = -1
 """The version of an agent that has not received assignments yet."""
 REPEAT_S = 0.3
-ASK_MOST_S = 5.0
+MAX_ASK_S = 5.0
 """An agent without an answer asks less and less often, up to this interval. Otherwise, thousands of nodes would
 overload a busy leader."""
 HOST_AGAIN_S = 0.5
 RUN_AGAIN_S = 10.0
 SIMULATED_JOB_S = 1.0
 """How long a node without an engine pretends to copy a volume."""
-LIVES_A_START = 1 << 20
+INCARNATIONS_PER_START = 1 << 20
 """The number of incarnations of an agent during one start of the program. Those of the next start follow."""
 
 RUNS_AT_ONCE = Simulated()
@@ -129,7 +129,7 @@ class Agent(Actor):
         self._nested = NestedRuntime(cluster)
         self._is_hosting = False
         self._offer = offer
-        self._hosted = EngineReplicas("", offer)
+        self._on_engines = EngineReplicas("", offer)
         self._measuring: UsageCollector | None = None
 
     @property
@@ -141,19 +141,19 @@ class Agent(Actor):
         """Request the first assignments. The leader may believe that replicas of an earlier incarnation still run."""
         self.context.after(REPEAT_S, _RepeatReport())
         if self._offer.kinds:
-            self._hosted = EngineReplicas(self.context.name, self._offer)
+            self._on_engines = EngineReplicas(self.context.name, self._offer)
             self._change = 1  # The leader does not know yet what this node can run.
             self._report(self._node)
             self.context.after_aligned(RUN_AGAIN_S, _RunAgain())
 
     def on_receive(self, message: Any) -> None:
-        """New assignments, or a reminder to request them again."""
+        """Handle assignments from the leader, reports from the engines, and timers."""
         match message:
             case RunTasks():
                 self._run_tasks(message)
-            case ReplicaStates() if self._hosted.answered(message):
-                self._states.update(self._hosted.states())
-                self._tell_change()
+            case ReplicaStates() if self._on_engines.answered(message):
+                self._states.update(self._on_engines.states())
+                self._report_change()
                 self._tell_engines()  # The states decide which replicas have run, and which engine gets a job.
             case EngineStarted():
                 self._tell_engines()
@@ -165,7 +165,7 @@ class Agent(Actor):
             case MeasureUsage():
                 self._measure(message)
             case OrderMembers() if "container" in self._offer.kinds:
-                orders = OrderReplicas(cluster=self._offer.cluster, node=self._hosted.node, orders=message.orders)
+                orders = OrderReplicas(cluster=self._offer.cluster, node=self._on_engines.node, orders=message.orders)
                 self.context.send(engine_actor("container"), orders)
             case MembersReport() | PoolsReport():
                 self.context.send(self._node, message)
@@ -175,107 +175,111 @@ class Agent(Actor):
                 self._acknowledged = max(self._acknowledged, message.change)
             case _RepeatReport(waited_s=waited_s) if self._version == NOTHING_YET:
                 self._report(self._node)
-                wait_s = min(2 * waited_s, ASK_MOST_S)
+                wait_s = min(2 * waited_s, MAX_ASK_S)
                 self.context.after(wait_s, _RepeatReport(waited_s=wait_s))
             case _RepeatChange() if self._change > self._acknowledged:
                 self._report(self._node)
                 self.context.after(REPEAT_S, _RepeatChange())
             case NestedNodesRun() if self._nested.answered(message):
                 self._states.update(self._nested.states())
-                self._tell_change()
+                self._report_change()
             case _EndJobs():
-                self._hosted.end_jobs(message.jobs)
-                self._tell_change()
+                self._on_engines.end_jobs(message.jobs)
+                self._report_change()
             case _HostAgain():
                 self._is_hosting = bool(self._nested)
                 if self._nested:
-                    self._spawn(self._nested.again())
+                    self._request_nested_nodes(self._nested.again())
                     self.context.after(HOST_AGAIN_S, _HostAgain())
 
     def _run_tasks(self, message: RunTasks) -> None:
-        """Reach the requested version. An older one is answered with the current version."""
-        if self._hosted and not self._acknowledged:
+        """Follow the assignments, and answer with a report. Older assignments are answered with the current version."""
+        if self._on_engines and not self._acknowledged:
             # The leader does not know yet what this node can run, and would have everything simulated.
             if message.assignments.templates and not self._is_overdue:
                 self._is_overdue = True
                 self._report(self._node)
             return
         if message.assignments.version >= self._version:
-            if new := self._hosted.take_jobs(message.jobs):
+            if new := self._on_engines.take_jobs(message.jobs):
                 self.context.after(SIMULATED_JOB_S, _EndJobs(jobs=new))
-            self._reach(message.assignments, message.has_run)
+            self._follow_assignments(message.assignments, message.has_run)
         for version in [version for version in self._stopped_ids if version <= message.settled]:
             del self._stopped_ids[version]
         self._report(message.reply_to)
 
     def _report(self, to: str) -> None:
+        """Send the state of every task, and what else the leader needs to know about this node."""
         version, observed = self._version, None
-        if self._hosted:
+        if self._on_engines:
             # A version is not confirmed while an engine has not received it, or cannot report on it.
-            version = min(version, self._hosted.version())
+            version = min(version, self._on_engines.version())
             # Included every time. An agent that omitted this after a restart would appear to have lost its engine.
             is_news = self._change > self._acknowledged
-            observed = self._hosted.observed() if is_news else self._hosted.offers()
+            observed = self._on_engines.observed() if is_news else self._on_engines.offers()
         self.context.send(
             to,
             AgentReport(
                 version=version,
                 incarnation=self._incarnation(),
-                updates=self._updates(),
+                updates=self._pack_states(),
                 change=self._change,
                 observed=observed,
-                lost_engine=self._hosted.lost_engine(),
-                images=self._hosted.images(),
-                jobs=self._hosted.job_statuses(),
-                outage=self._hosted.outage(),
+                lost_engine=self._on_engines.lost_engine(),
+                images=self._on_engines.images(),
+                jobs=self._on_engines.job_statuses(),
+                outage=self._on_engines.outage(),
             ),
         )
 
     def _incarnation(self) -> int:
-        return self._starts * LIVES_A_START + self.context.incarnation
+        return self._starts * INCARNATIONS_PER_START + self.context.incarnation
 
-    def _reach(self, assignments: Assignments, has_run: tuple[int, ...]) -> None:
+    def _follow_assignments(self, assignments: Assignments, has_run: tuple[int, ...]) -> None:
+        """Pass real replicas on to their engines, and start and stop the simulated ones."""
         assignments = _with_started(assignments, self._running)
         wanted = _task_ids(assignments)
         stopped = np.setdiff1d(self._running, wanted, assume_unique=True)
-        if self._hosted:
+        if self._on_engines:
             # Replicas on an engine have not ended until the engine says so.
-            is_hosted = [task in self._hosted for task in stopped.tolist()]
-            ends_later = stopped[np.array(is_hosted, dtype=bool)]
-            self._hosted.reach(assignments, has_run)
+            is_on_engine = [task in self._on_engines for task in stopped.tolist()]
+            ends_later = stopped[np.array(is_on_engine, dtype=bool)]
+            self._on_engines.assign(assignments, has_run)
             self._tell_engines()
         for run in assignments.runs:
-            if run.simulate != RUNS_AT_ONCE and run.first_task not in self._hosted:
-                self._behave(run)
+            if run.simulate != RUNS_AT_ONCE and run.first_task not in self._on_engines:
+                self._simulate_start(run)
         self._started += wanted.size - (self._running.size - stopped.size)
         self._stopped += stopped.size
         if stopped.size:
-            ended = np.setdiff1d(stopped, ends_later, assume_unique=True) if self._hosted else stopped
+            ended = np.setdiff1d(stopped, ends_later, assume_unique=True) if self._on_engines else stopped
             self._stopped_ids[assignments.version] = ended
-            for task in stopped.tolist() if self._states else ():
-                self._states.pop(task, None)
+            if self._states:
+                for task in stopped.tolist():
+                    self._states.pop(task, None)
         self._loaded = tuple(
-            [run for run in assignments.runs if run.simulate.has_load and run.first_task not in self._hosted]
+            [run for run in assignments.runs if run.simulate.has_load and run.first_task not in self._on_engines]
         )
         self._running = wanted
         self._version = assignments.version
-        self._spawn(self._nested.reach(assignments))
+        self._request_nested_nodes(self._nested.reach(assignments))
         self._states.update(self._nested.states())
-        self._states.update(self._hosted.states())
+        self._states.update(self._on_engines.states())
 
     # -- replicas on engines
 
     def _tell_engines(self) -> None:
-        for kind, message in self._hosted.run_requests():
+        """Send each engine everything that it should run for this node."""
+        for kind, message in self._on_engines.run_requests():
             self.context.send(engine_actor(kind), message)
 
     # -- nodes of nested clusters
 
-    def _spawn(self, effects: tuple[RunNestedNodes, ...]) -> None:
-        """Repeat the requests of the runtime, because no other actor remembers them."""
-        for effect in effects:
-            self.context.send(ORCHESTRATOR, effect)
-        if effects and not self._is_hosting:
+    def _request_nested_nodes(self, requests: tuple[RunNestedNodes, ...]) -> None:
+        """Ask for the nodes of nested clusters, again and again, because no other actor remembers them."""
+        for request in requests:
+            self.context.send(ORCHESTRATOR, request)
+        if requests and not self._is_hosting:
             self._is_hosting = True
             self.context.after(HOST_AGAIN_S, _HostAgain())
 
@@ -290,7 +294,7 @@ class Agent(Actor):
                 MeasureReplicas(
                     agent=self.context.name,
                     cluster=self._offer.cluster,
-                    node=self._hosted.node,
+                    node=self._on_engines.node,
                     round=message.round,
                 ),
             )
@@ -299,15 +303,15 @@ class Agent(Actor):
 
     def _used_in_simulation(self, message: MeasureUsage) -> list[ServiceUsage]:
         running: dict[str, int] = {}
-        how = {run.service: run.simulate for run in self._loaded}
+        behaviours = {run.service: run.simulate for run in self._loaded}
         for run in self._loaded:
             running[run.service] = running.get(run.service, 0) + self._count_running(run)
         services = []
         for service, sharing, since_ms in message.loads:
             count = running.get(service, 0)
             if count:
-                one = usage_of_one(how[service], sharing, since_ms)
-                totals = tuple([(metric, used * count) for metric, used in one.items()])
+                per_replica = usage_of_one(behaviours[service], sharing, since_ms)
+                totals = tuple([(metric, used * count) for metric, used in per_replica.items()])
                 services.append(ServiceUsage(service=service, replicas=count, totals=totals))
         return services
 
@@ -319,28 +323,28 @@ class Agent(Actor):
 
     # -- simulated behaviour
 
-    def _behave(self, run: AssignedTasks) -> None:
-        """Start the new replicas of a run."""
+    def _simulate_start(self, run: AssignedTasks) -> None:
+        """Start the new simulated replicas of a run."""
         ids = np.arange(run.first_task, run.first_task + run.count)
         new = tuple(np.setdiff1d(ids, self._running, assume_unique=True).tolist())
         if not new:
             return
-        how = run.simulate
-        if how.fails_to_start:
+        behaviour = run.simulate
+        if behaviour.fails_to_start:
             self._states.update(dict.fromkeys(new, int(TaskState.STARTING)))
-            self.context.after(how.start_s, _Advance(tasks=new, state=TaskState.FAILED, then=None))
-        elif how.start_s:
+            self.context.after(behaviour.start_s, _Advance(tasks=new, state=TaskState.FAILED, then=None))
+        elif behaviour.start_s:
             self._states.update(dict.fromkeys(new, int(TaskState.STARTING)))
-            self.context.after(how.start_s, _Advance(tasks=new, state=TaskState.RUNNING, then=how))
+            self.context.after(behaviour.start_s, _Advance(tasks=new, state=TaskState.RUNNING, then=behaviour))
         else:
-            self._run_for(new, how)
+            self._run_for(new, behaviour)
 
-    def _run_for(self, tasks: tuple[int, ...], how: Simulated) -> None:
-        """These replicas are running from now on."""
+    def _run_for(self, tasks: tuple[int, ...], behaviour: Simulated) -> None:
+        """Mark simulated replicas as running, and schedule their end if they have one."""
         self._states.update(dict.fromkeys(tasks, int(TaskState.RUNNING)))
-        if how.run_s is not None:
-            end = TaskState.FAILED if how.exit_code else TaskState.COMPLETE
-            self.context.after(how.run_s, _Advance(tasks=tasks, state=end, then=None))
+        if behaviour.run_s is not None:
+            end = TaskState.FAILED if behaviour.exit_code else TaskState.COMPLETE
+            self.context.after(behaviour.run_s, _Advance(tasks=tasks, state=end, then=None))
 
     def _advance(self, message: _Advance) -> None:
         """Continue the tasks that were not stopped in the meantime, and report them."""
@@ -351,24 +355,25 @@ class Agent(Actor):
             self._run_for(tasks, message.then)
         else:
             self._states.update(dict.fromkeys(tasks, int(message.state)))
-        self._tell_change()
+        self._report_change()
 
-    def _tell_change(self) -> None:
-        """Repeated until the leader has acknowledged it."""
+    def _report_change(self) -> None:
+        """Report a change, and repeat that until the leader has acknowledged it."""
         is_silent = self._change <= self._acknowledged
         self._change += 1
         self._report(self._node)
         if is_silent:
             self.context.after(REPEAT_S, _RepeatChange())
 
-    def _updates(self) -> bytes:
+    def _pack_states(self) -> bytes:
+        """Encode the states of the assigned tasks, and of those that were stopped recently."""
         ids = np.concatenate((self._running, *self._stopped_ids.values()))
         states = np.full(ids.size, int(TaskState.RUNNING), dtype=np.int64)
         states[self._running.size :] = int(TaskState.SHUTDOWN)
         if self._states:
-            told = [self._states.get(task, int(TaskState.RUNNING)) for task in self._running.tolist()]
-            states[: self._running.size] = told
-        if leaving := self._hosted.leaving():
+            known_states = [self._states.get(task, int(TaskState.RUNNING)) for task in self._running.tolist()]
+            states[: self._running.size] = known_states
+        if leaving := self._on_engines.leaving():
             ids = np.append(ids, np.array(list(leaving), dtype=np.int64))
             states = np.append(states, np.array(list(leaving.values()), dtype=np.int64))
         return pack(collect(ids, states), REPORT)
@@ -382,7 +387,7 @@ class Agent(Actor):
 
 
 def _with_started(assignments: Assignments, running: Ids) -> Assignments:
-    """Tasks that should wait now, but have started, continue."""
+    """Keep tasks that have already started among the assigned ones, even if they should wait now."""
     started = [
         msgspec.structs.replace(run, first_slot=run.first_slot + offset, first_task=task, count=1)
         for run in assignments.waiting

@@ -38,17 +38,17 @@ class RuntimeOffer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def key_cluster(cluster: str, version: int) -> str:
-    """The ID of a cluster, distinguished from earlier clusters with the same ID."""
+    """Return the ID of a cluster, distinguished from earlier clusters with the same ID."""
     return f"{cluster}:{version}" if version else cluster
 
 
 def place_of(cluster: str, node: str) -> str:
-    """Identifies a node in the settings of this process: `0/node_3`."""
+    """Name a node as the settings of this process do: `0/node_3`."""
     return f"{cluster.partition(':')[0]}/{node}"
 
 
 def replicas_of(assignments: Assignments, offer: RuntimeOffer) -> tuple[tuple[DesiredReplica, ...], tuple[int, ...]]:
-    """(replicas that run on an engine, IDs of tasks that this node cannot run). All others are simulated."""
+    """Return the replicas that run on an engine, and the tasks that this node cannot run. All others are simulated."""
     if not assignments.templates:
         return (), ()
     templates = {(template.service, template.version): template for template in assignments.templates}
@@ -67,9 +67,10 @@ def replicas_of(assignments: Assignments, offer: RuntimeOffer) -> tuple[tuple[De
 
 
 def next_replicas(assignments: Assignments, offer: RuntimeOffer) -> tuple[DesiredReplica, ...]:
-    """One replica of each version that has no task here yet, because the replica that it replaces is still stopping."""
+    """Return one replica of each version that has no task here yet, because the replica that it replaces is still
+    stopping."""
     here = {(run.service, run.version) for run in assignments.runs}
-    found: list[DesiredReplica] = []
+    upcoming: list[DesiredReplica] = []
     for template in assignments.templates:
         if (template.service, template.version) not in here:
             run = AssignedTasks(
@@ -81,12 +82,13 @@ def next_replicas(assignments: Assignments, offer: RuntimeOffer) -> tuple[Desire
                 version=template.version,
             )
             kind = _kind_of(template, offer)
-            found += [] if kind is None else _replicas(assignments.node, run, template, kind, offer)
-    return tuple(found)
+            if kind is not None:
+                upcoming += _replicas(assignments.node, run, template, kind, offer)
+    return tuple(upcoming)
 
 
 def _kind_of(template: Template, offer: RuntimeOffer) -> Kind | None:
-    """What the replicas are on this node. None if they are simulated, or if it cannot run them."""
+    """Return what the replicas are on this node. None if they are simulated, or if it cannot run them."""
     runtime = runtime_of(template.spec, offer.kinds)
     return next((kind for kind in offer.kinds if kind == runtime), None)
 
@@ -139,11 +141,11 @@ def _placeholders(node: str, run: AssignedTasks, offset: int, machine: Machine) 
 
 
 def _made_from(spec: ServiceSpec) -> bytes:
-    """The data that a replica is created from, without default values. A later version of this program with more
+    """Encode the data that a replica is created from, without default values. A later version of this program with more
     fields calculates the same digest, and keeps the replica."""
     parts = {field: getattr(spec, field) for field in TEMPLATE if field != "simulate"}
-    said = {field: part for field, part in parts.items() if part != getattr(_NOTHING, field)}
-    return msgspec.json.encode(said, order="sorted")
+    stated = {field: part for field, part in parts.items() if part != getattr(_DEFAULT_SPEC, field)}
+    return msgspec.json.encode(stated, order="sorted")
 
 
-_NOTHING = ServiceSpec()
+_DEFAULT_SPEC = ServiceSpec()

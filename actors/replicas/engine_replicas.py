@@ -39,22 +39,22 @@ class EngineReplicas:
         """Whether a task should run on an engine here."""
         return task in self._tasks
 
-    def reach(self, assignments: Assignments, has_run: tuple[int, ...]) -> None:
+    def assign(self, assignments: Assignments, has_run: tuple[int, ...]) -> None:
         """Set the assignments of the node."""
         self.node = assignments.node
         wanted, self._impossible = replicas_of(assignments, self.offer)
-        self._tasks = dict.fromkeys([*(one.key.task for one in wanted), *self._impossible])
-        self._numbers = {(one.service, one.version): one.number for one in assignments.templates}
-        self._lookups = {(one.template.service, one.index): one.template for one in assignments.lookups}
+        self._tasks = dict.fromkeys([*(replica.key.task for replica in wanted), *self._impossible])
+        self._numbers = {(template.service, template.version): template.number for template in assignments.templates}
+        self._lookups = {(lookup.template.service, lookup.index): lookup.template for lookup in assignments.lookups}
         for kind in self.offer.kinds:
             self._requests[kind] = RunReplicas(
                 agent=self._agent,
                 cluster=self.offer.cluster,
                 node=assignments.node,
                 version=assignments.version,
-                wanted=tuple([one for one in wanted if one.kind == kind]),
+                wanted=tuple([replica for replica in wanted if replica.kind == kind]),
                 has_run=self._have_run(kind, has_run),
-                next=tuple([one for one in next_replicas(assignments, self.offer) if one.kind == kind]),
+                next=tuple([replica for replica in next_replicas(assignments, self.offer) if replica.kind == kind]),
                 lookups=assignments.lookups if kind == "container" else (),
                 kept_images=assignments.kept_images,
                 kept_slots=assignments.kept_slots if kind == "container" else (),
@@ -66,7 +66,7 @@ class EngineReplicas:
         return tuple([task for task in dict.fromkeys([*by_log, *before]) if task in self._tasks])
 
     def run_requests(self) -> tuple[tuple[Kind, RunReplicas], ...]:
-        """The message for each engine, which is repeated because engines remember nothing after a restart."""
+        """Return the message for each engine, which is repeated because engines remember nothing after a restart."""
         if not self._jobs:
             return tuple(self._requests.items())
         return tuple(
@@ -88,16 +88,16 @@ class EngineReplicas:
         self._simulated += tuple([job for job in jobs if job in self._jobs])
 
     def _jobs_of(self, kind: Kind) -> tuple[VolumeJob, ...]:
-        """Those for volumes of this engine. One that no engine has yet, or that has no name, belongs to
-        that of its replicas."""
+        """Select the jobs for the volumes of an engine. A volume that no engine has yet, or that has no name, belongs
+        to the engine of its replicas."""
         return tuple([job for job in self._jobs if kind == self._kind_for(job)])
 
     def _kind_for(self, job: VolumeJob) -> Kind:
-        found = [kind for kind, message in self._reports.items() if job.volume in (message.volumes or ())]
-        return min(found or self.offer.kinds, key=lambda kind: kind != job.runtime)
+        kinds_with_volume = [kind for kind, message in self._reports.items() if job.volume in (message.volumes or ())]
+        return min(kinds_with_volume or self.offer.kinds, key=lambda kind: kind != job.runtime)
 
     def job_statuses(self) -> tuple[VolumeJobStatus, ...]:
-        """How far the engines are with their jobs."""
+        """Return how far the engines are with their jobs."""
         ended = [
             VolumeJobStatus(id=job.id, volume=job.volume, round=job.round, has_ended=True)
             for job in self._simulated
@@ -118,7 +118,7 @@ class EngineReplicas:
         return before != message
 
     def lost_engine(self) -> str:
-        """Why the node's own engine no longer responds. Empty if it does."""
+        """Say why the node's own engine no longer responds. Empty if it does."""
         return next((message.lost for message in self._reports.values() if message.lost), "")
 
     def outage(self) -> EngineOutage | None:
@@ -131,23 +131,23 @@ class EngineReplicas:
         return msgspec.structs.replace(outage, answering=(*outage.answering, *others))
 
     def images(self) -> tuple[ImageStatus, ...]:
-        """Which images are here for versions that will run here soon."""
+        """List which images are here for versions that will run here soon."""
         return tuple([image for message in self._reports.values() for image in message.images])
 
     def version(self) -> int:
-        """The latest version that all engines have received, and for which they know the existing replicas."""
+        """Return the latest version that all engines have received, and for which they know the existing replicas."""
         known = [self._reports[kind].version if kind in self._reports else NOTHING_YET for kind in self.offer.kinds]
         return min(known, default=NOTHING_YET)
 
     def states(self) -> dict[int, int]:
-        """The states of tasks that should run here."""
+        """Return the states of tasks that should run here."""
         states: dict[int, int] = dict.fromkeys(self._tasks, int(TaskState.ACCEPTED))
         for message in self._reports.values():
             states.update({task: state for task, state in message.states if task in states})
         return states | dict.fromkeys(self._impossible, int(TaskState.REJECTED))
 
     def leaving(self) -> dict[int, int]:
-        """The states of tasks that should not run here and have not ended yet."""
+        """Return the states of tasks that should not run here and have not ended yet."""
         return {
             task: state
             for message in self._reports.values()
@@ -156,7 +156,7 @@ class EngineReplicas:
         }
 
     def offers(self) -> Observe:
-        """The current states, without marking them as reported."""
+        """Describe what this node can run: its runtimes, its engine, its volumes and its machine."""
         return Observe(
             node=self.node,
             runtimes=self.offer.kinds,
@@ -166,13 +166,13 @@ class EngineReplicas:
         )
 
     def _volumes(self) -> tuple[str, ...] | None:
-        """The names of all volumes, once every engine has reported its own."""
-        found = [self._reports[kind].volumes if kind in self._reports else None for kind in self.offer.kinds]
-        names = [name for volumes in found if volumes is not None for name in volumes]
-        return None if None in found else tuple(sorted(dict.fromkeys(names)))
+        """Return the names of all volumes, once every engine has reported its own."""
+        by_engine = [self._reports[kind].volumes if kind in self._reports else None for kind in self.offer.kinds]
+        names = [name for volumes in by_engine if volumes is not None for name in volumes]
+        return None if None in by_engine else tuple(sorted(dict.fromkeys(names)))
 
     def observed(self) -> Observe:
-        """What the leader should know besides the states."""
+        """Collect what the leader should know besides the states."""
         known = self._reports.values()
         pins = [
             Pin(
@@ -200,9 +200,9 @@ class EngineReplicas:
             for answer in message.newest
             if (answer.service, answer.index) in self._lookups
         ]
-        ended = [one for message in known for one in message.ended if one.task in self._tasks]
+        ended = [end for message in known for end in message.ended if end.task in self._tasks]
         ended += [Ended(task=task, reason=_CANNOT_RUN) for task in self._impossible]
-        notices = [one for message in known for one in message.notices if one.task in self._tasks]
+        notices = [notice for message in known for notice in message.notices if notice.task in self._tasks]
         hostnames = [named for message in known for named in message.hostnames]
         return msgspec.structs.replace(
             self.offers(), pins=tuple(pins), ended=tuple(ended), notices=tuple(notices), hostnames=tuple(hostnames)

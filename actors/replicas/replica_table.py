@@ -85,21 +85,21 @@ class ReplicaTable:
         for tracked in self.tracked.values():
             tracked.current = None
         self.running = {}
-        for one in sorted(replicas, key=_running_first):
-            target = self.wanted.get(one.key)
-            if target is None or target.digest != one.digest or one.state == "created":
+        for replica in sorted(replicas, key=_running_first):
+            wanted = self.wanted.get(replica.key)
+            if wanted is None or wanted.digest != replica.digest or replica.state == "created":
                 continue
-            tracked = self.tracked[one.key]
+            tracked = self.tracked[replica.key]
             if tracked.current is None:
-                tracked.current = one
+                tracked.current = replica
                 tracked.has_run = tracked.was_listed = True
-                if one.state == "running":
-                    self.running[one.id] = one
+                if replica.state == "running":
+                    self.running[replica.id] = replica
 
     def current(self) -> dict[ReplicaKey, ObservedReplica]:
-        """For each assigned task that has run, its current replica."""
-        found = [one.current for one in self.tracked.values() if one.current is not None]
-        return {one.key: one for one in sorted(found, key=_running_first)}
+        """Return the current replica of each assigned task that has run."""
+        replicas = [tracked.current for tracked in self.tracked.values() if tracked.current is not None]
+        return {replica.key: replica for replica in sorted(replicas, key=_running_first)}
 
     def is_ready(self, key: ReplicaKey) -> bool:
         """Check whether the replica of an assigned task may get clients, as long as it runs."""
@@ -107,26 +107,26 @@ class ReplicaTable:
         return state == TaskState.RUNNING or (state == TaskState.STARTING and self.tracked[key].was_healthy)
 
     def upcoming(self) -> list[DesiredReplica]:
-        """One replica of each version that will run here soon."""
-        return [one for assigned in self.assignments.values() for one in assigned.next]
+        """List one replica of each version that will run here soon."""
+        return [replica for assigned in self.assignments.values() for replica in assigned.next]
 
     def service_ranks(self) -> dict[str, dict[str, str]]:
-        """The ranks of services according to the newest assignments, for each cluster that has sent any."""
+        """Return the ranks of services according to the newest assignments, for each cluster that has sent any."""
         newest_last = sorted(self.assignments.values(), key=lambda assigned: assigned.version)
         return {assigned.cluster: dict(assigned.ranks) for assigned in newest_last}
 
     def is_here(self, place: Place) -> bool:
-        """Whether the node uses this engine, or may do so."""
+        """Check whether the node uses this engine, or may do so."""
         cluster, node = place
         return cluster not in self.here or node in self.here[cluster]
 
     def knows_node_of(self, replica: ObservedReplica) -> bool:
-        """Whether the assignments of the replica's node are known."""
+        """Check whether the assignments of the replica's node are known."""
         place = (replica.key.cluster, replica.node)
         return place in self.assignments or not self.is_here(place)
 
     def incomplete_clusters(self) -> list[str]:
-        """Those with a node here whose assignments are not known yet."""
+        """List the clusters with a node here whose assignments are not known yet."""
         return [
             cluster
             for cluster, nodes in self.here.items()
@@ -134,5 +134,5 @@ class ReplicaTable:
         ]
 
 
-def _running_first(one: ObservedReplica) -> tuple[bool, str]:
-    return one.state != "running", one.id
+def _running_first(replica: ObservedReplica) -> tuple[bool, str]:
+    return replica.state != "running", replica.id

@@ -87,12 +87,12 @@ class RuntimeCalls:
         progress: Progress,
         then: Callable[[CallResult[str]], None],
     ) -> None:
-        """The same for a method that pulls an image. `progress` is called in the engine's thread."""
+        """Have a worker pull an image, and pass on the result. `progress` is called in the engine's thread."""
         call = _Call(lane="image", method=_path(method), arguments=(spec, *arguments), then=then, progress=progress)
         self._waiting[call.lane].append(call)
 
     def start(self) -> Iterator[tuple[str, CallRuntime]]:
-        """The calls that start now, each with its worker."""
+        """Start as many waiting calls as the limits allow, and yield each with its worker."""
         for lane, limit in LIMITS.items():
             waiting = self._waiting[lane]
             while waiting and self._idle and self._running[lane] < limit:
@@ -108,7 +108,7 @@ class RuntimeCalls:
             call.progress(report.progress)
 
     def finish(self, result: CallResult[Any]) -> None:
-        """A call has ended, so its worker is idle again."""
+        """Pass on the result of a call, and mark its worker as idle."""
         call = self._in_progress.pop(result.ref, None)
         if call is not None:
             self._running[call.lane] -= 1
@@ -116,11 +116,11 @@ class RuntimeCalls:
             call.then(result)
 
     def count(self, lane: Lane) -> int:
-        """The number of calls of this kind that are waiting or in progress."""
+        """Count the calls of this kind that are waiting or in progress."""
         return len(self._waiting[lane]) + self._running[lane]
 
 
 def _path(method: Callable[..., object]) -> str:
-    """Where a runtime has the method: `volumes.remove`."""
+    """Return where a runtime has the method: `volumes.remove`."""
     protocol, name = method.__qualname__.split(".")
     return _PATHS[protocol] + name

@@ -30,7 +30,7 @@ class UsageCollector:
         return not self._missing
 
     def report(self) -> UsageReport:
-        """The answer for the services in the request."""
+        """Build the answer for the services in the request."""
         asked = {service: None for service, _, _ in self._question.loads}
         services = tuple([used for used in self._services if used.service in asked])
         return UsageReport(node="", term=self._question.term, round=self._question.round, services=services)
@@ -39,21 +39,21 @@ class UsageCollector:
 def used_by_service(
     replicas: Iterable[tuple[DesiredReplica, str]], used: Mapping[str, ReplicaUsage]
 ) -> tuple[ServiceUsage, ...]:
-    """The combined usage of replicas, given by the engine's IDs. Those without a measurement are omitted."""
-    found: dict[str, list[ReplicaUsage]] = {}
+    """Sum up the usage of replicas, which come with the engine's IDs. Replicas without a measurement are omitted."""
+    by_service: dict[str, list[ReplicaUsage]] = {}
     for wanted, id in replicas:
         if id in used:
-            found.setdefault(wanted.service, []).append(used[id])
+            by_service.setdefault(wanted.service, []).append(used[id])
     return tuple(
         [
             ServiceUsage(
                 service=service,
-                replicas=len(some),
+                replicas=len(usages),
                 totals=(
-                    ("cpu_milli", round(sum(one.cpu_milli for one in some), 3)),
-                    ("memory_mib", round(sum(one.memory_mib for one in some), 3)),
+                    ("cpu_milli", round(sum(usage.cpu_milli for usage in usages), 3)),
+                    ("memory_mib", round(sum(usage.memory_mib for usage in usages), 3)),
                 ),
             )
-            for service, some in found.items()
+            for service, usages in by_service.items()
         ]
     )

@@ -76,18 +76,18 @@ class ChannelBuffers:
                 data, is_error = self._output.popleft()
                 self._output.appendleft((data[after - self._start :], is_error))
                 self._start = after
-            found: list[Part] = []
+            parts: list[Part] = []
             left = MOST_ANSWERED
             for data, is_error in self._output:
                 if left <= 0:
                     break
-                found.append((data[:left], is_error))
+                parts.append((data[:left], is_error))
                 left -= len(data)
             self._is_told = False
             has_room = was_full and not self._is_full()
         if has_room:
             self.on_client()
-        return found
+        return parts
 
     @property
     def end_position(self) -> int:

@@ -24,14 +24,14 @@ def full_disks(
     """
     data = data.parent if data.name.startswith(".") else data
     own = disk_of(data)
-    found: dict[int, FullDisk] = {}
+    by_device: dict[int, FullDisk] = {}
     for disk in (*engine, own):
-        if disk is None or not disk.is_nearly_full or disk.device in found:
+        if disk is None or not disk.is_nearly_full or disk.device in by_device:
             continue
         used = uses(disk) if with_uses and disk in engine else ()
         if with_uses and own is not None and disk.device == own.device:
             used = (*used, ("Raftyard's data", size_mib(data)))
-        found[disk.device] = FullDisk(
+        by_device[disk.device] = FullDisk(
             path=disk.path, free_mib=disk.free_mib, total_mib=disk.total_mib, uses=used
         )
-    return tuple(found.values())
+    return tuple(by_device.values())

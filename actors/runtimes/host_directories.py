@@ -42,7 +42,7 @@ class CopyJournals:
 def check_directory(path: str, *, may_be_missing: bool) -> None:
     """Raises EngineRefused if it is clear that there is no directory to copy or back up, or to do so into."""
     try:
-        found = os.stat(path)
+        status = os.stat(path)
     except FileNotFoundError:
         if may_be_missing:
             return
@@ -51,7 +51,7 @@ def check_directory(path: str, *, may_be_missing: bool) -> None:
         return  # A container can still use it.
     except OSError as error:
         raise EngineRefused(str(error)) from error
-    if not stat.S_ISDIR(found.st_mode):
+    if not stat.S_ISDIR(status.st_mode):
         raise EngineRefused(f"{path} is not a directory; if every host has it, mount it read-only")
 
 

@@ -32,7 +32,7 @@ class LastOutput:
         self._kept.pop(seen.key, None)
         if lines := end_of(tuple(lines)[-LINES:], _MOST_BYTES):
             self._kept[seen.key] = now_ns, seen, lines
-        slot = [key for key, (_, one, _) in self._kept.items() if _slot(one) == _slot(seen)]
+        slot = [key for key, (_, other, _) in self._kept.items() if _slot(other) == _slot(seen)]
         gone = dict.fromkeys(slot[:-PER_SLOT]) | dict.fromkeys(list(self._kept)[:-_MOST_REPLICAS])
         gone |= {key: None for key, (at_ns, _, _) in self._kept.items() if now_ns - at_ns > ns_from_s(KEPT_S)}
         for key in gone:
@@ -43,7 +43,7 @@ class LastOutput:
     ) -> list[tuple[ObservedReplica, tuple[OutputLine, ...]]]:
         """The matching lines, without those of replicas that the engine still has (`others`)."""
         after = dict(question.after)
-        found = []
+        outputs = []
         for key, (at_ns, seen, lines) in self._kept.items():
             is_asked_for = key.cluster == question.cluster and (
                 question.service == seen.service if question.task is None else question.task == key.task
@@ -52,8 +52,8 @@ class LastOutput:
             is_asked_for = is_asked_for and (question.stacks is None or seen.stack in question.stacks)
             if is_asked_for and key not in others and now_ns - at_ns <= ns_from_s(KEPT_S):
                 since_ns = after.get(key.task, question.since_ns)
-                found.append((seen, matching([line for line in lines if line.time_ns > since_ns], question)))
-        return found
+                outputs.append((seen, matching([line for line in lines if line.time_ns > since_ns], question)))
+        return outputs
 
 
 def _slot(seen: ObservedReplica) -> tuple[str, str, int]:

@@ -42,7 +42,7 @@ class Leftover(msgspec.Struct, frozen=True, kw_only=True):
 
 def left_processes() -> tuple[Leftover, ...]:
     """All replicas that run as processes on this machine, as far as this user can see them."""
-    found: dict[str, list[str]] = {}
+    by_owner: dict[str, list[str]] = {}
     for pid in filter(str.isdigit, os.listdir("/proc") if os.path.isdir("/proc") else ()):
         try:
             environment = Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
@@ -50,7 +50,7 @@ def left_processes() -> tuple[Leftover, ...]:
             continue  # The process has ended, or belongs to another user.
         for variable in environment:
             if variable.startswith(f"{MARK}=".encode()):
-                found.setdefault(variable.partition(b"=")[2].decode("utf-8", "replace"), []).append(pid)
+                by_owner.setdefault(variable.partition(b"=")[2].decode("utf-8", "replace"), []).append(pid)
     return tuple(
         Leftover(
             home=home,
@@ -60,22 +60,22 @@ def left_processes() -> tuple[Leftover, ...]:
             state="running",
             ids=tuple(pids),
         )
-        for mark, pids in sorted(found.items())
+        for mark, pids in sorted(by_owner.items())
         for home, name, folder in [mark.split(" ", 2)]
     )
 
 
 def remove_processes(leftovers: Sequence[Leftover]) -> None:
     """Stop processes with SIGTERM, and kill them after 10 s."""
-    wanted = {(one.home, one.name, one.folder) for one in leftovers}
+    wanted = {(leftover.home, leftover.name, leftover.folder) for leftover in leftovers}
 
     def send(number: int) -> bool:
         """Whether any of them still existed."""
         pids = [
             int(pid)
-            for one in left_processes()
-            if (one.home, one.name, one.folder) in wanted
-            for pid in one.ids
+            for leftover in left_processes()
+            if (leftover.home, leftover.name, leftover.folder) in wanted
+            for pid in leftover.ids
         ]
         for pid in pids:
             try:
@@ -92,7 +92,7 @@ def left_containers(api: EngineApi) -> tuple[Leftover, ...]:
     """All containers that any installation has created on this engine."""
     with api.client() as client:
         rows = client.containers(all=True, filters={"label": [f"{LABEL}home"]})
-    found = [
+    leftovers = [
         Leftover(
             home=row["Labels"][f"{LABEL}home"],
             folder=row["Labels"].get(f"{LABEL}folder", ""),
@@ -104,25 +104,25 @@ def left_containers(api: EngineApi) -> tuple[Leftover, ...]:
         )
         for row in rows
     ]
-    return tuple(sorted(found, key=lambda one: (one.home, one.name, one.ids)))
+    return tuple(sorted(leftovers, key=lambda leftover: (leftover.home, leftover.name, leftover.ids)))
 
 
 def remove_containers(api: EngineApi, leftovers: Iterable[Leftover], *, keep_volumes: bool = False) -> None:
     """Stop and remove containers, and then the unused networks and anonymous volumes of their installations. Named
     volumes are kept, and with `keep_volumes` also those that the next replica in a slot would get."""
 
-    def remove(one: Leftover) -> None:
-        for id in one.ids:
+    def remove(leftover: Leftover) -> None:
+        for id in leftover.ids:
             with api.client() as client:
                 try:
-                    client.stop(id, timeout=math.ceil(one.grace_s))
+                    client.stop(id, timeout=math.ceil(leftover.grace_s))
                 finally:
                     client.remove_container(id, v=True, force=True)
 
     leftovers = tuple(leftovers)
     with ThreadPoolExecutor(8) as pool:
-        problems = [problem for problem in pool.map(lambda one: _problem(remove, one), leftovers) if problem]
-    for home in dict.fromkeys(one.home for one in leftovers):
+        problems = [problem for problem in pool.map(lambda leftover: _problem(remove, leftover), leftovers) if problem]
+    for home in dict.fromkeys(leftover.home for leftover in leftovers):
         remove_unused(api, home, keep_volumes=keep_volumes)
     if problems:
         raise EngineRefused("; ".join(problems))
@@ -131,7 +131,7 @@ def remove_containers(api: EngineApi, leftovers: Iterable[Leftover], *, keep_vol
 def remove_unused(api: EngineApi, home: str, *, keep_volumes: bool) -> None:
     """Remove what no container of this installation needs: its connector, networks and anonymous volumes."""
     spanning = SpanningNetworks(api, home)
-    if home not in [one.home for one in left_containers(api)]:
+    if home not in [leftover.home for leftover in left_containers(api)]:
         spanning.end()
         leave_pools(api, home)
     StackResources(api, home, spanning).prune()
@@ -139,11 +139,11 @@ def remove_unused(api: EngineApi, home: str, *, keep_volumes: bool) -> None:
         remove_slot_volumes(api, home)
 
 
-def _problem(remove: Callable[[Leftover], None], one: Leftover) -> str:
+def _problem(remove: Callable[[Leftover], None], leftover: Leftover) -> str:
     try:
-        remove(one)
+        remove(leftover)
     except EngineFailure as failure:
-        return "" if failure.status == 404 else f"{one.name} could not be removed: {failure}"
+        return "" if failure.status == 404 else f"{leftover.name} could not be removed: {failure}"
     return ""
 
 

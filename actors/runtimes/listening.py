@@ -28,14 +28,14 @@ _ENGINE_DNS = "127.0.0.11"
 
 def sockets_of(process: Path) -> list[Socket]:
     """The listening TCP sockets in the network of the process with this folder in /proc, as far as they can be read."""
-    found: list[Socket] = []
+    sockets: list[Socket] = []
     for name in ("tcp", "tcp6"):
         try:
             with (process / "net" / name).open(encoding="ascii") as lines:
-                found += _listening(lines)
+                sockets += _listening(lines)
         except OSError:
             continue
-    return [one for one in dict.fromkeys(found) if one[0] != _ENGINE_DNS]
+    return [socket for socket in dict.fromkeys(sockets) if socket[0] != _ENGINE_DNS]
 
 
 def _listening(lines: Iterator[str]) -> Iterator[Socket]:

@@ -129,21 +129,21 @@ class OutputStore:
     def find(self, asked: ReadOutput, there: Collection[int] = ()) -> EndedOutput:
         """The lines that match, without those of the tasks `there`. If it is too much, the newest replicas count."""
         until_s = time.monotonic() + _SEARCH_S
-        found: list[tuple[ObservedReplica, tuple[OutputLine, ...]]] = []
+        outputs: list[tuple[ObservedReplica, tuple[OutputLine, ...]]] = []
         slots: dict[int, None] = {}
         count = size = 0
         for id, seen in self._replicas(asked):
             if seen.key.task in there or (asked.is_previous and seen.slot in slots):
                 continue
             if time.monotonic() > until_s or count > _MOST_LINES or size > _MOST_BYTES:
-                return EndedOutput(found=tuple(found), is_complete=False)
+                return EndedOutput(found=tuple(outputs), is_complete=False)
             lines = self._lines(id, asked.search.lower())
             lines = matching([line for line in lines if line.time_ns > asked.since_ns], asked)
-            found.append((seen, lines))
+            outputs.append((seen, lines))
             slots[seen.slot] = None
             count += len(lines)
             size += sum([len(line.text.encode()) for line in lines])
-        return EndedOutput(found=tuple(found))
+        return EndedOutput(found=tuple(outputs))
 
     def _replicas(self, asked: ReadOutput) -> list[tuple[int, ObservedReplica]]:
         """The rows of the replicas that match, newest first, with what is still known of the replicas."""

@@ -91,17 +91,17 @@ class GroupUsage(msgspec.Struct, frozen=True):
 def group_usage(groups: Collection[int]) -> dict[int, GroupUsage]:
     """By group, without its first process, the shim. The time of processes that have ended is included in that of
     their parents."""
-    found: dict[int, GroupUsage] = {}
+    by_group: dict[int, GroupUsage] = {}
     tick_s, page_mib = 1 / os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE") / 1024 / 1024
     for pid, fields in _everything():
         group = int(fields[2])
         if group in groups and pid != group:
-            so_far = found.get(group, GroupUsage())
+            so_far = by_group.get(group, GroupUsage())
             ticks = sum(int(field) for field in fields[11:15])
-            found[group] = GroupUsage(
+            by_group[group] = GroupUsage(
                 so_far.cpu_s + ticks * tick_s, so_far.memory_mib + int(fields[21]) * page_mib
             )
-    return found
+    return by_group
 
 
 class Activity(msgspec.Struct, frozen=True):
@@ -125,15 +125,15 @@ def activity_of(pid: int) -> Activity:
 def find_children(folder: Path, marker: str, name: str) -> list[tuple[int, list[str]]]:
     """Find the processes called `name` whose parent runs in `folder` and has the argument `marker`. Returns their IDs,
     oldest first, each with the arguments of its parent that follow the marker."""
-    found = []
+    children = []
     for pid, fields in _everything():
         with suppress(OSError):  # The process has ended, or belongs to another user.
             if fields[0] in "ZX" or (_PROC / str(pid) / "comm").read_bytes() != f"{name}\n".encode():
                 continue
             arguments = os.fsdecode((_PROC / fields[1] / "cmdline").read_bytes()).split("\0")
             if marker in arguments and (_PROC / fields[1] / "cwd").samefile(folder):
-                found.append((int(fields[19]), pid, arguments[arguments.index(marker) + 1 :]))
-    return [(pid, arguments) for _, pid, arguments in sorted(found)]
+                children.append((int(fields[19]), pid, arguments[arguments.index(marker) + 1 :]))
+    return [(pid, arguments) for _, pid, arguments in sorted(children)]
 
 
 def session_members(session: int) -> list[int]:
@@ -142,14 +142,17 @@ def session_members(session: int) -> list[int]:
 
 
 def with_variable(name: str, value: str) -> list[int]:
-    """The processes that have this variable in their environment, as far as this user can see them."""
-    wanted, found = f"{name}={value}".encode(), []
-    for pid in os.listdir(_PROC) if _PROC.is_dir() else ():
+    """List the processes that have this variable in their environment, as far as this user can see them."""
+    if not _PROC.is_dir():
+        return []
+    wanted = f"{name}={value}".encode()
+    pids = []
+    for pid in os.listdir(_PROC):
         if pid.isdigit():
             with suppress(OSError):  # The process has ended, or belongs to another user.
                 if wanted in Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"):
-                    found.append(int(pid))
-    return found
+                    pids.append(int(pid))
+    return pids
 
 
 def _everything(folder: str = ".") -> Iterator[tuple[int, list[str]]]:

@@ -10,7 +10,7 @@ KEPT_CONTAINERS: dict[str, Mutant] = {
         kept.test_kept_containers_do_not_start_while_an_heir_might_have_taken_over,
     ),
     "keeps a container that the fence has stopped": (
-        "_can_keep", " or self._is_fenced(one.key)", "",
+        "_can_keep", " or self._is_fenced(container.key)", "",
         kept.test_containers_that_the_fence_has_stopped_are_removed,
     ),
     "keeps the containers of standbys": (

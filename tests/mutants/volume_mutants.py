@@ -201,7 +201,7 @@ VOLUMES: dict[str, Mutant] = {
         BACKUP_STORIES,
     ),
     "replaces a replica that a backup has paused": (
-        "_run_check", "self._pauses(one.key).begun > ended_pauses", "False",
+        "_run_check", "self._pauses(replica.key).begun > ended_pauses", "False",
         on_engine(jobs.test_checks_that_fail_while_a_backup_pauses_a_replica_do_not_count),
     ),
 }  # fmt: skip

@@ -24,7 +24,7 @@ class EngineChannels:
         """Answer if the replica is here."""
         asked = request.cluster, request.task
         current = self._table.current()
-        seen = next((one for key, one in current.items() if (key.cluster, key.task) == asked), None)
+        seen = next((replica for key, replica in current.items() if (key.cluster, key.task) == asked), None)
         if seen is None:
             return
         channel, problem = "", ""

@@ -120,8 +120,8 @@ class EnginePools:
                 self._tell_fence()
 
     def _find_assignments(self) -> RunReplicas | None:
-        own = [one for one in self._table.assignments.values() if one.cluster == CLUSTER]
-        return max(own, key=lambda one: one.version, default=None)
+        own = [assigned for assigned in self._table.assignments.values() if assigned.cluster == CLUSTER]
+        return max(own, key=lambda assigned: assigned.version, default=None)
 
     def _set_note(self, stack: str, note: PoolNote) -> None:
         local, order, now_ms = self._pools.get(stack), note.order, self._now_ms()
@@ -172,7 +172,8 @@ class EnginePools:
             self._report_pools()
 
     def _list_replicas(self, order: PoolOrder) -> list[ObservedReplica]:
-        return [one for one in self._replicas or () if one.key.cluster == CLUSTER and one.service in order.services]
+        listed = self._replicas or ()
+        return [replica for replica in listed if replica.key.cluster == CLUSTER and replica.service in order.services]
 
     def receive(self, message: object) -> bool:
         """Handle a message about pools. Returns False for all others."""
@@ -197,7 +198,7 @@ class EnginePools:
     # -- shutdowns
 
     def _begin_shutdown(self, request: MachineStops) -> None:
-        """Targets are told directly, too, because there may be no leader."""
+        """Begin to hand the pools over. Targets are told directly, too, because there may be no leader."""
         is_new, self._shutdown = self._shutdown is None, request
         if is_new:
             self._shutdown_ms = self._now_ms()
@@ -236,9 +237,11 @@ class EnginePools:
             context.after_aligned(ALERT_S if silence_ms >= leases.KNOCK_MS else leases.RENEW_MS / 1_000, _Tick())
 
     def _notice_stall(self, now_ms: int) -> None:
-        """A frozen server counts as a stopped one, so it continues like one that starts."""
+        """Notice that this server was frozen. That counts as a stop, so it continues like a server that starts."""
         stalled_ms, self._awake_ms = now_ms - self._awake_ms, now_ms
-        for local in self._pools.values() if stalled_ms >= leases.LOST_MS else ():
+        if stalled_ms < leases.LOST_MS:
+            return
+        for local in self._pools.values():
             local.promise.renew_promise(now_ms)
             if stalled_ms >= leases.STOP_MS - leases.LOST_MS:
                 local.leases.count_again(now_ms)
@@ -295,7 +298,8 @@ class EnginePools:
     # -- the fence
 
     def _tell_fence(self) -> None:
-        """The fence program needs the leases in case this server ends, and the status in case there is no leader."""
+        """Publish the leases for the fence program, in case this server ends, and the fenced stacks for the status, in
+        case there is no leader."""
         hosts, pools, now_ms = self._hosts, self._runtime.pools, self._now_ms()
         if hosts is None or pools is None:
             return
@@ -311,17 +315,20 @@ class EnginePools:
         hosts.fenced = tuple([order.stack for local, order in closed if self._is_stopped(local, order)])
 
     def _is_stopped(self, local: _LocalPool, order: PoolOrder) -> bool:
-        return any(one.key.task in local.note.fenced for one in self._list_replicas(order))
+        return any(replica.key.task in local.note.fenced for replica in self._list_replicas(order))
 
     def note_fenced(self, listed: tuple[ObservedReplica, ...]) -> None:
         """Take the engine's new list, and learn which of its replicas the fence program has stopped."""
         self._replicas = listed
         pools = self._runtime.pools
         own = [(local, order, self._list_replicas(order)) for local, order in self._list_ordered()]
-        has_ended = any(one.state == "ended" for _, _, replicas in own for one in replicas)
+        has_ended = any(replica.state == "ended" for _, _, replicas in own for replica in replicas)
         ids = pools.take_fenced() if pools is not None and has_ended else []
-        for local, order, replicas in own if ids else ():
-            fenced = [one.key.task for one in replicas if one.id in ids or one.key.task in local.note.fenced]
+        if not ids:
+            return
+        for local, order, replicas in own:
+            known = local.note.fenced
+            fenced = [replica.key.task for replica in replicas if replica.id in ids or replica.key.task in known]
             self._set_note(order.stack, replace(local.note, fenced=tuple(fenced)))
 
     def _close_fence(self, local: _LocalPool, order: PoolOrder, now_ms: int) -> None:
@@ -330,11 +337,12 @@ class EnginePools:
         if silence_ms < leases.STOP_MS:
             return
         own = self._list_replicas(order)
-        running = [one for one in own if one.state == "running"]
+        running = [replica for replica in own if replica.state == "running"]
         for replica in running:
             if silence_ms >= leases.KILL_MS or replica.key.task not in local.note.fenced:
                 self._signal_replica(replica.id, is_kill=silence_ms >= leases.KILL_MS)
-        fenced = tuple([one.key.task for one in own if one in running or one.key.task in local.note.fenced])
+        known = local.note.fenced
+        fenced = tuple([replica.key.task for replica in own if replica in running or replica.key.task in known])
         if not set(fenced) <= set(local.note.fenced):
             self._context.log.warning("stopping replicas: another host may take over stack=%s", order.stack)
             self._set_note(order.stack, replace(local.note, fenced=fenced))
@@ -383,7 +391,7 @@ class EnginePools:
 
     def _is_idle(self, order: PoolOrder) -> bool:
         is_known = order.handover is not None and self._replicas is not None
-        return is_known and not any(one.state == "running" for one in self._list_replicas(order))
+        return is_known and not any(replica.state == "running" for replica in self._list_replicas(order))
 
 
 def _keeper_of(stack: str) -> str:

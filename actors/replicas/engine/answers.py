@@ -73,9 +73,9 @@ class OutputCollector:
         self._add(wanted, lines)
         self._end()
 
-    def _add(self, one: DesiredReplica | ObservedReplica, lines: tuple[OutputLine, ...]) -> None:
-        whose = {"service": one.service, "slot": one.slot, "task": one.key.task, "node": one.node}
-        whose["version"] = one.version
+    def _add(self, replica: DesiredReplica | ObservedReplica, lines: tuple[OutputLine, ...]) -> None:
+        whose = {"service": replica.service, "slot": replica.slot, "task": replica.key.task, "node": replica.node}
+        whose["version"] = replica.version
         self._lines += [
             {"time_ns": line.time_ns, **whose, "text": line.text, "is_error": line.is_error} for line in lines
         ]
@@ -131,18 +131,18 @@ def engine_health(
     failed: dict[str, str] = {}
     networks: dict[str, str] = {}
     no_addresses = ""
-    for one in running:
-        if one.key.cluster == cluster and one.start_problem:
-            failed[one.service] = without_own_secrets(one.start_problem, ": ", wanted.get(one.key))
-        if one.key.cluster == cluster:
-            outdated |= dict.fromkeys(one.outdated_volumes, one.service)
-            no_addresses = no_addresses or one.no_addresses
-            for network, problem in one.networks:
+    for replica in running:
+        if replica.key.cluster == cluster and replica.start_problem:
+            failed[replica.service] = without_own_secrets(replica.start_problem, ": ", wanted.get(replica.key))
+        if replica.key.cluster == cluster:
+            outdated |= dict.fromkeys(replica.outdated_volumes, replica.service)
+            no_addresses = no_addresses or replica.no_addresses
+            for network, problem in replica.networks:
                 networks[network] = networks.get(network) or problem
-        if one.key.cluster == cluster and checks.is_healthy(one.id) is False:
-            found = unhealthy.setdefault(one.service, {"replicas": 0, "problem": ""})
-            found["replicas"] += 1
-            found["problem"] = checks.problem(one.id) or found["problem"]
+        if replica.key.cluster == cluster and checks.is_healthy(replica.id) is False:
+            summary = unhealthy.setdefault(replica.service, {"replicas": 0, "problem": ""})
+            summary["replicas"] += 1
+            summary["problem"] = checks.problem(replica.id) or summary["problem"]
     closed: list[ClosedPort] = [
         {"service": port.service, "problem": port.problem}
         for port in ports

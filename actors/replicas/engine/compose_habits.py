@@ -29,7 +29,7 @@ class ComposeHabits:
     def assigned(self) -> None:
         """Tell the runtime for which stacks it has to look for containers of Compose."""
         wanted = self._table.wanted.values()
-        self._runtime.compose_stacks = frozenset([one.stack for one in wanted if compose_name(one)])
+        self._runtime.compose_stacks = frozenset([replica.stack for replica in wanted if compose_name(replica)])
 
     def find_rival(self, wanted: DesiredReplica) -> ComposeRival | None:
         """Return the container with which Docker Compose runs the service of a replica, if it does."""
@@ -66,7 +66,7 @@ class ComposeHabits:
     def list_rival_ports(self, wanted: Iterable[DesiredReplica], ranks: ServiceRanks) -> tuple[PublishedPort, ...]:
         """List the ports through which the domains of these replicas reach the containers of Compose."""
         ports: dict[PortKey, PublishedPort] = {}
-        for one in wanted if self._runtime.rivals else ():
-            if (rival := self.find_rival(one)) is not None and self.yields_ports(one):
-                ports |= {port_key(port): port for port in forward_to_rival(one, rival, ranks)}
+        for replica in wanted:
+            if (rival := self.find_rival(replica)) is not None and self.yields_ports(replica):
+                ports |= {port_key(port): port for port in forward_to_rival(replica, rival, ranks)}
         return tuple(ports.values())

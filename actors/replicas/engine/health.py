@@ -58,7 +58,8 @@ class HealthChecks:
                 heappush(self._queue, (due_ns, id))
 
     def due(self, now_ns: int, room: int) -> list[tuple[str, Healthcheck]]:
-        """Up to `room` checks that are due, the most overdue first. Each is in progress until its result arrives."""
+        """Take up to `room` checks that are due, the most overdue first. Each is in progress until its result
+        arrives."""
         due: list[tuple[str, Healthcheck]] = []
         while len(due) < room and (next_ns := self.next_ns()) is not None and next_ns <= now_ns:
             id = heappop(self._queue)[1]
@@ -77,58 +78,59 @@ class HealthChecks:
     def answered(self, id: str, problem: str | None, now_ns: int) -> bool:
         """Record the result of a check. `problem` is empty if it passed, and None if it could not run. Returns
         whether the health of the replica has changed."""
-        one = self._checked.get(id)
-        if one is None:
+        checked = self._checked.get(id)
+        if checked is None:
             return False
-        before, check = one.is_healthy, one.check
-        is_early = before is None and now_ns - one.started_ns < NS_PER_S * max(
+        before, check = checked.is_healthy, checked.check
+        is_early = before is None and now_ns - checked.started_ns < NS_PER_S * max(
             check.start_period_s, check.interval_s
         )
         if problem == "":
-            one.is_healthy, one.failures, one.problem, one.has_passed = True, 0, "", True
+            checked.is_healthy, checked.failures, checked.problem, checked.has_passed = True, 0, "", True
         elif problem is not None and is_broken(problem):
-            one.is_healthy, one.failures = True, 0
-            if one.problem != problem:
-                one.problem, before = problem, None
+            checked.is_healthy, checked.failures = True, 0
+            if checked.problem != problem:
+                checked.problem, before = problem, None
         elif problem is not None:
-            one.problem = problem
-            one.failures += not is_early
-            if one.failures >= max(check.retries, 1):
-                one.is_healthy = False
-        one.due_ns = now_ns + round(self._pause_s(id, one, is_early=is_early, was=before) * NS_PER_S)
-        heappush(self._queue, (one.due_ns, id))
-        return one.is_healthy is not before
+            checked.problem = problem
+            checked.failures += not is_early
+            if checked.failures >= max(check.retries, 1):
+                checked.is_healthy = False
+        checked.due_ns = now_ns + round(self._pause_s(id, checked, is_early=is_early, was=before) * NS_PER_S)
+        heappush(self._queue, (checked.due_ns, id))
+        return checked.is_healthy is not before
 
     @staticmethod
-    def _pause_s(id: str, one: _Checked, *, is_early: bool, was: bool | None) -> float:
-        check = one.check
-        if one.is_healthy and was is None:
+    def _pause_s(id: str, checked: _Checked, *, is_early: bool, was: bool | None) -> float:
+        check = checked.check
+        if checked.is_healthy and was is None:
             # Distribute the checks of replicas that started at the same time.
             return check.interval_s * (crc32(id.encode()) % 1000 + 1) / 1000
-        if is_early and not one.is_healthy:
-            one.pause_s = min(one.pause_s * 2, check.start_interval_s, check.interval_s)
-            return one.pause_s
+        if is_early and not checked.is_healthy:
+            checked.pause_s = min(checked.pause_s * 2, check.start_interval_s, check.interval_s)
+            return checked.pause_s
         return check.interval_s
 
     def is_healthy(self, id: str) -> bool | None:
-        """None if no check has passed yet. A replica without a check is healthy."""
-        one = self._checked.get(id)
-        return True if one is None else one.is_healthy
+        """Say whether a replica is healthy, or None if no check has passed yet. A replica without a check is
+        healthy."""
+        checked = self._checked.get(id)
+        return True if checked is None else checked.is_healthy
 
     def has_working_check(self, id: str) -> bool:
-        """Whether a check says anything about the replica."""
+        """Return whether a check says anything about the replica."""
         return id in self._checked and not self.is_broken(id)
 
     def is_broken(self, id: str) -> bool:
-        """Whether the check itself does not work."""
+        """Return whether the check itself does not work."""
         return is_broken(self.problem(id))
 
     def started_for_s(self, id: str, now_ns: int) -> float | None:
-        """For how long the replica has been starting. None if a check has passed."""
-        one = self._checked[id]
-        return None if one.has_passed else (now_ns - one.started_ns) / NS_PER_S
+        """Return for how long the replica has been starting. None if a check has passed."""
+        checked = self._checked[id]
+        return None if checked.has_passed else (now_ns - checked.started_ns) / NS_PER_S
 
     def problem(self, id: str) -> str:
-        """The problem that the last failed check reported."""
-        one = self._checked.get(id)
-        return "" if one is None else one.problem
+        """Return the problem that the last failed check reported."""
+        checked = self._checked.get(id)
+        return "" if checked is None else checked.problem

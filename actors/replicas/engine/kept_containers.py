@@ -39,7 +39,7 @@ class KeptContainers:
         self._ended: set[tuple[str, ReplicaKey]] = set()
         """The containers that were seen to have ended. If one of them runs, somebody has started it again."""
         self._dismissed: set[str] = set()
-        """Those that are being stopped or removed."""
+        """The containers that are being stopped or removed."""
         self._resuming: dict[str, DesiredReplica] = {}
         self._is_stored: dict[tuple[str, ReplicaKey], bool] = {}
         """Whether the output of the last task of each kept container has been stored."""
@@ -52,53 +52,62 @@ class KeptContainers:
             self._dismissed.clear()
             return list(replicas)
         self._forget_others(replicas, busy)
-        listed = {one.key for one in replicas}
-        successors = {_slot_of(one): one for one in wanted.values() if one.is_kept}
-        self._kept, shown = {}, []
-        for one in replicas:
-            if one.state == "ended":
-                self._ended.add((one.id, one.key))
-            successor = successors.get(_slot_of(one))
-            if one.id in self._resuming:
-                shown.append(_as_created(one, self._resuming[one.id]))
-            elif one.key in wanted or not self._can_keep(one, successor):
-                shown.append(one)
-            elif successor is not None and successor.key not in listed and self._fits(one, successor):
+        listed = {container.key for container in replicas}
+        successors = {_slot_of(task): task for task in wanted.values() if task.is_kept}
+        self._kept = {}
+        shown = []
+        for container in replicas:
+            if container.state == "ended":
+                self._ended.add((container.id, container.key))
+            successor = successors.get(_slot_of(container))
+            if container.id in self._resuming:
+                shown.append(_as_created(container, self._resuming[container.id]))
+            elif container.key in wanted or not self._can_keep(container, successor):
+                shown.append(container)
+            elif successor is not None and successor.key not in listed and self._fits(container, successor):
                 listed.add(successor.key)
-                self._keep(one)
-                shown.append(_as_created(one, successor))
-            elif successor is None and _slot_of(one) in kept_slots:
-                self._keep(one)
+                self._keep(container)
+                shown.append(_as_created(container, successor))
+            elif successor is None and _slot_of(container) in kept_slots:
+                self._keep(container)
             else:
-                shown.append(one)
+                shown.append(container)
         return shown
 
     def _list_kept_slots(self) -> set[_Slot]:
-        """All nodes of an engine are told the same slots, but only when their own assignments change."""
+        """List the slots whose containers are kept, according to the newest assignments of each cluster. All nodes of
+        an engine are told the same slots, but only when their own assignments change."""
         by_age = sorted(self._table.assignments.values(), key=lambda assigned: assigned.version)
         newest = {assigned.cluster: assigned for assigned in by_age}
         return {(cluster, *slot) for cluster, assigned in newest.items() for slot in assigned.kept_slots}
 
     def _forget_others(self, replicas: Iterable[ObservedReplica], busy: Collection[ReplicaKey]) -> None:
-        runs = {(one.id, one.key) for one in replicas}
+        """Forget the containers that the engine no longer has."""
+        runs = {(container.id, container.key) for container in replicas}
         self._ended &= runs
         self._dismissed &= {id for id, _ in runs}
         self._is_stored = {run: is_stored for run, is_stored in self._is_stored.items() if run in runs}
         self._resuming = {id: wanted for id, wanted in self._resuming.items() if wanted.key in busy}
 
-    def _can_keep(self, one: ObservedReplica, successor: DesiredReplica | None) -> bool:
-        """A running container that has never ended is one that the leader wants stopped."""
-        if one.kind != "container" or one.id in self._dismissed or one.state == "created" or self._is_fenced(one.key):
+    def _can_keep(self, container: ObservedReplica, successor: DesiredReplica | None) -> bool:
+        """Check whether a container whose task is over may wait for the next one. A running container that has never
+        ended is one that the leader wants stopped."""
+        if container.kind != "container" or container.state == "created":
             return False
-        if not self._table.knows_node_of(one):
+        if container.id in self._dismissed or self._is_fenced(container.key):
+            return False
+        if not self._table.knows_node_of(container):
             return False  # That node may still want it.
-        return (one.id, one.key) in self._ended or (successor is not None and successor.is_stopped)
+        return (container.id, container.key) in self._ended or (successor is not None and successor.is_stopped)
 
-    def _fits(self, one: ObservedReplica, successor: DesiredReplica) -> bool:
-        return one.digest == successor.digest and not self._table.tracked[successor.key].has_run
+    def _fits(self, container: ObservedReplica, successor: DesiredReplica) -> bool:
+        """Check whether a task can run in the container of its predecessor."""
+        return container.digest == successor.digest and not self._table.tracked[successor.key].has_run
 
-    def _keep(self, one: ObservedReplica) -> None:
-        self._kept[one.id], run = one, (one.id, one.key)
+    def _keep(self, container: ObservedReplica) -> None:
+        """Keep a container, and store the output of its last task once."""
+        self._kept[container.id] = container
+        run = container.id, container.key
 
         def stored() -> None:
             self._is_stored[run] = True
@@ -106,7 +115,7 @@ class KeptContainers:
 
         if run not in self._is_stored:
             self._is_stored[run] = False
-            self._store_output(one, stored)
+            self._store_output(container, stored)
 
     def find(self, id: str) -> ObservedReplica | None:
         """Return a kept container as the engine has listed it. None for all others."""
@@ -125,9 +134,10 @@ class KeptContainers:
         self._dismissed.add(id)
 
 
-def _slot_of(one: DesiredReplica | ObservedReplica) -> _Slot:
-    return one.key.cluster, one.service, one.slot, one.version
+def _slot_of(replica: DesiredReplica | ObservedReplica) -> _Slot:
+    return replica.key.cluster, replica.service, replica.slot, replica.version
 
 
-def _as_created(one: ObservedReplica, wanted: DesiredReplica) -> ObservedReplica:
-    return replace(one, key=wanted.key, node=wanted.node, state="created", has_run=False, exit_code=None)
+def _as_created(container: ObservedReplica, wanted: DesiredReplica) -> ObservedReplica:
+    """Present a kept container as the new container of its next task."""
+    return replace(container, key=wanted.key, node=wanted.node, state="created", has_run=False, exit_code=None)

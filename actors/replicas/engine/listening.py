@@ -25,7 +25,7 @@ from ..runtime_calls import RuntimeCalls
 _SOON_S, _LATER_S = 0.5, 5.0
 """The time between two checks of a replica, in its first minute and afterwards."""
 _EARLY_S = 60.0
-_MOST_SOCKETS = 10
+_MAX_SOCKETS = 10
 _MIN_PAUSE_S, _PAUSE_SHARE = 0.05, 0.05
 """While a replica is awaited, the time between two checks is this share of its age, up to `_SOON_S`."""
 MAX_START_S = 120.0
@@ -41,7 +41,7 @@ class _CheckPorts(Message, frozen=True, kw_only=True, gc=False):
 class _Watched(msgspec.Struct, kw_only=True):
     ports: tuple[int, ...]
     began_ns: int
-    found: PortCheck
+    last_check: PortCheck
     """Before the first check, all ports count as closed."""
     due_ns: int | None
     """None if no check is needed."""
@@ -76,7 +76,7 @@ class ListeningReplicas:
         watched = self._watched.get(seen.id)
         if watched is None:
             return next(iter(_tcp_ports(wanted, seen)), 0)
-        closed, age_s = watched.found.closed, self._age_s(watched)
+        closed, age_s = watched.last_check.closed, self._age_s(watched)
         if not closed or (age_s >= MAX_START_S and wanted.listening != "required"):
             return 0
         are_all_closed = len(closed) == len(watched.ports)
@@ -89,7 +89,7 @@ class ListeningReplicas:
         watched, port = self._watched.get(seen.id), self.find_awaited_port(seen)
         if watched is None or not watched.is_known or self._table.wanted[seen.key].listening != "required":
             return ""
-        sockets = watched.found.sockets
+        sockets = watched.last_check.sockets
         limit_s = MAX_OTHER_PORTS_S if is_only_local(port, sockets) else MAX_START_S
         if self._age_s(watched) < limit_s:
             return ""
@@ -108,24 +108,25 @@ class ListeningReplicas:
     def _are_unused(self, ports: tuple[int, ...], seen: ObservedReplica) -> bool:
         """Check whether a replica of the same service serves here without listening on these ports."""
         return any(
-            watched.is_known and all(port in watched.found.closed for port in ports)
+            watched.is_known and all(port in watched.last_check.closed for port in ports)
             for id, other in self._table.running.items()
             if (other.key.cluster, other.service) == (seen.key.cluster, seen.service)
             if (watched := self._watched.get(id)) and self._gets_clients(self._table.wanted[other.key])
         )
 
     def redirect_default_ports(self, replicas: Iterable[ObservedReplica]) -> list[ObservedReplica]:
-        """The engine's list, in which the default port of domains leads to that of the image where only this is open.
-        Replicas that are not in it are forgotten."""
-        before, self._watched, found = self._watched, {}, []
-        for one in replicas:
-            if (watched := before.get(one.id)) is not None:
-                self._watched[one.id] = watched
-                if instead := watched.found.instead:
-                    ports = [(own, instead if own == DEFAULT_PORT.target else at) for own, at in one.ports]
-                    one = msgspec.structs.replace(one, ports=tuple(ports))
-            found.append(one)
-        return found
+        """Return the engine's list, with the default port of domains leading to the image's port where only that is
+        open. Replicas that are not in the list are forgotten."""
+        before, self._watched = self._watched, {}
+        redirected = []
+        for replica in replicas:
+            if (watched := before.get(replica.id)) is not None:
+                self._watched[replica.id] = watched
+                if instead := watched.last_check.instead:
+                    ports = [(own, instead if own == DEFAULT_PORT.target else at) for own, at in replica.ports]
+                    replica = msgspec.structs.replace(replica, ports=tuple(ports))
+            redirected.append(replica)
+        return redirected
 
     def listed(self, listing: Listing) -> None:
         """Begin to watch new replicas, and start the checks that are due."""
@@ -140,60 +141,63 @@ class ListeningReplicas:
             if watched is None:
                 ports = _tcp_ports(wanted, seen)
                 watched = self._watched[id] = _Watched(
-                    ports=ports, began_ns=now_ns, found=PortCheck(closed=ports), due_ns=now_ns if ports else None
+                    ports=ports, began_ns=now_ns, last_check=PortCheck(closed=ports), due_ns=now_ns if ports else None
                 )
-            if watched.found.closed and watched.closed_ns is None and self._gets_clients(wanted):
+            if watched.last_check.closed and watched.closed_ns is None and self._gets_clients(wanted):
                 watched.closed_ns = now_ns
             if watched.due_ns is not None and watched.due_ns <= now_ns and not watched.is_checking:
                 self._check(seen, wanted, watched)
 
     @property
     def has_closed_ports(self) -> bool:
-        return any(watched.found.closed for watched in self._watched.values())
+        return any(watched.last_check.closed for watched in self._watched.values())
 
     def doubt(self, services: Collection[tuple[str, str]]) -> None:
-        """The proxy could not connect to replicas of these services, each with its cluster."""
+        """Check the replicas of these services again, because the proxy could not connect to one. Each service comes
+        with its cluster."""
+        if not services:
+            return
         now_ns = self._context.now_ns()
-        for id, seen in self._table.running.items() if services else ():
+        for id, seen in self._table.running.items():
             watched = self._watched.get(id)
             if watched is not None and watched.due_ns is None and (seen.key.cluster, seen.service) in services:
                 watched.due_ns = now_ns
 
     def report(self, cluster: str) -> list[Listeners]:
-        """For each port of each service, how many of its replicas here listen."""
+        """Count, for each port of each service, how many of its replicas here listen."""
         now_ns = self._context.now_ns()
-        found: dict[tuple[str, int], Listeners] = {}
+        by_port: dict[tuple[str, int], Listeners] = {}
         for id, seen in self._table.running.items():
             watched, wanted = self._watched.get(id), self._table.wanted.get(seen.key)
             if watched is None or wanted is None or seen.key.cluster != cluster or not self._gets_clients(wanted):
                 continue
             for port in watched.ports:
-                one = found.setdefault(
+                listeners = by_port.setdefault(
                     (seen.service, port), {"service": seen.service, "port": port, "open": 0, "closed": 0}
                 )
-                if port not in watched.found.closed:
-                    one["open"] += 1
+                if port not in watched.last_check.closed:
+                    listeners["open"] += 1
                     continue
-                one["closed"] += 1
+                listeners["closed"] += 1
                 since_ns = watched.closed_ns if watched.is_known else None
                 closed_s = 0.0 if since_ns is None else (now_ns - since_ns) / NS_PER_S
-                if closed_s >= one.get("closed_s", 0.0):
-                    one["closed_s"] = closed_s
-                    one["sockets"] = list(watched.found.sockets[:_MOST_SOCKETS])
-                    one["has_domain"] = _gets_visitors(wanted, seen, port)
-        return list(found.values())
+                if closed_s >= listeners.get("closed_s", 0.0):
+                    listeners["closed_s"] = closed_s
+                    listeners["sockets"] = list(watched.last_check.sockets[:_MAX_SOCKETS])
+                    listeners["has_domain"] = _gets_visitors(wanted, seen, port)
+        return list(by_port.values())
 
     def _gets_clients(self, wanted: DesiredReplica) -> bool:
         return self._table.states.get((wanted.key.cluster, wanted.node), {}).get(wanted.key.task) == TaskState.RUNNING
 
     def _check(self, seen: ObservedReplica, wanted: DesiredReplica, watched: _Watched) -> None:
         def done(result: CallResult[PortCheck]) -> None:
-            now_ns, before = self._context.now_ns(), watched.found
+            now_ns, before = self._context.now_ns(), watched.last_check
             is_early = now_ns - watched.began_ns < ns_from_s(_EARLY_S)
             watched.is_checking, watched.due_ns = False, now_ns + ns_from_s(_SOON_S if is_early else _LATER_S)
             if result.problem:
                 return
-            watched.found, watched.is_known = result.value, True
+            watched.last_check, watched.is_known = result.value, True
             if not result.value.closed:
                 watched.closed_ns = None
                 if seen.key in self._table.tracked:
@@ -210,9 +214,9 @@ class ListeningReplicas:
                 self._refresh()
 
         watched.is_checking = True
-        if watched.found.instead:
+        if watched.last_check.instead:
             default = DEFAULT_PORT.target
-            seen = msgspec.structs.replace(seen, ports=tuple([one for one in seen.ports if one[0] != default]))
+            seen = msgspec.structs.replace(seen, ports=tuple([pair for pair in seen.ports if pair[0] != default]))
         calls = self._calls
         calls.run(Runtime.check_ports, seen, watched.ports, _default_port(wanted), lane="ports", then=done)
 
@@ -222,7 +226,7 @@ def _has_ports(seen: ObservedReplica) -> bool:
 
 
 def _tcp_ports(wanted: DesiredReplica, seen: ObservedReplica) -> tuple[int, ...]:
-    """Nobody expects a job to listen."""
+    """List the ports on which a replica should listen. Nobody expects a job to listen."""
     if wanted.is_job:
         return ()
     published = [port.target or port.published for port in wanted.spec.ports if port.protocol == "tcp"]
@@ -234,5 +238,5 @@ def _gets_visitors(wanted: DesiredReplica, seen: ObservedReplica, port: int) -> 
 
 
 def _default_port(wanted: DesiredReplica) -> int:
-    """The port that a domain leads to only because nothing names another. 0 if there is none."""
+    """Return the port that a domain leads to only because nothing names another. 0 if there is none."""
     return DEFAULT_PORT.target if 0 in wanted.domain_ports else 0

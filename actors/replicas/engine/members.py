@@ -30,7 +30,7 @@ from ..replica_table import Place, ReplicaTable
 
 AGAIN_MS = 500
 """The shortest time between two attempts to reach a driver."""
-LONGEST_LINE = 1 << 20
+MAX_LINE_BYTES = 1 << 20
 
 
 class _News(Message, frozen=True, kw_only=True, gc=False):
@@ -91,11 +91,11 @@ class _Driver:
             self._buffers.put(self._buffers.taken, order_line(self._order))
 
     def read(self) -> None:
-        """Only the last report counts."""
+        """Read what the driver has written. Only the last report counts."""
         while parts := self._buffers.read(self._read):
             self._read += sum(len(data) for data, _ in parts)
             *lines, rest = b"".join([self._rest, *[data for data, is_error in parts if not is_error]]).split(b"\n")
-            self._rest = rest[:LONGEST_LINE]
+            self._rest = rest[:MAX_LINE_BYTES]
             self.mount = max([self.mount, *map(read_mount, lines)], key=len)
             if report := next(filter(None, map(read_report, reversed(lines))), None):
                 self.report, self.heard_ns = report, self._context.now_ns()
@@ -126,21 +126,21 @@ class EngineMembers:
 
     def listed(self, listing: Listing) -> None:
         """Keep a connection to the driver of each running member, and close the others."""
-        running = {one.id: one for one in listing.replicas if one.is_member and one.state == "running"}
+        running = {member.id: member for member in listing.replicas if member.is_member and member.state == "running"}
         gone = [self._drivers.pop(id) for id in list(self._drivers) if id not in running]
         for driver in gone:
             driver.close()
             self._report(_place_of(driver.replica))
-        for id, one in running.items():
+        for id, member in running.items():
             if id not in self._drivers:
-                self._drivers[id] = _Driver(self._context, self._runtime, one)
-            self._drivers[id].replica = one
+                self._drivers[id] = _Driver(self._context, self._runtime, member)
+            self._drivers[id].replica = member
             self._drivers[id].stay_connected()
         if gone:
             self._tell_ranks()
 
     def stop(self) -> None:
-        """The databases continue."""
+        """Close the connections to the drivers. The databases continue."""
         for driver in self._drivers.values():
             driver.close()
 
@@ -150,7 +150,7 @@ class EngineMembers:
         return bool(self._drivers)
 
     def has_served(self, id: str) -> bool:
-        """Whether a member counts as running."""
+        """Check whether a member counts as running."""
         return id in self._drivers and self._drivers[id].has_served
 
     def _order(self, message: OrderReplicas) -> None:
@@ -175,7 +175,7 @@ class EngineMembers:
         """Returns whether they have changed."""
         runtime = self._runtime
         before = runtime.ranks
-        runtime.ranks = {id: one.report.rank for id, one in self._drivers.items() if one.report is not None}
+        runtime.ranks = {id: driver.report.rank for id, driver in self._drivers.items() if driver.report is not None}
         return runtime.ranks != before
 
     def _report(self, place: Place) -> None:
@@ -184,9 +184,11 @@ class EngineMembers:
         assigned = self._table.assignments.get(place)
         if assigned is None or self._table.away:
             return
-        now_ns, drivers = self._context.now_ns(), {one.replica.key: one for one in self._drivers.values()}
-        wanted, is_listed = [one for one in assigned.wanted if one.spec.standbys], place in self._table.states
-        members = [_status(one, drivers.get(one.key), now_ns, is_listed=is_listed) for one in wanted]
+        now_ns = self._context.now_ns()
+        drivers = {driver.replica.key: driver for driver in self._drivers.values()}
+        wanted = [member for member in assigned.wanted if member.spec.standbys]
+        is_listed = place in self._table.states
+        members = [_status(member, drivers.get(member.key), now_ns, is_listed=is_listed) for member in wanted]
         self._context.send(assigned.agent, MembersReport(node=assigned.node, members=tuple(members)))
 
 

@@ -79,23 +79,22 @@ class ReplicaMonitor:
     def _watch_health(self, replicas: list[ObservedReplica]) -> None:
         """Schedule the checks of running replicas, and tell the runtime which of these replicas are not healthy."""
         running = self._table.running
-        checks = [
-            (id, self._slow_starts.check_of(wanted, wanted.spec.healthcheck or one.healthcheck))
-            for id, one in running.items()
-            if not one.is_member
-            for wanted in (self._table.wanted[one.key],)
-        ]
+        checks = []
+        for id, replica in running.items():
+            if not replica.is_member:
+                wanted = self._table.wanted[replica.key]
+                checks.append((id, self._slow_starts.check_of(wanted, wanted.spec.healthcheck or replica.healthcheck)))
         now_ns = self._context.now_ns()
         self.checks.watch(checks, now_ns)
-        for tracked in [self._table.tracked[one.key] for one in running.values()]:
+        for tracked in [self._table.tracked[replica.key] for replica in running.values()]:
             if tracked.started_ns is None and not tracked.was_healthy:
                 tracked.started_ns = now_ns
         # Others that run are about to end, because something has replaced them.
-        health = {one.id: one.id in running and self.checks.is_healthy(one.id) for one in replicas}
+        health = {replica.id: replica.id in running and self.checks.is_healthy(replica.id) for replica in replicas}
         health |= {
             id: None
-            for id, one in running.items()
-            if not self.checks.has_working_check(id) and self._listening.find_awaited_port(one)
+            for id, replica in running.items()
+            if not self.checks.has_working_check(id) and self._listening.find_awaited_port(replica)
         }
         self._runtime.health = {id: is_healthy for id, is_healthy in health.items() if not is_healthy}
         # Only now, or a replica on replaced data would have the new rank before it is out of service.
@@ -117,25 +116,26 @@ class ReplicaMonitor:
         if next_ns is not None and next_ns > now_ns:
             self._timer = context.after_ns(next_ns - now_ns, _Check())
 
-    def _run_check(self, one: ObservedReplica, check: Healthcheck) -> None:
-        ended_pauses = self._pauses(one.key).ended
+    def _run_check(self, replica: ObservedReplica, check: Healthcheck) -> None:
+        ended_pauses = self._pauses(replica.key).ended
 
         def done(result: CallResult[str]) -> None:
             problem = None if result.problem == "away" else result.reason if result.problem else result.value
-            if problem and self._pauses(one.key).begun > ended_pauses:
+            if problem and self._pauses(replica.key).begun > ended_pauses:
                 problem = None  # A replica that is paused for a backup cannot answer.
             if problem:
-                problem = without_own_secrets(problem, ": ", self._table.wanted.get(one.key))
-            if problem == "" and one.key in self._table.tracked:
-                self._table.tracked[one.key].note_ready("health", self._context.now_ns())
-            if self.checks.answered(one.id, problem, self._context.now_ns()):
+                problem = without_own_secrets(problem, ": ", self._table.wanted.get(replica.key))
+            if problem == "" and replica.key in self._table.tracked:
+                self._table.tracked[replica.key].note_ready("health", self._context.now_ns())
+            if self.checks.answered(replica.id, problem, self._context.now_ns()):
                 self._refresh()
             self._run_due_checks()
 
-        self._calls.run(Runtime.is_healthy, one, check, lane="check", then=done)
+        self._calls.run(Runtime.is_healthy, replica, check, lane="check", then=done)
 
     def state_of(self, key: ReplicaKey, state: TaskState) -> TaskState | None:
-        """The state of an assigned replica that has this `state` according to the list. None if it is not known yet."""
+        """Decide the state of an assigned replica that has this `state` according to the list. None if it is not known
+        yet."""
         tracked = self._table.tracked[key]
         if tracked.refusal is not None:
             return self._disk_waits.state_of_refused(key, tracked.refusal)
@@ -170,75 +170,78 @@ class ReplicaMonitor:
         # For `reconcile`, a replica that has to be started is starting.
         return TaskState.READY if state == TaskState.STARTING else state
 
-    def _state_by_ports(self, one: ObservedReplica) -> TaskState:
-        """The state of a running replica that has no health check."""
-        tracked, port = self._table.tracked[one.key], self._listening.find_awaited_port(one)
+    def _state_by_ports(self, replica: ObservedReplica) -> TaskState:
+        """Decide the state of a running replica that has no health check."""
+        tracked, port = self._table.tracked[replica.key], self._listening.find_awaited_port(replica)
         is_late = self._context.now_ns() - (tracked.started_ns or 0) >= ns_from_s(LATE_S)
         tracked.late_port = port if is_late else 0
-        if port and (reason := self._listening.why_too_late(one)):
-            tracked.has_ended, tracked.end = True, Ended(task=one.key.task, reason=reason)
+        if port and (reason := self._listening.why_too_late(replica)):
+            tracked.has_ended, tracked.end = True, Ended(task=replica.key.task, reason=reason)
             return TaskState.FAILED
         return TaskState.STARTING if port else TaskState.RUNNING
 
-    def _may_be_stopping(self, one: ObservedReplica) -> bool:
+    def _may_be_stopping(self, replica: ObservedReplica) -> bool:
         """Ask whether an unhealthy replica is only slow to follow `docker stop`, and return what is known so far."""
-        tracked = self._table.tracked[one.key]
-        if not self._table.wanted[one.key].is_kept or tracked.is_stopping is False:
+        tracked = self._table.tracked[replica.key]
+        if not self._table.wanted[replica.key].is_kept or tracked.is_stopping is False:
             return False
 
         def answered(result: CallResult[bool]) -> None:
-            self._asking.discard(one.id)
+            self._asking.discard(replica.id)
             tracked.is_stopping = result.problem == "away" or result.value is True
             if not tracked.is_stopping:
                 self._refresh()
 
-        if one.id not in self._asking:
-            self._asking.add(one.id)
-            self._calls.run(Runtime.is_stopping, one.id, lane="call", then=answered)
+        if replica.id not in self._asking:
+            self._asking.add(replica.id)
+            self._calls.run(Runtime.is_stopping, replica.id, lane="call", then=answered)
         return True
 
     def _has_network_again(self, key: ReplicaKey) -> bool:
         """Check whether the service runs whose network a replica shares."""
         kind, _, owner = self._table.wanted[key].spec.network_mode.partition(":")
         running = self._table.running.values()
-        return kind == "service" and any((one.key.cluster, one.service) == (key.cluster, owner) for one in running)
+        services = [(replica.key.cluster, replica.service) for replica in running]
+        return kind == "service" and (key.cluster, owner) in services
 
-    def _unhealthy(self, one: ObservedReplica) -> Ended:
-        reason = f"unhealthy: {self.checks.problem(one.id)}"
-        started_s = self.checks.started_for_s(one.id, self._context.now_ns())
+    def _unhealthy(self, replica: ObservedReplica) -> Ended:
+        """Describe the end of a replica whose health check has failed."""
+        reason = f"unhealthy: {self.checks.problem(replica.id)}"
+        started_s = self.checks.started_for_s(replica.id, self._context.now_ns())
         if started_s is not None:
-            reason += f"; {self._slow_starts.was_too_slow(self._table.wanted[one.key], started_s)}"
-        return Ended(task=one.key.task, reason=reason)
+            reason += f"; {self._slow_starts.was_too_slow(self._table.wanted[replica.key], started_s)}"
+        return Ended(task=replica.key.task, reason=reason)
 
     def _find_reason(self, key: ReplicaKey) -> None:
         """Ask the engine why a replica has ended."""
         tracked, calls = self._table.tracked[key], self._calls
-        tracked.has_ended, one = True, tracked.current
+        tracked.has_ended = True
+        replica = tracked.current
         can_be_stopped = self._table.wanted[key].is_kept and not self._is_fenced(key)
-        if one is None:
+        if replica is None:
             # What vanished while nobody watched may have been lost with a disk.
             tracked.was_interrupted = is_stopped = can_be_stopped and tracked.was_listed
             reason = f"the {self._kind} was removed by another program"
             tracked.end = Ended(task=key.task, reason=reason, is_stopped=is_stopped)
             return
 
-        def examined(result: CallResult[bool]) -> None:
+        def after_stop_check(result: CallResult[bool]) -> None:
             if result.problem == "away":
                 tracked.has_ended = False
             elif result.value:
                 tracked.was_interrupted = True
                 reason = "stopped by another program"
-                tracked.end = Ended(task=key.task, exit_code=one.exit_code, reason=reason, is_stopped=True)
+                tracked.end = Ended(task=key.task, exit_code=replica.exit_code, reason=reason, is_stopped=True)
                 self._refresh()
             else:
-                calls.run(Runtime.was_interrupted, one.id, lane="call", then=found)
+                calls.run(Runtime.was_interrupted, replica.id, lane="call", then=after_interruption_check)
 
-        def found(result: CallResult[bool]) -> None:
+        def after_interruption_check(result: CallResult[bool]) -> None:
             if result.problem == "away":  # It may be stopping, and be the reason for the end.
                 tracked.has_ended = False
                 return
             tracked.was_interrupted = result.value is True or self._is_fenced(key)
-            calls.run(Runtime.why_ended, one.id, lane="call", then=done)
+            calls.run(Runtime.why_ended, replica.id, lane="call", then=done)
 
         def done(result: CallResult[str]) -> None:
             if self._table.tracked.get(key) is tracked:
@@ -247,10 +250,10 @@ class ReplicaMonitor:
                     reason = "stopped because its host was cut off, and another one might have taken over"
                 elif tracked.was_interrupted:
                     reason = f"ended because the engine or its machine stopped\n{reason}".strip()
-                tracked.end = Ended(task=key.task, exit_code=one.exit_code, reason=reason)
+                tracked.end = Ended(task=key.task, exit_code=replica.exit_code, reason=reason)
                 self._refresh()
 
         if can_be_stopped:
-            calls.run(Runtime.was_stopped, one.id, lane="call", then=examined)
+            calls.run(Runtime.was_stopped, replica.id, lane="call", then=after_stop_check)
         else:
-            calls.run(Runtime.was_interrupted, one.id, lane="call", then=found)
+            calls.run(Runtime.was_interrupted, replica.id, lane="call", then=after_interruption_check)

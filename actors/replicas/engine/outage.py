@@ -46,11 +46,11 @@ class Outage:
         self._on_check = on_check
         self._silent_since_s: float | None = None
         self._answered_s = 0.0
-        """That of the runtime at the last look."""
+        """`Runtime.answered_s` at the last check."""
         self._timer: Timer | None = None
         self._is_broken = False
         self._calls = RuntimeCalls()
-        """With a worker of its own, because a frozen engine blocks the others."""
+        """The calls of probes. They have a worker of their own, because a frozen engine blocks the others."""
         self._worker = ""
 
     def expect_list(self) -> None:
@@ -91,9 +91,9 @@ class Outage:
         if not self._is_broken:
             return None
         running = [
-            (one.key.task, self._table.answers.get(id))
-            for id, one in self._table.running.items()
-            if (one.key.cluster, one.node) == (assigned.cluster, assigned.node)
+            (replica.key.task, self._table.answers.get(id))
+            for id, replica in self._table.running.items()
+            if (replica.key.cluster, replica.node) == (assigned.cluster, assigned.node)
         ]
         return EngineOutage(
             reason=self._table.away,
@@ -102,7 +102,8 @@ class Outage:
         )
 
     def _check_silence(self) -> None:
-        """A call to a frozen engine takes much longer to fail, so this does not wait for it."""
+        """Declare an outage once the engine has been silent for too long. A call to a frozen engine takes much longer
+        to fail, so this does not wait for it."""
         if self._silent_since_s is None:
             return
         context, table = self._context, self._table
@@ -126,7 +127,7 @@ class Outage:
 
         def done(result: CallResult[Mapping[str, bool]]) -> None:
             if self._table.away and not result.problem:
-                unhealthy = {one.id: False for one in replicas if self._checks.is_healthy(one.id) is False}
+                unhealthy = {replica.id: False for replica in replicas if self._checks.is_healthy(replica.id) is False}
                 self._table.answers = {**result.value, **unhealthy}
                 self._on_check()
 

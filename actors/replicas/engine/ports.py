@@ -46,7 +46,7 @@ class EnginePorts:
         self.listening = listening
 
     def assigned(self) -> None:
-        """A node has reported what it should run."""
+        """Shorten the wait for assignments, because a node has reported what it should run."""
         self._waits_until_ns = min(self._waits_until_ns, self._context.now_ns() + ns_from_s(KNOWN_S))
 
     def listed(self, listing: Listing) -> None:
@@ -59,11 +59,16 @@ class EnginePorts:
         if not context.is_alive(PORT_PUBLISHER):
             return
         unknown = self._table.incomplete_clusters() if context.now_ns() < self._waits_until_ns else []
-        wanted = [one for one in self._table.wanted.values() if one.spec.ports and one.key.cluster not in unknown]
+        wanted = [
+            replica
+            for replica in self._table.wanted.values()
+            if replica.spec.ports and replica.key.cluster not in unknown
+        ]
         ranks = {cluster: known for cluster, known in self._table.service_ranks().items() if known}
         of_rivals = self._habits.list_rival_ports(wanted, ranks)
-        wanted = [one for one in wanted if not self._habits.yields_ports(one)]
-        ports = published_ports([(one, self._server(one)) for one in wanted], self._runtime.ranks, ranks)
+        wanted = [replica for replica in wanted if not self._habits.yields_ports(replica)]
+        servers = [(replica, self._find_server(replica)) for replica in wanted]
+        ports = published_ports(servers, self._runtime.ranks, ranks)
         ports += of_rivals
         # Nothing is known until the first cluster has reported which of its nodes run here.
         is_complete = bool(self._table.here) and not unknown
@@ -72,13 +77,13 @@ class EnginePorts:
             message = ServePorts(reply_to=context.name, ref=ref, ports=ports, is_complete=is_complete, ranks=ranks)
             context.send(PORT_PUBLISHER, message)
 
-    def may_stop(self, one: ObservedReplica) -> bool:
-        """Whether the proxy no longer needs this replica."""
+    def may_stop(self, replica: ObservedReplica) -> bool:
+        """Check whether the proxy no longer needs this replica."""
         context = self._context
-        return not context.is_alive(PORT_PUBLISHER) or self._serving.may_stop(one, context.now_ns())
+        return not context.is_alive(PORT_PUBLISHER) or self._serving.may_stop(replica, context.now_ns())
 
     def served(self, message: PortsServed) -> None:
-        """The proxy has applied the message. Replicas that it no longer uses can be stopped."""
+        """Take note of what the proxy has applied. Replicas that it no longer uses can be stopped."""
         self._serving.confirmed(message.ref, message.leaving)
         for port in message.ports:
             if port not in self.statuses:
@@ -87,9 +92,9 @@ class EnginePorts:
         self.listening.doubt(message.clients.refusing)
         self._refresh()
 
-    def _server(self, one: DesiredReplica) -> ObservedReplica | None:
-        """The replica of this task, if it is ready for clients."""
-        tracked, is_ready = self._table.tracked[one.key], self._table.is_ready(one.key)
+    def _find_server(self, wanted: DesiredReplica) -> ObservedReplica | None:
+        """Return the replica of this task, if it is ready for clients."""
+        tracked, is_ready = self._table.tracked[wanted.key], self._table.is_ready(wanted.key)
         if tracked.current is not None and tracked.current.is_member:
             is_ready = bool(self._runtime.ranks.get(tracked.current.id))
         current = tracked.current

@@ -19,10 +19,12 @@ Slot = tuple[str, str, int]
 def without_superseded(wanted: Mapping[ReplicaKey, DesiredReplica]) -> dict[ReplicaKey, DesiredReplica]:
     """Leave out the replicas that have a successor. Their nodes have not been told yet."""
     last: dict[Slot, int] = {}
-    for key, one in wanted.items():
-        if _writes_alone(one):
-            last[_slot_of(one)] = max(key.task, last.get(_slot_of(one), 0))
-    return {key: one for key, one in wanted.items() if key.task >= last.get(_slot_of(one), 0)} if last else dict(wanted)
+    for key, replica in wanted.items():
+        if _writes_alone(replica):
+            last[_slot_of(replica)] = max(key.task, last.get(_slot_of(replica), 0))
+    if not last:
+        return dict(wanted)
+    return {key: replica for key, replica in wanted.items() if key.task >= last.get(_slot_of(replica), 0)}
 
 
 class Predecessors:
@@ -35,18 +37,20 @@ class Predecessors:
     def listed(self, listing: Listing) -> None:
         """Note which slots have running replicas, including those of nodes whose assignments are not known."""
         self._running, self._members = {}, []
-        for one in listing.reassigned:
-            if one.state == "running":
-                self._running.setdefault((one.key.cluster, one.service, one.slot), []).append(one.key)
-                self._members += [(one.key.cluster, one.service, one.slot)] if one.is_member else []
+        for replica in listing.reassigned:
+            if replica.state == "running":
+                slot = replica.key.cluster, replica.service, replica.slot
+                self._running.setdefault(slot, []).append(replica.key)
+                if replica.is_member:
+                    self._members.append(slot)
 
     def are_writing(self, wanted: DesiredReplica) -> bool:
-        """Whether another replica in the slot of this one still writes to its data. For the members of a database with
-        standbys, this includes all slots, because their volumes have the same name."""
+        """Check whether another replica in the slot of this one still writes to its data. For the members of a database
+        with standbys, this includes all slots, because their volumes have the same name."""
         own = _slot_of(wanted)
         others = self._running if wanted.spec.standbys else self._members
-        slots = [own, *[one for one in others if one[:2] == own[:2]]]
-        return _writes_alone(wanted) and any(key != wanted.key for one in slots for key in self._running.get(one, ()))
+        slots = [own, *[slot for slot in others if slot[:2] == own[:2]]]
+        return _writes_alone(wanted) and any(key != wanted.key for slot in slots for key in self._running.get(slot, ()))
 
 
 def _slot_of(wanted: DesiredReplica) -> Slot:
@@ -54,5 +58,6 @@ def _slot_of(wanted: DesiredReplica) -> Slot:
 
 
 def _writes_alone(wanted: DesiredReplica) -> bool:
-    """Runs of a cron service may overlap, and have the same slots."""
+    """Check whether a replica needs its data for itself. Runs of a cron service may overlap, and have the same
+    slots."""
     return not wanted.spec.is_cron and any(map(is_written_alone, wanted.spec.volumes))

@@ -104,8 +104,8 @@ class EngineQuestions:
         present = {key.task: key for key in self._table.current() if key.cluster == question.cluster}
         remembered = self._last_output.asked_for(question, present.values(), self._context.now_ns())
 
-        def found(result: CallResult[EndedOutput]) -> None:
-            """What is stored on the disk is more than what is remembered, but may be missing."""
+        def searched(result: CallResult[EndedOutput]) -> None:
+            # The disk has more output than the memory, but it may be missing there.
             self._searches -= 1
             stored = EndedOutput(is_complete=False) if result.problem else result.value
             ended = {seen.key.task: (seen, lines) for seen, lines in (*remembered, *stored.found)}
@@ -114,7 +114,7 @@ class EngineQuestions:
         is_stored = question.with_ended or question.is_previous
         if is_stored and self._searches < MOST_SEARCHES:
             self._searches += 1
-            self._calls.run(Runtime.ended_output, question, frozenset(present), lane="search", then=found)
+            self._calls.run(Runtime.ended_output, question, frozenset(present), lane="search", then=searched)
         else:
             self._collect(question, EndedOutput(found=tuple(remembered), is_complete=not is_stored))
 
@@ -139,10 +139,10 @@ class EngineQuestions:
         asked = {
             key: wanted for key, wanted in self._table.wanted.items() if _is_asked_for(wanted, question)
         }
-        views = {key.task: self._view(key, one) for key, one in asked.items()}
-        coming = [one for key, one in asked.items() if not self._table.tracked[key].has_run]
-        upcoming = [one for one in self._table.upcoming() if _is_asked_for(one, question)]
-        images = [image for one in (*coming, *upcoming) for image in (one.image, one.spec.image)]
+        views = {key.task: self._view(key, replica) for key, replica in asked.items()}
+        coming = [replica for key, replica in asked.items() if not self._table.tracked[key].has_run]
+        upcoming = [replica for replica in self._table.upcoming() if _is_asked_for(replica, question)]
+        images = [image for replica in (*coming, *upcoming) for image in (replica.image, replica.spec.image)]
         progress = self._images.sources.progress
         pulls = [progress[image] for image in images if image in progress]
         ports = [
@@ -167,13 +167,15 @@ class EngineQuestions:
                 self._table.wanted,
             )
             if self._table.away:
-                running = [id for id, one in self._table.running.items() if one.key.cluster == question.cluster]
+                running = [id for id, replica in self._table.running.items() if replica.key.cluster == question.cluster]
                 health["answers"] = [self._table.answers.get(id) for id in running]
             health["listeners"] = self._ports.listening.report(question.cluster)
-            health["failing"] = [failing_view(one) for one in self._ports.failing if one.cluster == question.cluster]
+            health["failing"] = [failing_view(port) for port in self._ports.failing if port.cluster == question.cluster]
             value["health"] = [health]
         if question.with_volumes:
-            self._volumes.describe(question.cluster, lambda found: self._answer(question, value | {"volumes": [found]}))
+            self._volumes.describe(
+                question.cluster, lambda volumes: self._answer(question, value | {"volumes": [volumes]})
+            )
         elif question.with_machine:
 
             def measured(result: CallResult[MachineUsage | None]) -> None:
@@ -214,11 +216,14 @@ class EngineQuestions:
         self._calls.run(Runtime.usage, tuple([id for _, id in replicas]), lane="read", then=done)
 
     def _usage(self, cluster: str) -> list[dict[str, Any]]:
-        """What the running replicas of a cluster used when the leader last asked."""
+        """Return what the running replicas of a cluster used when the leader last asked."""
         if self._context.now_ns() - self._used_ns > MEASURED_S * NS_PER_S:
             return []
-        running = [one for one in self._table.running.values() if one.key.cluster == cluster and one.id in self._used]
-        return [{"service": one.service, "slot": one.slot} | structs.asdict(self._used[one.id]) for one in running]
+        return [
+            {"service": replica.service, "slot": replica.slot} | structs.asdict(self._used[replica.id])
+            for replica in self._table.running.values()
+            if replica.key.cluster == cluster and replica.id in self._used
+        ]
 
     def _check_access(self, question: CheckAccess) -> None:
         def done(result: CallResult[tuple[tuple[str, str], ...]]) -> None:
@@ -240,7 +245,8 @@ class EngineQuestions:
         self._calls.run(Runtime.host_access, lane="read", then=done)
 
     def _block_traffic(self, order: BlockTraffic) -> None:
-        """The answer could not leave afterwards, so it follows a trial."""
+        """Take this host off the network for a drill. No answer could leave afterwards, so a trial is answered
+        first."""
         request, context = order.request, self._context
         published = [port.published for wanted in self._table.wanted.values() for port in wanted.spec.ports]
         ports = (*order.outage.closed_ports, *published, *[port.number for port in self._ports.statuses])
@@ -264,7 +270,7 @@ class EngineQuestions:
         )
 
 
-def _is_asked_for(one: DesiredReplica, question: DescribeReplicas) -> bool:
-    return one.key.cluster == question.cluster and (
-        one.key.task in question.tasks or one.service == question.service
+def _is_asked_for(wanted: DesiredReplica, question: DescribeReplicas) -> bool:
+    return wanted.key.cluster == question.cluster and (
+        wanted.key.task in question.tasks or wanted.service == question.service
     )

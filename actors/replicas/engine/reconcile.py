@@ -19,7 +19,7 @@ def reconcile(
     busy: Collection[ReplicaKey] = frozenset(),
     has_run: Collection[ReplicaKey] = frozenset(),
 ) -> tuple[tuple[EngineCall, ...], dict[ReplicaKey, TaskState]]:
-    """The next calls, at most one per task unless there are duplicates, and the state of each replica.
+    """Return the next calls, at most one per task unless there are duplicates, and the state of each replica.
 
     busy: tasks with a call in progress now or when the list was requested. They are skipped, and have no state here.
     has_run: tasks that are known to have run. If the engine no longer has their replica, another program has removed
@@ -27,25 +27,25 @@ def reconcile(
     """
     calls: list[EngineCall] = []
     states: dict[ReplicaKey, TaskState] = {}
-    for one in sorted(seen, key=_rank):
-        key = one.key
+    for replica in sorted(seen, key=_keep_order):
+        key = replica.key
         if key in busy:
             continue
-        target = wanted.get(key)
+        desired = wanted.get(key)
         if key in states:  # The first duplicate in this order is kept.
-            calls.append(_end(one))
-        elif target is None:
-            calls.append(_end(one))
-            states[key] = TaskState.RUNNING if one.state == "running" else TaskState.SHUTDOWN
-        elif target.digest != one.digest or _is_half_made(one):
+            calls.append(_call_to_end(replica))
+        elif desired is None:
+            calls.append(_call_to_end(replica))
+            states[key] = TaskState.RUNNING if replica.state == "running" else TaskState.SHUTDOWN
+        elif desired.digest != replica.digest or _is_half_made(replica):
             # Its successor is created in a later round, when the name is available.
-            calls.append(_end(one))
+            calls.append(_call_to_end(replica))
             states[key] = TaskState.STARTING
-        elif one.state == "created" and not one.has_run:
-            calls.append(EngineCall(kind="start", key=key, id=one.id))
+        elif replica.state == "created" and not replica.has_run:
+            calls.append(EngineCall(kind="start", key=key, id=replica.id))
             states[key] = TaskState.STARTING
         else:
-            states[key] = _state_of(one)
+            states[key] = _state_of(replica)
     for key in sorted(wanted):
         if key in busy or key in states:
             continue
@@ -57,28 +57,29 @@ def reconcile(
     return tuple(calls), states
 
 
-def _rank(one: ObservedReplica) -> tuple[ReplicaKey, int, str]:
-    """The order of a task's replicas: a running one first, then one that has ended, because the task must not run
-    again."""
-    if one.state == "running":
+def _keep_order(replica: ObservedReplica) -> tuple[ReplicaKey, int, str]:
+    """Order a task's replicas by which to keep: a running one first, then one that has ended, because the task must not
+    run again."""
+    if replica.state == "running":
         rank = 0
-    elif one.state == "ended" or one.has_run:
+    elif replica.state == "ended" or replica.has_run:
         rank = 1
     else:
-        rank = 2 if one.whole else 3
-    return one.key, rank, one.id
+        rank = 2 if replica.whole else 3
+    return replica.key, rank, replica.id
 
 
-def _is_half_made(one: ObservedReplica) -> bool:
-    """Whether this program ended while it was creating the replica, whose files may be missing."""
-    return one.state == "created" and not one.whole and not one.has_run
+def _is_half_made(replica: ObservedReplica) -> bool:
+    """Check whether this program ended while it was creating the replica, whose files may be missing."""
+    return replica.state == "created" and not replica.whole and not replica.has_run
 
 
-def _end(one: ObservedReplica) -> EngineCall:
-    return EngineCall(kind="stop" if one.state == "running" else "remove", key=one.key, id=one.id)
+def _call_to_end(replica: ObservedReplica) -> EngineCall:
+    """Return the next call that gets rid of a replica."""
+    return EngineCall(kind="stop" if replica.state == "running" else "remove", key=replica.key, id=replica.id)
 
 
-def _state_of(one: ObservedReplica) -> TaskState:
-    if one.state == "running":
+def _state_of(replica: ObservedReplica) -> TaskState:
+    if replica.state == "running":
         return TaskState.RUNNING
-    return TaskState.COMPLETE if one.exit_code == 0 else TaskState.FAILED
+    return TaskState.COMPLETE if replica.exit_code == 0 else TaskState.FAILED

@@ -72,15 +72,15 @@ class AgentReports:
         outage = self._outage.report_for(assigned)
         if place not in table.states and not table.is_lost and outage is None:
             return
-        ended = [self._end_of(one.key, place) for one in assigned.wanted]
+        ended = [self._end_of(wanted.key, place) for wanted in assigned.wanted]
         message = ReplicaStates(
             kind=self._kind,
             version=assigned.version if place in table.states else NOTHING_YET,
             states=tuple(table.states.get(place, {}).items()),
-            ended=tuple([one for one in ended if one is not None]),
+            ended=tuple([end for end in ended if end is not None]),
             pins=self._images.keeper.pins(assigned.cluster),
             newest=self._images.newest.answers(assigned.cluster),
-            notices=tuple([notice for one in assigned.wanted for notice in self._notices(one)]),
+            notices=tuple([notice for wanted in assigned.wanted for notice in self._notices(wanted)]),
             hostnames=tuple(self._list_hostnames(assigned.wanted)),
             images=self._images.list_statuses(assigned),
             lost=table.away if table.is_lost else "",
@@ -94,7 +94,7 @@ class AgentReports:
             self._context.send(assigned.agent, message)
 
     def _end_of(self, key: ReplicaKey, place: Place) -> Ended | None:
-        """A replica that was refused may still be waiting for the disk."""
+        """Say why a replica has ended, if it has. A replica that was refused may still be waiting for the disk."""
         tracked = self._table.tracked[key]
         if tracked.refusal is None:
             return tracked.end
@@ -102,14 +102,14 @@ class AgentReports:
         return Ended(task=key.task, reason=tracked.refusal) if state >= TaskState.COMPLETE else None
 
     def _list_hostnames(self, wanted: Iterable[DesiredReplica]) -> Iterator[tuple[int, str]]:
-        for one in wanted:
-            current = self._table.tracked[one.key].current
-            if current is not None and current.hostname and one.stack and not one.spec.hostname:
-                yield one.key.task, current.hostname
+        for replica in wanted:
+            current = self._table.tracked[replica.key].current
+            if current is not None and current.hostname and replica.stack and not replica.spec.hostname:
+                yield replica.key.task, current.hostname
 
-    def _notices(self, one: DesiredReplica) -> Iterator[Notice]:
-        """What the user should know about a replica that has not ended."""
-        tracked, task = self._table.tracked[one.key], one.key.task
+    def _notices(self, wanted: DesiredReplica) -> Iterator[Notice]:
+        """Yield what the user should know about a replica that has not ended."""
+        tracked, task = self._table.tracked[wanted.key], wanted.key.task
         if tracked.waits_for_disk and not tracked.has_run:
             yield _notice(task, WaitsForDisk())
             return
@@ -117,11 +117,11 @@ class AgentReports:
             return
         current = tracked.current
         if current is None:
-            if (rival := self._habits.find_rival(one)) is not None:
+            if (rival := self._habits.find_rival(wanted)) is not None:
                 yield _notice(task, RunByCompose(container=rival.name))
-            elif (refusal := self._images.keeper.refusal(one)) is not None:
+            elif (refusal := self._images.keeper.refusal(wanted)) is not None:
                 yield _notice(task, WaitsForImage(Quote(refusal.reason)), refusal.pause_s)
-            elif self._predecessors.are_writing(one):
+            elif self._predecessors.are_writing(wanted):
                 yield _notice(task, WaitsForPredecessor())
             elif tracked.data_obstacle:
                 yield _notice(task, tracked.data_obstacle)

@@ -11,7 +11,7 @@ import msgspec
 from ...runtimes.interface import DesiredReplica
 from ...state.specs.containers import Healthcheck
 
-KEPT = 1_000
+MAX_VERSIONS = 1_000
 """The maximum number of versions to remember. The oldest are removed first."""
 
 _Version = tuple[str, str, int]
@@ -24,19 +24,19 @@ class SlowStarts:
     def __init__(self) -> None:
         self._allowed_s: dict[_Version, float] = {}
 
-    def check_of(self, one: DesiredReplica, check: Healthcheck | None) -> Healthcheck | None:
-        """The health check with a sufficient `start_period_s`."""
-        allowed_s = self._allowed_s.get(one.service_version, 0.0)
+    def check_of(self, wanted: DesiredReplica, check: Healthcheck | None) -> Healthcheck | None:
+        """Return the health check with a sufficient `start_period_s`."""
+        allowed_s = self._allowed_s.get(wanted.service_version, 0.0)
         if check is None or check.start_period_s >= allowed_s:
             return check
         return msgspec.structs.replace(check, start_period_s=allowed_s)
 
-    def was_too_slow(self, one: DesiredReplica, after_s: float) -> str:
-        """A replica is stopped this long after its start, without ever having been healthy. Returns what to tell the
-        user."""
-        version = one.service_version
+    def was_too_slow(self, wanted: DesiredReplica, after_s: float) -> str:
+        """Allow more time after a replica was stopped this long after its start without ever having been healthy.
+        Returns what to tell the user."""
+        version = wanted.service_version
         self._allowed_s[version] = next_s = 2 * max(after_s, self._allowed_s.pop(version, 0.0))
-        while len(self._allowed_s) > KEPT:
+        while len(self._allowed_s) > MAX_VERSIONS:
             del self._allowed_s[next(iter(self._allowed_s))]
         return (
             f"not healthy {after_s:.0f} s after its start; the next attempt gets {next_s:.0f} s; "

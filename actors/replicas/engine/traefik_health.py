@@ -35,23 +35,23 @@ class TraefikHealth:
         """The health that running containers were last given. All attributes have IDs of containers."""
         self._busy: set[str] = set()
         self._stops_ns: dict[str, int] = {}
-        """When those that wait for their stop will get it, at the latest."""
+        """When the containers that wait for their stop will get it, at the latest."""
 
     def listed(self, listing: Listing) -> None:
         """Show which replicas are ready for requests."""
         if self._shown or self._stops_ns:
-            running = {one.id for one in listing.replicas if one.state == "running"}
+            running = {replica.id for replica in listing.replicas if replica.state == "running"}
             self._shown = {id: is_healthy for id, is_healthy in self._shown.items() if id in running}
             self._stops_ns = {id: at_ns for id, at_ns in self._stops_ns.items() if id in running}
-        for one in self._table.running.values():
-            if one.shows_health:
-                self._show(one, is_healthy=self._table.is_ready(one.key))
+        for replica in self._table.running.values():
+            if replica.shows_health:
+                self._show(replica, is_healthy=self._table.is_ready(replica.key))
 
     def may_stop(self, old: ObservedReplica) -> bool:
         """Take a replica out of Traefik once that has another one of the service, and check whether this is over."""
         service, running = (old.key.cluster, old.service), self._table.running.values()
-        others = [one for one in running if (one.key.cluster, one.service) == service]
-        others = [one for one in others if is_behind_traefik(self._table.wanted[one.key])]
+        others = [other for other in running if (other.key.cluster, other.service) == service]
+        others = [other for other in others if is_behind_traefik(self._table.wanted[other.key])]
         has_successor, now_ns = any(map(_is_routed, others)), self._context.now_ns()
         if not others:
             return True
@@ -65,21 +65,21 @@ class TraefikHealth:
             self._stops_ns[old.id] = min(self._stops_ns[old.id], now_ns + ns_from_s(SETTLE_S))
         return now_ns >= self._stops_ns[old.id]
 
-    def _show(self, one: ObservedReplica, *, is_healthy: bool) -> None:
-        """After a failure, the next list tries again."""
+    def _show(self, replica: ObservedReplica, *, is_healthy: bool) -> None:
+        """Set the health that the engine reports for a container. After a failure, the next list tries again."""
 
         def done(result: CallResult[None]) -> None:
-            self._busy.discard(one.id)
+            self._busy.discard(replica.id)
             if not result.problem:
-                self._shown[one.id] = is_healthy
+                self._shown[replica.id] = is_healthy
                 self._refresh()
             elif result.problem == "refused":
-                self._context.log.warning("health cannot be shown id=%s reason=%s", one.id, result.reason)
+                self._context.log.warning("health cannot be shown id=%s reason=%s", replica.id, result.reason)
 
-        if one.id not in self._busy and self._shown.get(one.id) != is_healthy:
-            self._busy.add(one.id)
-            self._calls.run(Runtime.show_health, one.id, is_healthy, lane="call", then=done)
+        if replica.id not in self._busy and self._shown.get(replica.id) != is_healthy:
+            self._busy.add(replica.id)
+            self._calls.run(Runtime.show_health, replica.id, is_healthy, lane="call", then=done)
 
 
-def _is_routed(one: ObservedReplica) -> bool:
-    return one.engine_health != "failing"
+def _is_routed(replica: ObservedReplica) -> bool:
+    return replica.engine_health != "failing"

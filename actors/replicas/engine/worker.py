@@ -55,7 +55,7 @@ class EngineWorker(Actor):
         self._reported_s = -_PROGRESS_S
 
     def on_receive(self, message: Any) -> None:
-        """A call, or the answer of a simulated engine."""
+        """Begin a call, or continue one after the answer of a simulated engine."""
         match message:
             case CallRuntime():
                 self._current = message
@@ -87,7 +87,7 @@ class EngineWorker(Actor):
             self._answer(value)
 
     def _report_progress(self, call: CallRuntime, progress: PullProgress) -> None:
-        """Engines report this many times per second."""
+        """Pass on the progress of a pull once per second. Engines report it much more often."""
         if self.context.now() - self._reported_s >= _PROGRESS_S:
             self._reported_s = self.context.now()
             self.context.send(self._engine, PullReport(ref=call.ref, progress=progress))

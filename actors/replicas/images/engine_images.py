@@ -68,7 +68,7 @@ class EngineImages:
         return True
 
     def _set_logins(self, logins: dict[str, RegistryLogin]) -> None:
-        """A new login may be what a refused pull was missing."""
+        """Use these logins, and try refused images again if they have changed."""
         images = self._runtime.images
         if logins != images.logins:
             images.logins = logins
@@ -78,24 +78,25 @@ class EngineImages:
     def assigned(self) -> None:
         """Forget the images of versions that will no longer run here."""
         replicas = self._replicas()
-        versions = {one.service_version: None for one in replicas}
-        self.sources.with_volumes = {one: None for one in self.sources.with_volumes if one in versions}
+        versions = {replica.service_version: None for replica in replicas}
+        self.sources.with_volumes = {version: None for version in self.sources.with_volumes if version in versions}
         self.keeper.want(replicas)
-        self.newest.want([(node.cluster, one) for node in self._table.assignments.values() for one in node.lookups])
+        assignments = self._table.assignments.values()
+        self.newest.want([(node.cluster, lookup) for node in assignments for lookup in node.lookups])
 
     def listed(self, listing: Listing) -> None:
         """Look for newer images, and pull those of versions that may run here soon."""
         self.newest.ask()
         if self.sources.copies.has_other_engines:
             self._inventory.examine_images()
-        for one in self._table.upcoming():
-            if self.keeper.is_pinned(one):
-                self.keeper.has(one)
+        for replica in self._table.upcoming():
+            if self.keeper.is_pinned(replica):
+                self.keeper.has(replica)
 
     @property
     def is_preparing(self) -> bool:
         """Whether the leader waits to hear of the image of a version that may run here soon."""
-        return not all(tuple(self._status_of(one)) for one in self._table.upcoming())
+        return not all(tuple(self._status_of(replica)) for replica in self._table.upcoming())
 
     def mark_used(self) -> None:
         """Note which images are needed now."""
@@ -123,28 +124,31 @@ class EngineImages:
 
     def list_statuses(self, assigned: RunReplicas) -> tuple[ImageStatus, ...]:
         """List what the leader should know about the images on a node."""
-        upcoming = [status for one in assigned.next for status in self._status_of(one)]
+        upcoming = [status for replica in assigned.next for status in self._status_of(replica)]
         return (*self._inventory.list_statuses(assigned.cluster), *upcoming)
 
-    def _status_of(self, one: DesiredReplica) -> Iterator[ImageStatus]:
-        """Whether a version that will run here soon has its image on this machine. Nothing while it is being pulled."""
-        image, refusal = self.keeper.image_here(one), self.keeper.refusal(one)
+    def _status_of(self, replica: DesiredReplica) -> Iterator[ImageStatus]:
+        """Report whether a version that will run here soon has its image on this machine. Nothing while it is being
+        pulled."""
+        image, refusal = self.keeper.image_here(replica), self.keeper.refusal(replica)
         if image is not None:
-            yield ImageStatus(service=one.service, version=one.version, image=image)
+            yield ImageStatus(service=replica.service, version=replica.version, image=image)
         elif refusal is not None and refusal.is_final:
-            yield ImageStatus(service=one.service, version=one.version, problem=refusal.reason, attempt=one.attempt)
+            yield ImageStatus(
+                service=replica.service, version=replica.version, problem=refusal.reason, attempt=replica.attempt
+            )
 
     def with_volumes(self, cluster: str) -> tuple[tuple[str, int], ...]:
-        """(service, version) of the replicas whose image declares volumes."""
-        return tuple([one[1:] for one in self.sources.with_volumes if one[0] == cluster])
+        """List (service, version) of the replicas whose image declares volumes."""
+        return tuple([version[1:] for version in self.sources.with_volumes if version[0] == cluster])
 
     def _replicas(self) -> list[DesiredReplica]:
         return [*self._table.wanted.values(), *self._table.upcoming()]
 
     def _refuse(self, reason: str, concerns: Callable[[DesiredReplica], bool]) -> None:
-        """Replicas that wait for an image cannot run. Those that are running continue."""
-        for key, one in self._table.wanted.items():
-            if not self._table.tracked[key].has_run and concerns(one):
+        """Refuse the replicas that wait for an image. Those that are running continue."""
+        for key, replica in self._table.wanted.items():
+            if not self._table.tracked[key].has_run and concerns(replica):
                 self._table.tracked[key].refusal = reason
 
     def _check_login(self, question: CheckLogin) -> None:

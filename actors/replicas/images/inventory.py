@@ -45,34 +45,46 @@ class ImageInventory:
     def examine_images(self) -> None:
         """Ask the engine about new images with a digest, and from time to time about images without a replica."""
         table, now_ns = self._table, self._context.now_ns()
-        used = {one.image: one for key, one in table.wanted.items() if one.image and table.tracked[key].has_run}
-        spare = {one.image: one for one in table.upcoming() if one.image and self._keeper.image_here(one)}
-        due = {image: one for image, one in (spare | used).items() if "@" in image and image not in self._examined}
+        used = {
+            replica.image: replica
+            for key, replica in table.wanted.items()
+            if replica.image and table.tracked[key].has_run
+        }
+        spare = {
+            replica.image: replica for replica in table.upcoming() if replica.image and self._keeper.image_here(replica)
+        }
+        due = {
+            image: replica for image, replica in (spare | used).items() if "@" in image and image not in self._examined
+        }
         if now_ns >= self._check_ns:
             self._check_ns = now_ns + ns_from_s(CHECK_S)
-            due |= {one.image: one for one in (*self._local.values(), *spare.values()) if one.image not in used}
-        for image, one in due.items():
+            known = [*self._local.values(), *spare.values()]
+            due |= {replica.image: replica for replica in known if replica.image not in used}
+        for image, replica in due.items():
             self._examined.add(image)
-            self._calls.run(RuntimeImages.find, image, "", lane="read", then=partial(self._record_image, one))
+            self._calls.run(RuntimeImages.find, image, "", lane="read", then=partial(self._record_image, replica))
 
-    def _record_image(self, one: DesiredReplica, result: CallResult[ImageHere | None]) -> None:
-        key = one.key.cluster, one.image
+    def _record_image(self, replica: DesiredReplica, result: CallResult[ImageHere | None]) -> None:
+        key = replica.key.cluster, replica.image
         if result.problem:
-            self._examined.discard(one.image)
+            self._examined.discard(replica.image)
         elif result.value is None:
             self._local.pop(key, None)
-            if self._keeper.is_gone(one.image):
+            if self._keeper.is_gone(replica.image):
                 self._refresh()
         elif result.value.may_be_local and key not in self._local:
-            self._local[key] = one
+            self._local[key] = replica
             self._send_reports()
 
     def list_statuses(self, cluster: str) -> Iterable[ImageStatus]:
         """List the images of a cluster that may have been built or loaded, although they have a digest."""
-        local = [one for (where, _), one in self._local.items() if where == cluster]
-        return [ImageStatus(service=one.service, version=one.version, image=one.image, is_local=True) for one in local]
+        local = [replica for (where, _), replica in self._local.items() if where == cluster]
+        return [
+            ImageStatus(service=replica.service, version=replica.version, image=replica.image, is_local=True)
+            for replica in local
+        ]
 
     def forget_others(self, needed: frozenset[str]) -> None:
         """Forget the images that are about to be removed."""
         self._examined &= needed
-        self._local = {key: one for key, one in self._local.items() if one.image in needed}
+        self._local = {key: replica for key, replica in self._local.items() if replica.image in needed}

@@ -51,23 +51,25 @@ class ImageKeeper:
 
     def want(self, wanted: Iterable[DesiredReplica]) -> None:
         """Remove pins that are in the log by now, or that no replica needs."""
-        unpinned = {one.service_version for one in wanted if not one.image}
+        unpinned = {replica.service_version for replica in wanted if not replica.image}
         self._pins = {version: image for version, image in self._pins.items() if version in unpinned}
 
-    def is_pinned(self, one: DesiredReplica) -> bool:
-        """Whether the log contains the image for all replicas of this version. If not, the engine is asked."""
-        if one.kind != "container" or one.image:
+    def is_pinned(self, replica: DesiredReplica) -> bool:
+        """Check whether the log contains the image for all replicas of this version. If not, the engine is asked."""
+        if replica.kind != "container" or replica.image:
             return True
-        version = one.service_version
-        name = one.spec.image
-        if version in self._pins or self._pauses.refusal(name, _attempt_of(one), self._now_ns()) is not None:
+        version = replica.service_version
+        name = replica.spec.image
+        if version in self._pins or self._pauses.refusal(name, _attempt_of(replica), self._now_ns()) is not None:
             return False
 
         def done(result: CallResult[str]) -> None:
-            reason = result.reason + (f"; copying it to {one.node} failed: {result.copying}" if result.copying else "")
-            if is_built(one):
-                reason = _explain_missing(one, result.copying)
-            self._note(name, one, result.problem, reason, result.copying, is_local=is_built(one))
+            reason = result.reason
+            if result.copying:
+                reason += f"; copying it to {replica.node} failed: {result.copying}"
+            if is_built(replica):
+                reason = _explain_missing(replica, result.copying)
+            self._note(name, replica, result.problem, reason, result.copying, is_local=is_built(replica))
             if result.problem in ("refused", "gone"):
                 self._refuse(reason, lambda other: other.service_version == version and not other.image)
             if result.problem:
@@ -79,11 +81,12 @@ class ImageKeeper:
                 self._pins[version] = pinned
 
         self._pins[version] = None
-        self._pull(msgspec.structs.replace(one.spec, pull_policy="never") if is_built(one) else one.spec, one, done)
+        spec = msgspec.structs.replace(replica.spec, pull_policy="never") if is_built(replica) else replica.spec
+        self._pull(spec, replica, done)
         return False
 
     def pins(self, cluster: str) -> tuple[tuple[str, int, str], ...]:
-        """(service, version, image) that should be added to the cluster's log."""
+        """List the (service, version, image) that should be added to the cluster's log."""
         return tuple(
             [
                 (service, version, image)
@@ -92,18 +95,18 @@ class ImageKeeper:
             ]
         )
 
-    def has(self, one: DesiredReplica) -> bool:
-        """Whether a replica's pinned image is on this machine. If not, it is pulled.
+    def has(self, replica: DesiredReplica) -> bool:
+        """Check whether a replica's pinned image is on this machine. If not, it is pulled.
 
         An image that no registry has was built or imported on each machine, which may have another ID for it. It is
         then found by its name. If the engine cannot tell that no registry has it, `pull_policy: never` does.
         """
-        if one.kind != "container" or one.image in self._is_here:
-            return one.kind != "container" or self._is_here[one.image]
-        if self._pauses.refusal(one.image, _attempt_of(one), self._now_ns()) is not None:
+        if replica.kind != "container" or replica.image in self._is_here:
+            return replica.kind != "container" or self._is_here[replica.image]
+        if self._pauses.refusal(replica.image, _attempt_of(replica), self._now_ns()) is not None:
             return False
-        name = one.spec.image
-        is_local = is_local_image(one.image, one.spec)
+        name = replica.spec.image
+        is_local = is_local_image(replica.image, replica.spec)
 
         copying = ""
 
@@ -111,38 +114,39 @@ class ImageKeeper:
             nonlocal copying
             copying = result.copying
             if result.problem in ("refused", "gone") and is_local and "sha256:" not in name:
-                self._pull(msgspec.structs.replace(one.spec, pull_policy="never"), one, found)
+                self._pull(msgspec.structs.replace(replica.spec, pull_policy="never"), replica, looked_up_by_name)
                 return
             if not result.problem and result.value.startswith("sha256:"):
-                self._names_here[one.image] = result.value
+                self._names_here[replica.image] = result.value
             finish(result.problem, f"{result.reason}; copying it failed: {copying}" if copying else result.reason)
 
-        def found(result: CallResult[str]) -> None:
+        def looked_up_by_name(result: CallResult[str]) -> None:
             if not result.problem:
-                self._names_here[one.image] = result.value
-            finish(result.problem, _explain_missing(one, copying))
+                self._names_here[replica.image] = result.value
+            finish(result.problem, _explain_missing(replica, copying))
 
         def finish(problem: str, reason: str) -> None:
-            self._note(one.image, one, problem, reason, copying, is_local=is_local)
+            self._note(replica.image, replica, problem, reason, copying, is_local=is_local)
             if problem:
-                self._is_here.pop(one.image, None)
+                self._is_here.pop(replica.image, None)
             else:
-                self._is_here[one.image] = True
+                self._is_here[replica.image] = True
             if problem in ("refused", "gone"):
-                self._refuse(reason, lambda other: other.image == one.image)
+                self._refuse(reason, lambda other: other.image == replica.image)
 
-        self._is_here[one.image] = False
-        policy = "never" if one.spec.pull_policy == "never" else "missing"
-        self._pull(msgspec.structs.replace(one.spec, image=one.image, pull_policy=policy), one, done)
+        self._is_here[replica.image] = False
+        policy = "never" if replica.spec.pull_policy == "never" else "missing"
+        self._pull(msgspec.structs.replace(replica.spec, image=replica.image, pull_policy=policy), replica, done)
         return False
 
     def _note(
-        self, image: str, one: DesiredReplica, problem: str, reason: str, copying: str, *, is_local: bool
+        self, image: str, replica: DesiredReplica, problem: str, reason: str, copying: str, *, is_local: bool
     ) -> None:
         if problem in ("refused", "gone"):
             is_cheap = is_local and not copying
             is_gone = problem == "gone" or (not copying and _needs_login(reason))
-            self._pauses.refused(image, _attempt_of(one), reason, self._now_ns(), is_gone=is_gone, is_cheap=is_cheap)
+            attempt = _attempt_of(replica)
+            self._pauses.refused(image, attempt, reason, self._now_ns(), is_gone=is_gone, is_cheap=is_cheap)
         elif not problem:
             self._pauses.pulled(image)
 
@@ -150,36 +154,36 @@ class ImageKeeper:
         """Try all refused images again without waiting."""
         self._pauses = PullPauses()
 
-    def refusal(self, one: DesiredReplica) -> Refusal | None:
-        """Why the last attempt to pull the image of this replica failed. None if it is here or was not refused."""
-        return self._pauses.last(one.image or one.spec.image, _attempt_of(one))
+    def refusal(self, replica: DesiredReplica) -> Refusal | None:
+        """Say why the last attempt to pull the image of this replica failed. None if it is here or was not refused."""
+        return self._pauses.last(replica.image or replica.spec.image, _attempt_of(replica))
 
-    def image_here(self, one: DesiredReplica) -> str | None:
-        """The pinned name of the replica's image, which may not be in the log yet. None if it is not on this machine.
-        """
-        if one.kind != "container":
+    def image_here(self, replica: DesiredReplica) -> str | None:
+        """Return the pinned name of the replica's image, which may not be in the log yet. None if it is not on this
+        machine."""
+        if replica.kind != "container":
             return ""
-        if one.image:
-            return one.image if self._is_here.get(one.image) else None
-        return self._pins.get(one.service_version)
+        if replica.image:
+            return replica.image if self._is_here.get(replica.image) else None
+        return self._pins.get(replica.service_version)
 
-    def on_this_machine(self, one: DesiredReplica) -> DesiredReplica:
-        """The replica with the name that its image has here."""
-        return msgspec.structs.replace(one, image=self._names_here.get(one.image, one.image))
+    def on_this_machine(self, replica: DesiredReplica) -> DesiredReplica:
+        """Return the replica with the name that its image has here."""
+        return msgspec.structs.replace(replica, image=self._names_here.get(replica.image, replica.image))
 
     def is_gone(self, image: str) -> bool:
-        """The image turned out to be missing, and is pulled again. Returns whether it was assumed to exist."""
+        """Note that an image is missing, so that it is pulled again. Returns whether it was assumed to exist."""
         self._names_here.pop(image, None)
         return self._is_here.pop(image, False)
 
     def use(self, wanted: Iterable[DesiredReplica], now_ns: int, kept: Iterable[str] = ()) -> None:
-        """These replicas need their images at this time, and `kept` may be needed again."""
+        """Note that these replicas need their images at this time, and `kept` may be needed again."""
         self._used |= dict.fromkeys(kept, now_ns)
-        self._used |= {one.image: now_ns for one in wanted}
+        self._used |= {replica.image: now_ns for replica in wanted}
         self._used |= {image: now_ns for image in self._pins.values() if image is not None}
 
     def needed(self, now_ns: int) -> frozenset[str]:
-        """The images to keep. The others are forgotten."""
+        """Return the images to keep, and forget the others."""
         self._pauses.forget(now_ns - ns_from_s(UNUSED_S))
         self._used = {
             image: at_ns for image, at_ns in self._used.items() if now_ns - at_ns < ns_from_s(UNUSED_S)
@@ -189,8 +193,8 @@ class ImageKeeper:
         return frozenset(self._used)
 
 
-def _attempt_of(one: DesiredReplica) -> Attempt:
-    return one.service_version, one.attempt
+def _attempt_of(replica: DesiredReplica) -> Attempt:
+    return replica.service_version, replica.attempt
 
 
 def _needs_login(reason: str) -> bool:
@@ -199,7 +203,7 @@ def _needs_login(reason: str) -> bool:
     return refusal is not None and is_login_needed(refusal.answer)
 
 
-def _explain_missing(one: DesiredReplica, copying: str) -> str:
+def _explain_missing(replica: DesiredReplica, copying: str) -> str:
     """Say that an image without a registry is not here. `copying` is why it could not be copied from another host."""
     advice = f"copying it failed: {copying}" if copying else "build or load it there, or push it to a registry"
-    return f"image {one.spec.image} is not on {one.node}; {advice}"
+    return f"image {replica.spec.image} is not on {replica.node}; {advice}"

@@ -49,45 +49,46 @@ class ImageSources:
         self.with_volumes: dict[tuple[str, str, int], None] = {}
         """(cluster, service, version) of replicas whose image declares volumes."""
 
-    def pull(self, spec: ServiceSpec, one: DesiredReplica, done: Done) -> None:
+    def pull(self, spec: ServiceSpec, replica: DesiredReplica, done: Done) -> None:
         """Pull the image for a replica, or get it from another host if no registry has it."""
-        if one.image or not may_be_built(one) or not self.copies.has_other_engines:
-            self._pull_or_copy(spec, one, done)
+        if replica.image or not may_be_built(replica) or not self.copies.has_other_engines:
+            self._pull_or_copy(spec, replica, done)
             return
 
-        def found(result: CallResult[ImageHere | None]) -> None:
+        def looked_here(result: CallResult[ImageHere | None]) -> None:
             if result.problem or (result.value is not None and result.value.mark == spec.force_update):
-                self._pull_or_copy(spec, one, done)
+                self._pull_or_copy(spec, replica, done)
                 return
             platform = spec.engine_options.platform
             wanted = WantedImage(image=spec.image, name=spec.image, platform=platform, mark=spec.force_update)
-            self.copies.get(wanted, partial(self._note_progress, spec.image, (one.key.cluster, one.node)), copied)
+            place = replica.key.cluster, replica.node
+            self.copies.get(wanted, partial(self._note_progress, spec.image, place), copied)
 
         def copied(status: FetchStatus) -> None:
             self.progress.pop(spec.image, None)
             if status.image:
-                self._finish(one, done, CallResult(ref=0, worker="", value=status.image))
+                self._finish(replica, done, CallResult(ref=0, worker="", value=status.image))
             else:
                 # After a problem, the build is known to exist. This machine may have its own, for its processor.
                 policy = "never" if status.problem else spec.pull_policy
-                self._pull_or_copy(msgspec.structs.replace(spec, pull_policy=policy), one, done)
+                self._pull_or_copy(msgspec.structs.replace(spec, pull_policy=policy), replica, done)
 
-        self._calls.run(RuntimeImages.find, spec.image, "", lane="image", then=found)
+        self._calls.run(RuntimeImages.find, spec.image, "", lane="image", then=looked_here)
 
-    def _pull_or_copy(self, spec: ServiceSpec, one: DesiredReplica, done: Done) -> None:
-        progress = partial(self._note_progress, spec.image, (one.key.cluster, one.node))
-        ended = partial(self._finish, one, done)
+    def _pull_or_copy(self, spec: ServiceSpec, replica: DesiredReplica, done: Done) -> None:
+        progress = partial(self._note_progress, spec.image, (replica.key.cluster, replica.node))
+        ended = partial(self._finish, replica, done)
 
         def pulled(result: CallResult[str]) -> None:
             self.progress.pop(spec.image, None)
             # A pinned image is never replaced by another one with its name, and `always` means that of the registry.
-            is_meant = spec.image == one.image or not (one.image or spec.pull_policy == "always")
+            is_meant = spec.image == replica.image or not (replica.image or spec.pull_policy == "always")
             if result.problem not in ("refused", "gone") or not is_meant:
                 ended(result)
                 return
-            pinned = one.image or (spec.image if is_image_id(spec.image) else "")
+            pinned = replica.image or (spec.image if is_image_id(spec.image) else "")
             wanted = WantedImage(
-                image=spec.image, name=one.spec.image, pinned=pinned, platform=spec.engine_options.platform
+                image=spec.image, name=replica.spec.image, pinned=pinned, platform=spec.engine_options.platform
             )
             self.copies.get(wanted, progress, lambda status: copied(result, status))
 
@@ -98,15 +99,15 @@ class ImageSources:
             else:
                 ended(msgspec.structs.replace(refusal, copying=status.problem))
 
-        name = one.spec.image if one.image else ""
-        self._calls.pull(RuntimeImages.pin, spec, name, one.image, progress=progress, then=pulled)
+        name = replica.spec.image if replica.image else ""
+        self._calls.pull(RuntimeImages.pin, spec, name, replica.image, progress=progress, then=pulled)
 
-    def _finish(self, one: DesiredReplica, done: Done, result: CallResult[str]) -> None:
+    def _finish(self, replica: DesiredReplica, done: Done, result: CallResult[str]) -> None:
         """Pass the result on, after finding out whether the image declares volumes."""
 
         def known(more: CallResult[bool]) -> None:
             if more.value:
-                self.with_volumes[one.key.cluster, one.service, one.version] = None
+                self.with_volumes[replica.key.cluster, replica.service, replica.version] = None
             done(msgspec.structs.replace(result, problem=more.problem, reason=more.reason))
             self._refresh()
 
@@ -114,13 +115,13 @@ class ImageSources:
             done(result)
             self._refresh()
         else:
-            self._calls.run(RuntimeImages.has_volumes, one, result.value, lane="image", then=known)
+            self._calls.run(RuntimeImages.has_volumes, replica, result.value, lane="image", then=known)
 
     def look_up(self, spec: ServiceSpec, pinned: str, cluster: str, done: Done) -> None:
         """Find out which image the name means. One that no registry has may have been built again on another host."""
         progress = partial(self._note_progress, spec.image, (cluster, ""))
 
-        def found(result: CallResult[str]) -> None:
+        def looked_up(result: CallResult[str]) -> None:
             self.progress.pop(spec.image, None)
             is_local = pinned.startswith("sha256:") and spec.pull_policy != "always"
             if is_local and (result.problem in ("refused", "gone") or result.value == pinned):
@@ -139,7 +140,7 @@ class ImageSources:
             done(result)
             self._refresh()
 
-        self._calls.pull(RuntimeImages.newest, spec, pinned, progress=progress, then=found)
+        self._calls.pull(RuntimeImages.newest, spec, pinned, progress=progress, then=looked_up)
 
     def _note_progress(self, image: str, place: tuple[str, str], progress: PullProgress) -> None:
         """Report how far a pull or a copy is."""

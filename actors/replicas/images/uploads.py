@@ -75,8 +75,8 @@ class ImageUploads:
                     self._keep(upload.image)
 
     def note_deployed(self, images: Collection[str]) -> None:
-        """Services have these images, so they no longer count against the limit of their stack."""
-        for image in images if self._undeployed else ():
+        """Note that services have these images, so they no longer count against the limit of their stack."""
+        for image in images:
             self._undeployed.pop(image, None)
 
     def list_needed(self) -> list[str]:
@@ -92,10 +92,10 @@ class ImageUploads:
             if result.problem:
                 self._answer(question, error=result.reason)
                 return
-            found = result.value
-            if found.is_present:
+            survey = result.value
+            if survey.is_present:
                 self._keep(question.image)  # The deployment follows.
-            plan = {name: getattr(found, name) for name in ("platform", "is_named", "is_present", "shared_layers")}
+            plan = {name: getattr(survey, name) for name in ("platform", "is_named", "is_present", "shared_layers")}
             self._answer(question, plan)
 
         arguments = question.image, question.layers, question.tag, question.mark
@@ -114,13 +114,13 @@ class ImageUploads:
         if surveyed.problem:
             self._answer(request, error=surveyed.reason)
             return
-        context, found = self._context, surveyed.value
+        context, survey = self._context, surveyed.value
         self._end_earlier(request.owner, upload.id)
-        if problem := self._explain_refusal(request, found.disk):
+        if problem := self._explain_refusal(request, survey.disk):
             self._answer(request, error=problem)
             return
         id = f"{context.random.getrandbits(64):016x}"
-        base = found.base if found.shared_layers == len(upload.unsent_layers) else ""
+        base = survey.base if survey.shared_layers == len(upload.unsent_layers) else ""
         arguments = context.name, self._runtime, upload, base
         context.spawn(UploadReceiver, _receiver_of(id), *arguments, restart=Restart.never())
         self._receivers[_receiver_of(id)] = _Upload(request.owner, upload.id, base, sum(upload.sizes))

@@ -70,18 +70,18 @@ class EngineVolumes:
         return True
 
     def assigned(self) -> None:
-        """The jobs of a node have changed."""
+        """Follow the jobs of the nodes, which have changed."""
         self.jobs.want(self._table.assignments.values())
         self._expected.assigned()
 
-    def allow_start(self, one: DesiredReplica) -> bool:
-        """Whether the data of a replica is ready for it."""
-        return not self.jobs.are_replacing(one) and not self._expected.may_be_missing(one)
+    def allow_start(self, wanted: DesiredReplica) -> bool:
+        """Check whether the data of a replica is ready for it."""
+        return not self.jobs.are_replacing(wanted) and not self._expected.may_be_missing(wanted)
 
     def pauses(self, key: ReplicaKey) -> Pauses:
-        """How often backups have paused a replica so far."""
-        one = self._table.wanted.get(key) if self._backups else None
-        return Pauses() if one is None else self._backups.pauses(key.cluster, volumes_of_replica(one))
+        """Count how often backups have paused a replica so far."""
+        wanted = self._table.wanted.get(key) if self._backups else None
+        return Pauses() if wanted is None else self._backups.pauses(key.cluster, volumes_of_replica(wanted))
 
     def listed(self, listing: Listing) -> None:
         """Begin what is due. The engine has just listed its replicas, so it responds."""
@@ -90,16 +90,18 @@ class EngineVolumes:
         self.jobs.go_on()
 
     def statuses(self, assigned: RunReplicas) -> tuple[VolumeJobStatus, ...]:
-        """Those of the jobs of a node."""
+        """Report how far a node's jobs are."""
         return *self.jobs.statuses(assigned), *self._expected.statuses(assigned)
 
     def describe(self, cluster: str, then: Callable[[dict[str, Any]], None]) -> None:
         """Pass on all named volumes of a cluster, ready for JSON. Measuring them takes the engine some time."""
 
         def done(result: CallResult[tuple[NamedVolume, ...]]) -> None:
-            found = () if result.problem else result.value
+            volumes = () if result.problem else result.value
             now_s = self._context.wall_ns() / NS_PER_S
-            views = [_view(one, name, now_s) for one in found for name in names_in_cluster((one.name,), cluster)]
+            views = [
+                _view(volume, name, now_s) for volume in volumes for name in names_in_cluster((volume.name,), cluster)
+            ]
             then({"nodes": list(self._table.here.get(cluster, ())), "volumes": views})
 
         self._calls.run(RuntimeVolumes.measured, lane="read", then=done)
@@ -120,6 +122,6 @@ class EngineVolumes:
 
 
 def _view(volume: NamedVolume, name: str, now_s: float) -> dict[str, Any]:
-    """A volume with the name that it has in the log."""
+    """Describe a volume with the name that it has in the log."""
     age_s = None if volume.created_s is None else max(0.0, round(now_s - volume.created_s, 1))
     return {"name": name, "age_s": age_s, "size_mib": volume.size_mib, "users": list(volume.users)}

@@ -50,10 +50,10 @@ class ExpectedVolumes:
         jobs = [(message.cluster, job) for message in table.assignments.values() for job in message.jobs]
         self._jobs = {(cluster, job.volume): job for cluster, job in jobs if job.kind == "expect"}
         self._directories = {job: state for job, state in self._directories.items() if job in self._jobs.values()}
-        self._is_checked = {one: is_checked for one, is_checked in self._is_checked.items() if one[0] in table.wanted}
+        self._is_checked = {use: is_checked for use, is_checked in self._is_checked.items() if use[0] in table.wanted}
 
     def check_directories(self) -> None:
-        """Look at new ones, and at all of them if it is time."""
+        """Examine new directories, and all of them if it is time."""
         now_ns = self._context.now_ns()
         is_due = now_ns >= self._directories_ns
         if is_due:
@@ -63,7 +63,8 @@ class ExpectedVolumes:
                 self._check_directory(job, lambda _: None)
 
     def statuses(self, assigned: RunReplicas) -> tuple[VolumeJobStatus, ...]:
-        """The `fingerprint` of a directory is its identity, or empty if its data is missing."""
+        """Report on the directories of a node. The `fingerprint` of a directory is its identity, or empty if its data
+        is missing."""
         known = [job for job in assigned.jobs if job.kind == "expect" and job in self._directories]
         return tuple(
             [
@@ -72,14 +73,14 @@ class ExpectedVolumes:
             ]
         )
 
-    def may_be_missing(self, one: DesiredReplica) -> bool:
-        """Whether this replica has to wait."""
+    def may_be_missing(self, wanted: DesiredReplica) -> bool:
+        """Check whether a replica has to wait, because one of its volumes has not been found."""
         if not self._jobs:
             return False
-        jobs = [self._jobs.get((one.key.cluster, name)) for name in volumes_of_replica(one)]
+        jobs = [self._jobs.get((wanted.key.cluster, name)) for name in volumes_of_replica(wanted)]
         # A directory that the leader has not seen yet is only reported.
         guarded = [job for job in jobs if job is not None and (job.identity or not is_directory(job.volume))]
-        return not all(self._is_there(one.key, job) for job in guarded)
+        return not all(self._is_there(wanted.key, job) for job in guarded)
 
     def _is_there(self, key: ReplicaKey, job: VolumeJob) -> bool:
         def checked(has_answered: bool) -> None:
@@ -95,11 +96,12 @@ class ExpectedVolumes:
                 self._check_directory(job, checked)
             else:
                 self._storage.find_now(key.cluster, job.volume, lambda names: checked(names is not None))
-        found = self._identity(job) if is_directory(job.volume) else self._storage.find(key.cluster, job.volume)
-        return bool(found) and self._is_checked.get((key, job.volume), False)
+        identity = self._identity(job) if is_directory(job.volume) else self._storage.find(key.cluster, job.volume)
+        return bool(identity) and self._is_checked.get((key, job.volume), False)
 
     def _identity(self, job: VolumeJob) -> str:
-        """An empty directory only counts if it is the one that had the data, which a program may have emptied."""
+        """Return the identity of a directory, or "" if its data is missing. An empty directory only counts if it is the
+        one that had the data, which a program may have emptied."""
         state = self._directories.get(job)
         is_other = state is not None and state.is_empty and job.identity not in ("", state.identity)
         return "" if state is None or is_other else state.identity

@@ -61,12 +61,12 @@ class SecondWriters:
             return False
         self._is_due, exclusive = False, self._list_exclusive()
 
-        def found(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
+        def done(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
             if not result.problem:
                 self._note_writers(exclusive, [writer for writer in result.value if writer.key is None])
 
         if mounts := tuple(dict.fromkeys([mount for own in exclusive.values() for mount in own])):
-            self._calls.run(RuntimeVolumes.writers, mounts, lane="read", then=found)
+            self._calls.run(RuntimeVolumes.writers, mounts, lane="read", then=done)
         else:
             self._note_writers({}, [])
         return True
@@ -79,9 +79,11 @@ class SecondWriters:
     def _list_exclusive(self) -> dict[ReplicaKey, list[DataMount]]:
         """List the data of running replicas that is not declared as shared."""
         exclusive = {}
-        for wanted in [self._table.wanted.get(one.key) for one in self._table.running.values()]:
-            targets = [one.target for one in wanted.allowed_writers if not one.includes_outsiders] if wanted else []
-            if wanted is not None and targets:
+        for replica in self._table.running.values():
+            wanted = self._table.wanted.get(replica.key)
+            if wanted is None:
+                continue
+            if targets := [allowed.target for allowed in wanted.allowed_writers if not allowed.includes_outsiders]:
                 with suppress(EngineRefused):
                     exclusive[wanted.key] = [mount for mount in data_mounts(wanted) if mount.target in targets]
         return exclusive

@@ -63,16 +63,16 @@ class EngineStorage:
         self._disks_ns = self._now_ns() + ns_from_s(DISKS_S)
 
         def done(result: CallResult[tuple[FullDisk, ...]]) -> None:
-            found = () if result.problem else result.value
+            disks = () if result.problem else result.value
             self.full_disks = tuple(
                 replace(
                     disk,
                     uses=self._uses.get(disk.path, ()),
                     unused_volumes=() if disk.lacks_volumes else self._largest_unused,
                 )
-                for disk in found
+                for disk in disks
             )
-            if found and self._now_ns() >= self._uses_ns:
+            if disks and self._now_ns() >= self._uses_ns:
                 self._uses_ns = self._now_ns() + ns_from_s(USES_S)
                 self._calls.run(Runtime.disks, True, lane="read", then=measured)
                 self._calls.run(RuntimeVolumes.measured, lane="read", then=note_unused)
@@ -95,15 +95,15 @@ class EngineStorage:
             self._read_names(lambda _: None)
 
     def expect_volumes(self) -> None:
-        """A replica may have created some."""
+        """Read the names of volumes with the next list, because a replica may have created some."""
         self._names_ns, self._listed_with = 0, ()
 
     def _read_names(self, then: Callable[[bool], None]) -> None:
-        """`then` is told whether the engine has answered."""
+        """Read the names of volumes. `then` is told whether the engine has answered."""
         self._names_ns = self._now_ns() + ns_from_s(VOLUMES_S)
 
         def done(result: CallResult[tuple[NamedVolume, ...]]) -> None:
-            names = self._names if result.problem else tuple([one.name for one in result.value[:MOST_VOLUMES]])
+            names = self._names if result.problem else tuple([volume.name for volume in result.value[:MOST_VOLUMES]])
             if result.problem:
                 self._listed_with = ()
             if result.problem == "refused" and names is None:
@@ -116,20 +116,21 @@ class EngineStorage:
         self._calls.run(RuntimeVolumes.list_named, lane="read", then=done)
 
     def volumes_of(self, cluster: str) -> tuple[str, ...] | None:
-        """The named volumes as a cluster calls them. None if they are not known yet."""
+        """List the named volumes as a cluster calls them. None if they are not known yet."""
         return None if self._names is None else names_in_cluster(self._names, cluster)
 
     def find(self, cluster: str, volume: str) -> str:
-        """The engine's name of a cluster's volume. Empty if it does not exist, which is not known of a directory."""
+        """Return the engine's name of a cluster's volume. Empty if it does not exist, which is not known of a
+        directory."""
         if is_directory(volume):
             return volume
-        return next((one for one in self._names or () if names_in_cluster((one,), cluster) == (volume,)), "")
+        return next((name for name in self._names or () if names_in_cluster((name,), cluster) == (volume,)), "")
 
     def find_now(self, cluster: str, volume: str, then: Callable[[tuple[str, ...] | None], None]) -> None:
         """Pass on the engine's names of a cluster's volume, including one that was created a moment ago. Anonymous
         volumes of a slot can be several. None if the engine does not answer."""
 
-        def found(result: CallResult[tuple[str, ...]]) -> None:
+        def listed(result: CallResult[tuple[str, ...]]) -> None:
             then(None if result.problem else result.value)
 
         def read(has_answered: bool) -> None:
@@ -139,7 +140,7 @@ class EngineStorage:
         if is_directory(volume):
             then((volume,))
         elif is_anonymous(volume):
-            self._calls.run(RuntimeVolumes.of_slot, cluster, *slot_with(volume), lane="read", then=found)
+            self._calls.run(RuntimeVolumes.of_slot, cluster, *slot_with(volume), lane="read", then=listed)
         else:
             self._read_names(read)
 
@@ -147,7 +148,7 @@ class EngineStorage:
         """Remove a volume, and pass on the problem, if there was one. A volume that does not exist is none. By then,
         the names of all others have been reported. A directory belongs to the user, and stays."""
 
-        def found(names: tuple[str, ...] | None) -> None:
+        def remove(names: tuple[str, ...] | None) -> None:
             if names is None:
                 done("the engine does not answer")
             elif not names or is_directory(volume):
@@ -167,12 +168,12 @@ class EngineStorage:
         def check_again(_: CallResult[None]) -> None:
             self.find_now(cluster, volume, lambda left: done("" if left == () else "it is in use"))
 
-        self.find_now(cluster, volume, found)
+        self.find_now(cluster, volume, remove)
 
     def discard(self, cluster: str, volume: str, mark: str, done: Callable[[str], None]) -> None:
         """Remove what the copy with this mark has written, and pass on the problem, if there was one."""
 
-        def found(names: tuple[str, ...] | None) -> None:
+        def discard_in(names: tuple[str, ...] | None) -> None:
             if names is None:
                 done("the engine does not answer")
             else:
@@ -181,7 +182,7 @@ class EngineStorage:
         def discarded(result: CallResult[None]) -> None:
             self._read_names(lambda _: done(result.reason))
 
-        self.find_now(cluster, volume, found)
+        self.find_now(cluster, volume, discard_in)
 
     def find_writers(self, names: Iterable[str], then: Callable[[CallResult[tuple[VolumeWriter, ...]]], None]) -> None:
         """Pass on who writes to the volumes with these names in the engine."""
@@ -196,11 +197,11 @@ class EngineStorage:
     ) -> None:
         """Ask nodes whether the slots of unused anonymous volumes still exist. `here` has the nodes of each cluster."""
 
-        def found(result: CallResult[tuple[SlotData, ...]]) -> None:
+        def ask_nodes(result: CallResult[tuple[SlotData, ...]]) -> None:
             for node, question in self._unused.ask(result.value or (), here, me):
                 ask(node, question)
 
-        self._calls.run(RuntimeVolumes.unused, lane="image", then=found)
+        self._calls.run(RuntimeVolumes.unused, lane="image", then=ask_nodes)
 
     def remove_unused(self, answer: NodeAnswer) -> None:
         """Remove the volumes whose slots do not exist according to this answer."""

@@ -145,7 +145,8 @@ class SimulatedEngine:
         )
         self.pools = SimulatedPools(self.volumes, self._check_responds)
         self.databases = SimulatedDatabases(
-            self.volumes, lambda: {id: one.wanted for id, one in self._replicas.items() if one.state == "running"}
+            self.volumes,
+            lambda: {id: replica.wanted for id, replica in self._replicas.items() if replica.state == "running"},
         )
         self._writes: dict[str, list[VolumeUse]] = {}
         """To which volumes running replicas write, by their IDs."""
@@ -182,8 +183,8 @@ class SimulatedEngine:
     # -- the client: each call as a sequence of requests ----------------------------------------------------------
 
     def steps(self, method: Any, arguments: tuple[Any, ...]) -> Steps[Any]:
-        """The method of `Runtime` with that name, such as `start` or `volumes.remove`, as a generator that yields
-        requests and receives their results."""
+        """Return the method of `Runtime` with that name, such as `start` or `volumes.remove`, as a generator that
+        yields requests and receives their results."""
         match method:
             case "images.find":
                 return self._find_image(*arguments)
@@ -221,7 +222,8 @@ class SimulatedEngine:
         return _single(Step(kind=method, id=arguments[0]))
 
     def _create(self, wanted: DesiredReplica) -> Steps[str]:
-        """The final name means that all files are complete. Only then is the replica started."""
+        """Create a replica and start it. It gets its unique name, which means that all files are complete, before the
+        start."""
         if self._refuses(wanted.spec):
             raise EngineRefused(self.refuses_mounts)
         if (error := self.disk.application_error) is not None:
@@ -255,13 +257,13 @@ class SimulatedEngine:
         replica = self._replicas.get(seen.id)
         if replica is not None and replica.wanted.listening and (yield Step(kind="test", id=seen.id)):
             return PortCheck(closed=ports)
-        found = self.ports.get(seen.service, PortCheck())
-        return PortCheck(closed=(DEFAULT_PORT.target,)) if found.instead and not default else found
+        check = self.ports.get(seen.service, PortCheck())
+        return PortCheck(closed=(DEFAULT_PORT.target,)) if check.instead and not default else check
 
     def _probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> Steps[dict[str, bool]]:
         yield from ()
-        running = {one.id for one in self.seen() if one.state == "running"}
-        return {one.id: one.id in running for one in replicas}
+        running = {replica.id for replica in self.seen() if replica.state == "running"}
+        return {replica.id: replica.id in running for replica in replicas}
 
     def _refuses(self, spec: ServiceSpec) -> bool:
         return bool(self.refuses_mounts) and any(mount.type == "bind" for mount in spec.volumes)
@@ -272,13 +274,13 @@ class SimulatedEngine:
         return tuple(newer if tail is None else newer[max(len(newer) - tail, 0) :])
 
     def _ended_output(self) -> Steps[EndedOutput]:
-        """Nothing is stored on a disk. The engine's actor remembers the last output."""
+        """Return no output, because nothing is stored on a disk. The engine's actor remembers the last output."""
         yield from ()
         return EndedOutput()
 
     def _usage(self, ids: tuple[str, ...]) -> Steps[dict[str, ReplicaUsage]]:
-        found: dict[str, ReplicaUsage] = yield Step(kind="usage")
-        return {id: found[id] for id in ids if id in found}
+        used: dict[str, ReplicaUsage] = yield Step(kind="usage")
+        return {id: used[id] for id in ids if id in used}
 
     def _machine_usage(self) -> Steps[MachineUsage | None]:
         yield from ()
@@ -357,7 +359,7 @@ class SimulatedEngine:
     def _change(self, step: Step, replica: _Replica) -> Any:
         match step.kind:
             case "rename":
-                if any(one.whole and one.wanted.key == replica.wanted.key for one in self._replicas.values()):
+                if any(other.whole and other.wanted.key == replica.wanted.key for other in self._replicas.values()):
                     raise EngineConflict(f"the name of task {replica.wanted.key.task} is taken")
                 replica.whole = True
             case "start":
@@ -404,7 +406,7 @@ class SimulatedEngine:
         return replica.id
 
     def _write(self) -> None:
-        """All running replicas have written until now."""
+        """Note that all running replicas have written until now."""
         for uses in self._writes.values():
             for use in uses:
                 use.volume.written_ns[use.wanted.key] = use.until_ns = self._now_ns
@@ -415,7 +417,7 @@ class SimulatedEngine:
         key, behaviour = replica.wanted.key, replica.wanted.spec.simulate
         if behaviour.fails_to_start:
             raise EngineRefused("the command was not found")
-        if any(one.state == "running" and one.wanted.key == key for one in self._replicas.values()):
+        if any(other.state == "running" and other.wanted.key == key for other in self._replicas.values()):
             self.broken.append(f"task {key.task} runs twice at a time")
         if self.starts.get(key):
             self.broken.append(f"task {key.task} was started again")
@@ -459,7 +461,8 @@ class SimulatedEngine:
         return replica.state == "running" and now_ns >= replica.started_ns + round(start_s * NS_PER_S)
 
     def _was_interrupted(self, replica: _Replica) -> bool:
-        """Whether it was ended while the engine stopped, which takes a moment, or by a user before that."""
+        """Check whether a replica was ended while the engine stopped, which takes a moment, or by a user before
+        that."""
         if replica.is_stopped and replica.ended_ns is not None:
             return any(replica.ended_ns <= stopped_ns for stopped_ns in self._stopped_ns)
         return replica.ended_ns is not None and any(
@@ -487,7 +490,7 @@ class SimulatedEngine:
     def restart(
         self, now_ns: int, away_s: float, *, loses_replicas: bool = False, exit_code: int | None = None
     ) -> None:
-        """The engine is unavailable for this long. Requests in progress may or may not have been carried out.
+        """Make the engine unavailable for this long. Requests in progress may or may not have been carried out.
 
         loses_replicas: all of them are asked to end, and do so with this exit code; None: 0, unless they ignore that.
         """
@@ -568,7 +571,7 @@ class SimulatedEngine:
             self._change(Step(kind="kill" if is_kill else "stop", id=id), self._replicas[id])
 
     def seen(self) -> tuple[ObservedReplica, ...]:
-        """The current replicas, for checkers."""
+        """List the current replicas, for checkers."""
         with self._lock:
             return tuple([_seen(replica) for replica in self._replicas.values()])
 
@@ -590,7 +593,7 @@ class SimulatedEngine:
 
 
 def _single(step: Step) -> Steps[Any]:
-    """A call that consists of one request."""
+    """Make a call that consists of one request."""
     return (yield step)
 
 

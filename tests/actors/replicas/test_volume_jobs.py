@@ -217,7 +217,7 @@ def test_an_older_host_refuses_what_it_does_not_know(bench: Bench) -> None:
 def test_a_job_goes_to_the_engine_that_has_the_volume() -> None:
     hosted = EngineReplicas("agent", RuntimeOffer(kinds=("container", "process")))
     hosted.take_jobs((REMOVE,))
-    hosted.reach(Assignments(node="node_0", version=1), ())
+    hosted.assign(Assignments(node="node_0", version=1), ())
     assert [message.jobs for _, message in hosted.run_requests()] == [(REMOVE,), ()]
     restore = msgspec.structs.replace(RESTORE, runtime="process")
     hosted.take_jobs((restore,))
