@@ -172,7 +172,7 @@ def _update(which: str, given: object, path: str, draft: Draft, notes: Notes) ->
 
 def _restart(restart: object, policy: object, draft: Draft, notes: Notes) -> None:
     """`deploy.restart_policy`, otherwise `restart`. Without either, replicas that end by themselves are not restarted,
-    except those of servers (`Relations.restart_servers`)."""
+    except those of servers (`restarts.py`)."""
     if policy is None:
         fields = _short_restart(plain(restart, f"{draft.path}.restart"), f"{draft.path}.restart")
         where = "restart"

@@ -41,6 +41,7 @@ from .notes import Draft, Notes
 from .places import check_places
 from .profiles import INACTIVE
 from .relations import Relations, replace_container_names
+from .restarts import restart_servers
 from .sent_files import SentFiles
 from .typed_values import with_field_types
 from .values import (
@@ -116,15 +117,15 @@ def _read(stack: str, document: object, leaves_labels: bool) -> StackSpec:
     size = SizeLimit()
     for draft in drafts.values():
         size.add(draft.fields, draft.path)
-    services = tuple([(name, draft.spec()) for name, draft in drafts.items()])
-    reader.refuse_circles(dict(services))
+    services = restart_servers({name: draft.spec() for name, draft in drafts.items()}, reader.given())
+    reader.refuse_circles(services)
     inactive = _inactive_services(stack, document)
     assert isinstance(document, Mapping), "the reader has checked it"
     return StackSpec(
-        services=tuple([(name, spec) for name, spec in services if name not in inactive]),
+        services=tuple([(name, spec) for name, spec in services.items() if name not in inactive]),
         ignored=tuple(dict.fromkeys(reader.notes.ignored)),
         without_replicas=tuple([name for name, draft in drafts.items() if draft.get("replicas") is None]),
-        built=reader.built(),
+        built=tuple([name for name, keys in reader.given().items() if keys.get("build")]),
         inactive=inactive,
         is_partial=not drafts.keys().isdisjoint(inactive),
         leaves_labels=leaves_labels,
@@ -175,7 +176,6 @@ class _Reader:
         relations.share_volumes(drafts)
         compose_backups.read_backups(drafts, self._shared, self.notes)
         relations.make_jobs(drafts)
-        relations.restart_servers(drafts)
         for name, service in known.items():
             _add_ours(service.get(OURS), drafts[name])
             if self._copies > 1 and not drafts[name].get("standbys"):
@@ -187,11 +187,9 @@ class _Reader:
         compose_domains.check_passwords(drafts)
         return ((draft.name, draft) for draft in drafts.values())
 
-    def built(self) -> tuple[str, ...]:
-        """The services whose image is built, by their full names."""
-        return tuple(
-            [f"{self.stack}_{name}" for name, given in self._services.items() if (given or {}).get("build")]
-        )
+    def given(self) -> dict[str, Mapping[str, Any]]:
+        """Return the keys of each service in the document, by its full name."""
+        return {f"{self.stack}_{name}": keys or {} for name, keys in self._services.items()}
 
     def refuse_circles(self, services: Mapping[str, ServiceSpec]) -> None:
         """Services that wait for each other would never start."""

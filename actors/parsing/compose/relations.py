@@ -124,26 +124,6 @@ class Relations:
                         # Simulated replicas need an explicit end.
                         other.put("simulate.run_s", "deploy.mode", 1.0)
 
-    def restart_servers(self, drafts: Mapping[str, Draft]) -> None:
-        """Restart services without a policy if they fail and others need them: clients, or services in the document.
-
-        Compose restarts none of these. That is right for a service that only prepares something, while a crashed server
-        would stay down until somebody notices.
-        """
-        needed = {
-            name
-            for draft in drafts.values()
-            for name, condition in (draft.get("depends_on") or {}).items()
-            if condition != "completed"
-        }
-        for name, draft in drafts.items():
-            given = self._services[name]
-            deploy = given.get("deploy") or {}
-            has_policy = given.get("restart") is not None or deploy.get("restart_policy") is not None
-            serves = any(given.get(key) for key in ("ports", "expose", "healthcheck", "deploy"))
-            if not has_policy and (serves or draft.name in needed):
-                draft.put("restart.condition", "restart", "on-failure")
-
     def _stated(self, given: object, path: str) -> Iterator[tuple[str, str]]:
         if not isinstance(given, Mapping):
             for i, name in enumerate(items(given, path)):

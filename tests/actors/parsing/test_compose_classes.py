@@ -256,6 +256,13 @@ def test_a_service_that_has_to_complete_is_a_job():
     [
         ({}, "none"),
         ({"ports": ["80"]}, "on-failure"),
+        ({"x-raftyard": {"domains": ["shop.example.com:80"]}}, "on-failure"),
+        ({"x-raftyard": {"ports": [{"published": 80}]}}, "on-failure"),
+        ({"x-raftyard": {"healthcheck": {"tcp": 80}, "restart": {"max_attempts": 2}}}, "on-failure"),
+        ({"labels": {"traefik.http.routers.web.rule": "Host(`shop.example.com`)"}}, "on-failure"),
+        ({"labels": {"traefik.enable": "false"}}, "none"),
+        ({"x-raftyard": {"domains": ["shop.example.com:80"]}, "restart": "no"}, "none"),
+        ({"x-raftyard": {"domains": ["shop.example.com:80"], "restart": {"condition": "none"}}}, "none"),
         ({"healthcheck": {"test": "true"}}, "on-failure"),
         ({"deploy": {"replicas": 2}}, "on-failure"),
         ({"ports": ["80"], "restart": "no"}, "none"),

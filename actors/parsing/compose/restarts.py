@@ -1,0 +1,41 @@
+"""The restart policy of services whose document has none.
+
+Compose restarts none of them. That is right for a service that only prepares something, but a crashed server would
+stay down until somebody notices.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from msgspec.structs import replace
+
+from ...state.specs.service import ServiceSpec
+from .extensions import OURS
+
+
+def restart_servers(specs: Mapping[str, ServiceSpec], given: Mapping[str, Mapping[str, Any]]) -> dict[str, ServiceSpec]:
+    """Let services restart after a failure if they serve, or if others in the document need them.
+
+    `given` has their keys in the document. A service with `deploy` is restarted too, as in Swarm.
+    """
+    needed = {name for spec in specs.values() for name, until in spec.depends_on.items() if until != "completed"}
+    completed = dict(specs)
+    for name, spec in specs.items():
+        if not _has_policy(given[name]) and (serves(spec) or name in needed or given[name].get("deploy")):
+            completed[name] = replace(spec, restart=replace(spec.restart, condition="on-failure"))
+    return completed
+
+
+def serves(spec: ServiceSpec) -> bool:
+    """Check whether a finished spec expects clients, whichever keys of the document it came from."""
+    labels = spec.container_labels
+    has_route = labels.get("traefik.enable") != "false" and any(name.startswith("traefik.") for name in labels)
+    return bool(spec.ports or spec.domains or spec.expose or spec.healthcheck or has_route)
+
+
+def _has_policy(service: Mapping[str, Any]) -> bool:
+    in_deploy = (service.get("deploy") or {}).get("restart_policy")
+    in_ours = (service.get(OURS) or {}).get("restart") or {}
+    return service.get("restart") is not None or in_deploy is not None or "condition" in in_ours
