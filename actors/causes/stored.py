@@ -3,6 +3,8 @@ between hosts.
 
 These texts are a format, although they read like sentences: stored data has them, and hosts and clients of other
 versions recognize them. Never change one. To reword a message, change its sentence in `kinds.py`.
+
+The list of formats is closed, because reading a sentence back loses data. Newer kinds travel as values (`packed.py`).
 """
 
 from __future__ import annotations
@@ -77,18 +79,18 @@ _PENDING_COUNT = re.compile(r": \d+ of \d+ replicas (wait|is waiting)")
 
 
 def encode(cause: Cause) -> str:
-    """Return the text that stands for a cause."""
-    if isinstance(cause, Quote):
-        return cause.text
+    """Return the text that stands for a cause. For a kind without a format, it is the sentence, which nothing reads."""
     if isinstance(cause, NotAllowed):
         return _encode_refusal(cause)
+    if type(cause) not in FORMATS:
+        return str(cause)
     fields = {name: _encode_field(value) for name, value in msgspec.structs.asdict(cause).items()}
     needed = [f"{{{name}}}" for name, text in fields.items() if text]
     return next(form for form in FORMATS[type(cause)] if all(name in form for name in needed)).format_map(fields)
 
 
 def decode(text: str, kind: type[_Kind]) -> _Kind | None:
-    """Return the cause that a text stands for, if it is of this kind."""
+    """Return the cause that a text stands for, if it is of this kind, which must have a format."""
     if kind is NotAllowed:
         return _decode_refusal(text)  # type: ignore[return-value]
     for form in FORMATS[kind]:
@@ -187,12 +189,12 @@ def _decode_field(text: str, field_type: Any) -> object:
     if field_type is int:
         return int(text) if len(text) < 20 and text.isascii() and text.removeprefix("-").isdecimal() else None
     if field_type is Cause:
-        return _decode_inner(text)
+        return decode_inner(text)
     return text if field_type is str else tuple(text.split(", "))
 
 
-def _decode_inner(text: str) -> Cause:
-    """Only kinds without further causes are looked for, so that no text can nest them without end."""
+def decode_inner(text: str) -> Cause:
+    """Decode a cause within another. Only kinds without further causes count, so that no text nests without end."""
     inner = (kinds.ReplicasFailed, kinds.CheckCannotRun, kinds.CheckFailed, kinds.ImageNotPulled)
     return next((cause for kind in inner if (cause := decode(text, kind))), None) or Quote(text)
 

@@ -170,3 +170,6 @@ class Rules(IntEnum):
     """A stack remembers which notes `raftyard up` has shown."""
     DEPLOYMENTS_TRY_AGAIN = 16
     """A deployment starts replicas that were given up, and asks again for refused images (`services/retries.py`)."""
+
+    CAUSES_ARE_VALUES = 17
+    """A notice about a replica has its cause as a value, beside its text (`causes/packed.py`)."""

@@ -6,12 +6,16 @@ from engine_yard import EngineYard
 from problem_examples import EXIT, condition, engine, service, storage
 
 from raftyard.actors.causes import delays, kinds as k, older_texts
+from raftyard.actors.causes.packed import pack_cause, unpack_cause
 from raftyard.actors.causes.stored import FORMATS, decode, decode_any, describe, encode
 from raftyard.actors.problems.dns import provider_problem
 from raftyard.actors.problems.networks import network_problems
 from raftyard.actors.problems.storage import without_repeated_disks
+from raftyard.actors.replicas.engine import reports
 from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeRollout, DescribeService
 from raftyard.actors.rollouts.verdicts import Rollout
+from raftyard.actors.state.values import commands
+from raftyard.actors.state.values.commands import RULES
 
 FAILED = k.ReplicasFailed(failed=1, total=3)
 NO_IMAGE = k.ImageNotPulled(image="app:9", answer="manifest unknown")
@@ -64,7 +68,7 @@ STORED = {
     "b cannot be replaced now: it is the only voter": k.MemberNeeded(member="b", why="it is the only voter"),
     "chaos 3: cut for 1.000s": k.ChaosFault(number=3, fault="cut for 1.000s"),
 }
-"""Stored data and other hosts have these texts. Only add to them."""
+"""Stored data and other hosts have these texts, so they never change."""
 REFUSALS = {
     "privileged is not allowed. Restart the server with ALLOW_PRIVILEGED=1 to allow this.": k.NotAllowed(
         refusal="privileged is not allowed", needed=k.Allowance(privileged=True)
@@ -243,3 +247,79 @@ def test_the_time_until_a_restart_is_a_field_and_no_progress():
 def test_the_addresses_in_a_released_note_are_read():
     sentence = "web answers at https://a.test and localhost:80, db answers at [::2]:53/udp, also from other machines."
     assert older_texts.read_addresses(sentence) == {"web": ["https://a.test", "localhost:80"], "db": ["[::2]:53/udp"]}
+
+
+class WaitsForTide(k.Wait, frozen=True, kw_only=True):
+    """Stands for a kind that is newer than the stored texts."""
+
+    harbours: tuple[str, ...]
+    problem: k.Cause
+    sentence = "waiting for the tide: {problem}"
+
+
+TIDE = WaitsForTide(harbours=("Leith, north", "Oban"), problem=FAILED)
+PACKED_TIDE = (
+    b'{"kind":"WaitsForTide","fields":{"harbours":["Leith, north","Oban"],'
+    b'"problem":{"kind":"ReplicasFailed","fields":{"failed":1,"total":3}}}}'
+)
+
+
+@pytest.fixture
+def new_kind(monkeypatch):
+    monkeypatch.setattr(k, "WaitsForTide", WaitsForTide, raising=False)
+
+
+def test_the_list_of_stored_texts_is_closed():
+    assert (len(FORMATS), len(STORED)) == (31, 32), "new kinds travel as values: see docs/decisions/causes.md"
+
+
+def test_every_kind_travels_as_a_value():
+    causes = [*(STORED | REFUSALS).values(), k.VolumeVanished(volume="/srv/photos on nas", node="node_1")]
+    assert [unpack_cause(pack_cause(cause), "") for cause in causes] == causes
+
+
+def test_a_new_kind_needs_no_stored_text(new_kind):
+    assert (pack_cause(TIDE), encode(TIDE)) == (PACKED_TIDE, "waiting for the tide: 1 of 3 replicas failed")
+    assert unpack_cause(PACKED_TIDE, encode(TIDE)) == TIDE
+    assert unpack_cause(PACKED_TIDE.replace(b'"total"', b'"newer":1,"total"'), encode(TIDE)) == TIDE
+
+
+def test_a_quoted_stored_text_is_recognized_within_a_value():
+    cause = k.WaitsForImage(k.Quote(encode(NO_IMAGE)))
+    assert unpack_cause(pack_cause(cause), encode(cause)) == k.WaitsForImage(NO_IMAGE)
+
+
+@pytest.mark.parametrize(
+    "packed",
+    [
+        b"",
+        PACKED_TIDE,
+        b"{",
+        b"[]",
+        b"[" * 4_000,
+        b'{"kind":"Wait","fields":{}}',
+        b'{"kind":"shlex","fields":{}}',
+        b'{"kind":"WaitsForPort","fields":{}}',
+        b'{"kind":"WaitsForPort","fields":{"port":"http"}}',
+        pack_cause(k.Quote("long" * 2_000)),
+    ],
+    ids=lambda packed: repr(packed[:50]),
+)
+def test_the_text_stands_in_for_a_value_that_cannot_be_read(packed):
+    assert unpack_cause(packed, "waiting for the tide") == k.Quote("waiting for the tide")
+    assert unpack_cause(packed, encode(FAILED)) == FAILED
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("rules", "known"), [(RULES, TIDE), (16, k.Quote(str(TIDE)))])
+def test_a_new_kind_reaches_the_state_as_a_value_once_all_hosts_can_read_it(new_kind, monkeypatch, rules, known):
+    monkeypatch.setattr(reports, "BrokenCheck", lambda _: TIDE)
+    monkeypatch.setattr(commands, "RULES", rules)
+    with EngineYard(nodes=1) as yard:
+        yard.engine._test = lambda replica: "the check ended with 127: sh: curl: not found"
+        yard.serve(image="web", healthcheck={"test": ["CMD", "curl"], "interval_s": 2})
+        yard.run(10)
+
+        assert yard.state().rules == rules
+        assert yard.state().notice_about("web").notice == known
+        assert str(TIDE) in yard.ask(DescribeService(service="web"))["reason"]

@@ -57,8 +57,10 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
     engine = None if observed.engine == record.engine or state.rules < Rules.VOLUMES_ARE_RECORDED else observed.engine
     notices = None
     if observed.notices is not None and state.rules >= Rules.NODES_REPORT_NOTICES:
-        notices = tuple([one for one in observed.notices if one.task in alive])
-        if notices == tuple([one for one in state.notices(report.node) if one.task in alive]):
+        notices = tuple([notice for notice in observed.notices if notice.task in alive])
+        if state.rules < Rules.CAUSES_ARE_VALUES:
+            notices = tuple([msgspec.structs.replace(notice, cause=b"") for notice in notices])
+        if notices == tuple([notice for notice in state.notices(report.node) if notice.task in alive]):
             notices = None
     volumes = None
     if observed.volumes is not None and state.rules >= Rules.VOLUMES_ARE_RECORDED:

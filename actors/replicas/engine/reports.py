@@ -14,6 +14,7 @@ from ...causes.kinds import (
     WaitsForPort,
     WaitsForPredecessor,
 )
+from ...causes.packed import pack_cause
 from ...causes.stored import encode
 from ...runtimes.interface import DesiredReplica, Kind, ReplicaKey
 from ...state.values.commands import Ended, Notice
@@ -134,4 +135,4 @@ class AgentReports:
 
 
 def _notice(task: int, cause: Cause, retry_s: float = 0.0) -> Notice:
-    return Notice(task=task, text=encode(cause), retry_s=retry_s)
+    return Notice(task=task, text=encode(cause), retry_s=retry_s, cause=pack_cause(cause))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ...causes.delays import Noticed
-from ...causes.stored import decode_any
+from ...causes.packed import unpack_cause
 from ..values.commands import Notice
 from ..values.records import StoredNotice
 
@@ -44,5 +44,5 @@ def notice_of(service: Service, tables: ClusterTables, now_ms: int) -> Noticed |
             if task is None or task.service != service.number or task.node != node:
                 continue
             retry_s = None if stored.next_ms is None else max(0.1, round((stored.next_ms - now_ms) / 1_000, 1))
-            return Noticed(notice=decode_any(stored.notice.text), retry_s=retry_s)
+            return Noticed(notice=unpack_cause(stored.notice.cause, stored.notice.text), retry_s=retry_s)
     return None

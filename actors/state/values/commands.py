@@ -44,6 +44,7 @@ NEWER: dict[str, int] = {
         ("PutStack.like_compose", "PutStack.compose_labels", "Ended.is_stopped", "Observe.hostnames"),
         int(Rules.CONTAINERS_ARE_LIKE_COMPOSE),
     ),
+    "Notice.cause": int(Rules.CAUSES_ARE_VALUES),
     "RecordNotes": int(Rules.NOTES_ARE_RECORDED),
     "SetNodeStatus.health": int(Rules.HOSTS_HAVE_CONDITIONS),
     **dict.fromkeys(("RecordClusterBackup", "StopClusterBackups"), int(Rules.CLUSTERS_HAVE_BACKUPS)),
@@ -524,6 +525,8 @@ class Notice(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     task: int
     text: str
     retry_s: float = 0.0
+    cause: bytes = b""
+    """What `text` says, as a value (`causes/packed.py`)."""
 
 
 class Pin(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
