@@ -58,10 +58,7 @@ def read_yaml(path: Path) -> Any:
 
 def read_document(path: Path) -> Document:
     """Parse a file, with the positions of its values. Raises WrongFile."""
-    from raftyard.actors.parsing.yaml_document import (  # `ps` starts faster without YAML.
-        Document,
-        InvalidYaml,
-    )
+    from raftyard.actors.parsing.yaml_document import Document, InvalidYaml  # Most commands read no file.
 
     try:
         text = with_newlines(decoded(read_bytes(path)))

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import click
 
 from raftyard.actors.errors import command_line
+from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.parsing.printable import printable
+from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.api.client import Client
 
 from ..compose.build import name_images
@@ -21,19 +23,9 @@ from ..compose.relative_paths import deployed_services, replace_relative_paths
 from ..compose.sources import Sources, project_folder
 from ..errors import Invalid
 from .host_ties import services_elsewhere, tie_service
+from .needs import Need, echo_needs, find_needs, is_in_project, missing_needs
 from .questions import require_consent
 from .server_host import ServerHost, describe_host
-
-if TYPE_CHECKING:
-    from raftyard.actors.state.specs.service import ServiceSpec
-
-    from .needs import Need
-
-_OF_THE_HOST = frozenset(
-    "privileged cap_add devices device_cgroup_rules security_opt pid ipc uts cgroup userns_mode post_start "
-    "pre_stop x-raftyard".split()
-)
-"""Without these keys or host paths, a service needs no permission, so the slow import of the parser is avoided."""
 
 
 class AccessOptions(NamedTuple):
@@ -54,9 +46,8 @@ def prepare_access(
 ) -> Mapping[str, str]:
     """Change the loaded document, and return the directories that have to be imported, by volume. Raises Failed."""
     document, folder = loaded.document, project_folder(sources)
-    services = [service for service in document["services"].values() if isinstance(service, dict)]
-    if not options.send and not any(_may_use_host(service, document) for service in services):
-        return {}
+    if not (options.send or loaded.relative or find_needs(ServerHost(), stack, read_specs(stack, document), {})):
+        return {}  # Even a host that allows nothing can run it.
     host = describe_host(client) if options.is_up or loaded.relative else ServerHost()
     deployed, is_on_server = deployed_services(client, stack), options.is_up and host.is_here
     elsewhere = services_elsewhere(client, host, stack, document, deployed) if is_on_server else frozenset()
@@ -85,21 +76,8 @@ def prepare_access(
     return replaced.imports
 
 
-def _may_use_host(service: Mapping[str, Any], document: Mapping[str, Any]) -> bool:
-    """Tell cheaply whether a service has more than plain volumes, as Docker Compose writes them."""
-    if not _OF_THE_HOST.isdisjoint(service):
-        return True
-    mounts, declared = service.get("volumes") or [], document.get("volumes") or {}
-    if not isinstance(mounts, list) or not isinstance(declared, dict):
-        return True
-    are_plain = all(isinstance(volume, dict) and volume.keys() <= {"name"} for volume in declared.values())
-    return not all(are_plain and isinstance(mount, dict) and mount.get("type") == "volume" for mount in mounts)
-
-
 def read_specs(stack: str, document: dict[str, Any]) -> dict[str, ServiceSpec]:
     """Parse the services, by their names in the file. Empty if the file is invalid, which the server will explain."""
-    from raftyard.actors.parsing.compose.document import read_stack
-
     name_images(document, stack)
     try:
         return {name.removeprefix(f"{stack}_"): spec for name, spec in read_stack(stack, document).services}
@@ -117,8 +95,6 @@ def _settle_on_host(
 ) -> dict[str, list[str]]:
     """Grant what the stack needs on this machine, and return the nodes of the services that have to stay here. Those
     that need permissions, but choose their nodes with constraints, get none."""
-    from .needs import echo_needs, find_needs, is_in_project, missing_needs
-
     specs = {
         name: spec
         for name, spec in specs.items()

@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import functools
-import importlib
 import re
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import click
@@ -14,27 +10,12 @@ import click
 from raftyard.api.client import Client
 
 from ...client.declaring import as_json, make_alias, with_client
-from ...compose.docker_compose import find_compose
 from ..options import with_project
 from .deployment_options import with_deployment_options
 
 
-def _finding_compose(command: Callable[..., None]) -> Callable[..., None]:
-    """Ask for the version of Docker Compose while the readers of its files load, which takes about as long."""
-
-    @functools.wraps(command)
-    def wrapped(**options: Any) -> None:
-        with ThreadPoolExecutor(1) as pool:
-            pool.submit(find_compose)
-            importlib.import_module("..deployment", __package__)
-        command(**options)
-
-    return wrapped
-
-
 @click.command("up")
 @click.argument("services", nargs=-1, metavar="[SERVICE]...")
-@_finding_compose
 @with_project
 @click.option("--no-deps", is_flag=True, help="Do not deploy the dependencies of the named services.")
 @click.option("--scale", multiple=True, metavar="SERVICE=N", help="Set the number of replicas of a service.")
