@@ -185,7 +185,7 @@ class Client(OutputVerbs):
             name, body = name_stack(document, name, env_files), make_stack_body(document, variables, profiles)
         else:
             # A project has to mean here what it means to `raftyard up`, so this uses the command line's code.
-            from raftyard.cli.embedded_up import read_for_program
+            from raftyard.projects.for_programs import read_for_program
 
             paths, values = list_paths(document), format_variables(variables)
             name, body = read_for_program(

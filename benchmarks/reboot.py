@@ -15,7 +15,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from raftyard.cli.compose.loader import reference_loader
+from raftyard.actors.projects.loader import reference_loader
 from raftyard.cli.install.wheel import pack_wheel
 
 from . import Options, UsageError, number, sample, talk

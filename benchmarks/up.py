@@ -17,8 +17,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from raftyard.actors.projects.loader import reference_loader
 from raftyard.actors.state.specs.service import UpdatePolicy
-from raftyard.cli.compose.loader import reference_loader
 
 from . import Options, UsageError, number, sample, talk
 from ._server import Server, until

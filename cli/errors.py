@@ -13,11 +13,10 @@ import click
 
 from raftyard.actors import errors
 from raftyard.actors.causes.older_texts import hint_for_command_line
+from raftyard.actors.storage.installed_paths import SETTINGS, UNIT
 from raftyard.api.calling.exchange import SshFailed
 from raftyard.api.calling.http_client import NoServer, Rejected
 from raftyard.server.errors import CannotStart, KeyUnusable
-
-from .installed_paths import SETTINGS, UNIT
 
 _REQUEST = re.compile(r"\b(?:GET|PUT|POST|PATCH|DELETE) (?:\{.{0,200}\} to )?[/…][^\s;,]*")
 _USE_SUDO = "to use the server on this machine, run this command with sudo"

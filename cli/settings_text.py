@@ -8,8 +8,9 @@ from collections.abc import Callable
 
 from dotenv.parser import Binding, parse_stream
 
+from raftyard.actors.storage.installed_paths import SETTINGS
+
 from .errors import Invalid
-from .installed_paths import SETTINGS
 
 _NAME = re.compile(r"[A-Za-z_]\w*", re.ASCII)
 _PLAIN = re.compile(r"[^\s\\'\"#]*")

@@ -8,6 +8,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from raftyard.actors.projects.needs import Need, find_needs
+from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.runtimes.containers.mount_rules import SOCKETS
 from raftyard.actors.runtimes.permissions import Permission, Policy
 from raftyard.actors.state import ClusterState
@@ -19,9 +21,6 @@ from raftyard.actors.state.tables import exit_history
 from raftyard.actors.state.tables.services import Service
 from raftyard.actors.state.values.task_states import TaskState
 from raftyard.server.settings import load
-
-from ..stacks.needs import Need, find_needs
-from ..stacks.server_host import ServerHost
 
 _IDENTITIES = ("node.name", "node.id", "node.hostname", "node.ip")
 

@@ -16,6 +16,7 @@ from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
 from raftyard.actors.storage.folder import DataFolder
+from raftyard.actors.storage.installed_paths import DATA, SETTINGS, UNIT, USER
 from raftyard.server.archive import ClusterArchive
 from raftyard.server.encryption_key import open_cipher
 from raftyard.server.runtimes import FOLDER
@@ -26,7 +27,6 @@ from ..errors import Failed
 from ..install.here import install_here
 from ..install.machine import check_machine
 from ..install.settings_file import cipher_of
-from ..installed_paths import DATA, SETTINGS, UNIT, USER
 from ..settings_text import line_of
 from ..system_command import run
 from .files import read_cluster, write_clusters

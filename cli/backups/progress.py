@@ -10,6 +10,7 @@ import click
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.state import ClusterState
+from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 
 from ..client.connection import TIMEOUT_S
@@ -18,7 +19,6 @@ from ..errors import Failed, failed_by
 from ..output.health import ask_health, summary
 from ..output.screen import interruptible
 from ..output.volume_backups import follow_list, follow_restore, poll_backups
-from ..polling import poll
 from .gaps import start_without_backup
 
 START_S = 600.0

@@ -17,6 +17,7 @@ from raftyard.actors.parsing.backups import repository_faults
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.portable.machine import IS_LINUX
 from raftyard.actors.problems.words import counted, span
+from raftyard.actors.projects.needs import Need
 from raftyard.actors.replicas.desired_replicas import key_cluster
 from raftyard.actors.state import ClusterState
 from raftyard.actors.state.recovery import continue_backups, move_repository, prepare_new_machine
@@ -28,7 +29,6 @@ from raftyard.actors.state.values.volume_backups import Snapshot
 from raftyard.server.archive import ClusterArchive
 
 from ..errors import Failed, Invalid
-from ..stacks.needs import Need
 from . import new_server
 from .credentials import ask_password, given_password, storage_variables
 from .download import download_archive

@@ -14,9 +14,8 @@ from typing import Any
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.api.calling.http_client import Answer
+from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
-
-from ..polling import poll
 
 WAIT_S = 20.0
 """How long a request waits for output."""

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import click
 
+from raftyard.actors.projects.home import find_sudo_home
 from raftyard.actors.runtimes.containers.client.sdk import sdk
 from raftyard.actors.state.values.registry_logins import RegistryLogin
 from raftyard.api.client import Client
 
-from ..compose.home import find_sudo_home
 from ..errors import Failed
 
 CHECKS_S = 50.0

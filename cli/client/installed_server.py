@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from ..installed_paths import ADDRESS, DATA, SETTINGS
+from raftyard.actors.storage.installed_paths import ADDRESS, DATA, SETTINGS
 
 if TYPE_CHECKING:
     from raftyard.api.client import Client

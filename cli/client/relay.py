@@ -12,11 +12,11 @@ from urllib.parse import urlsplit
 
 import click
 
+from raftyard.actors.storage.installed_paths import COMMAND, UNIT
 from raftyard.api.calling.http_client import NoServer
 from raftyard.api.calling.relay import GREETING, Relay
 
 from ..errors import Failed, failed_by
-from ..installed_paths import COMMAND, UNIT
 from .connection import connect
 from .installed_server import settings_of_installed_server
 

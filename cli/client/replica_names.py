@@ -10,11 +10,11 @@ import click
 
 from raftyard.actors.errors import Conflict
 from raftyard.api.calling.http_client import Answer
+from raftyard.api.calling.polling import poll
 from raftyard.api.calling.replicas import REPLICA, choose_replica
 from raftyard.api.client import Client
 
 from ..errors import Failed
-from ..polling import poll
 from .lookups import find_service, replicas_of
 from .short_names import full_service_name
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from raftyard.actors.portable.ip_addresses import is_own
+from raftyard.actors.projects.server_folder import is_server_folder, read_dotenv
 from raftyard.api.formats.addresses import in_url
 from raftyard.server.setting_values import (
     ALL_ADDRESSES,
@@ -17,8 +18,6 @@ from raftyard.server.setting_values import (
     ip_address,
     whole_number,
 )
-
-from ..server_folder import is_server_folder, read_dotenv
 
 
 def load_for_client(

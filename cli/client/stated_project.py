@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import click
 
-from ..compose.file import WrongFile
-from ..compose.project_names import find_project_name
-from ..compose.sources import Sources
+from raftyard.actors.projects.file import WrongFile
+from raftyard.actors.projects.project_names import find_project_name
+from raftyard.actors.projects.sources import Sources
+
 from ..errors import Invalid
 from ..habits.leading_options import STATED_PROJECT
 

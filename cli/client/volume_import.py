@@ -15,14 +15,14 @@ from typing import TYPE_CHECKING, Any
 import click
 import msgspec
 
+from raftyard.actors.projects.path_decisions import importer_of
+from raftyard.actors.projects.relative_paths import deployed_services
 from raftyard.actors.runtimes.shell_scripts import read_script
 from raftyard.actors.state.specs.kept_settings import keep_settings
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.specs.ties import tie_of
 from raftyard.api.client import Client
 
-from ..compose.path_decisions import importer_of
-from ..compose.relative_paths import deployed_services
 from ..errors import Failed
 from .replica_names import started_replica
 from .tar_streams import exit_code_of, sending_archive

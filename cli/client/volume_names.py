@@ -60,8 +60,8 @@ def _list_meanings(name: str, project: str) -> Iterator[str]:
 
 
 def _read_declared_name(key: str, project: str) -> str:
-    from ..compose.file import WrongFile
-    from ..compose.loader import load
+    from raftyard.actors.projects.file import WrongFile
+    from raftyard.actors.projects.loader import load
 
     with suppress(WrongFile):
         match load(stated_sources(), project).document.get("volumes"):

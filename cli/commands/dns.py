@@ -14,12 +14,12 @@ from raftyard.actors.errors import Unavailable
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.storage.text_files import decoded
+from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, shown_as, with_client
 from ..errors import Failed, Invalid
 from ..output.printing import Answer, Column, Rows, Table
-from ..polling import poll
 from ..settings_text import variables_in
 
 CHECK_S = 310.0

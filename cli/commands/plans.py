@@ -11,11 +11,11 @@ from typing import Any
 import click
 
 from raftyard.actors.problems.words import counted
+from raftyard.actors.projects.sources import Sources
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, as_json, name_of, with_client
 from ..client.node_names import with_node_names
-from ..compose.sources import Sources
 from ..output.printing import echo_json
 from ..stacks.commands.deployment_options import with_send
 from ..stacks.commands.preview import preview_deployment

@@ -9,6 +9,8 @@ from typing import Any
 import click
 
 from raftyard.actors.errors import NotFound, NotPermitted, RaftyardError, command_line
+from raftyard.actors.projects.dotenv_file import variables_of
+from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.state.specs.credentials import HIDDEN
 from raftyard.api.client import Client
 
@@ -16,8 +18,6 @@ from ..client.declaring import name_of, with_client
 from ..client.lookups import current_project, find_service
 from ..client.replica_names import started_replica
 from ..client.stated_project import stated_project, stated_sources
-from ..compose.dotenv_file import variables_of
-from ..compose.file import WrongFile
 from ..errors import Invalid
 from ..output.printing import Answer
 from ..stop_signals import Stopped, signals_raise

@@ -241,7 +241,7 @@ def _port(text: str) -> dict[str, Any]:
 
 
 def _spec(file: Path) -> dict[str, Any]:
-    from ..compose.file import WrongFile, read_yaml
+    from raftyard.actors.projects.file import WrongFile, read_yaml
 
     try:
         found = read_yaml(file)

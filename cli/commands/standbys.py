@@ -9,6 +9,7 @@ from functools import cache
 import click
 
 from raftyard.actors.errors import Unavailable
+from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
 
 from ..client.declaring import name_of, with_client
@@ -16,7 +17,6 @@ from ..errors import Failed
 from ..output.printing import Answer
 from ..output.rollout import LATE, wait_options
 from ..output.standbys import UPGRADE_PHASES, standbys_of
-from ..polling import wait_until
 
 MAX_START_S = 300
 

@@ -11,12 +11,12 @@ import click
 from raftyard.actors.problems.words import counted
 from raftyard.actors.state.specs.domains import url_of
 from raftyard.actors.state.values.certificates import is_private
+from raftyard.actors.storage.installed_paths import DATA, HOME, SETTINGS, UNIT
 from raftyard.api.client import Client
 from raftyard.server.settings import Settings
 
 from ..client.declaring import pairs, with_client
 from ..errors import Failed, Invalid
-from ..installed_paths import DATA, HOME, SETTINGS, UNIT
 from ..settings_text import variables_in
 from .dependencies import Consent, look_for_dependencies, missing_packages
 from .here import install_here

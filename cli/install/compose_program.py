@@ -9,7 +9,7 @@ from urllib.request import urlopen
 
 import click
 
-from ..compose.docker_compose import (
+from raftyard.actors.projects.docker_compose import (
     CHECKSUMS,
     INSTALLED,
     MANUAL,
@@ -21,6 +21,7 @@ from ..compose.docker_compose import (
     is_pinned_build,
     platform_name,
 )
+
 from ..errors import Failed
 from ..system_command import run
 from .dependencies import SEARCHED, install_packages, offered_version

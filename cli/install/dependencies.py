@@ -12,9 +12,9 @@ from typing import Literal, NamedTuple
 
 import click
 
+from raftyard.actors.projects.docker_compose import parse_version
 from raftyard.server.settings import Settings
 
-from ..compose.docker_compose import parse_version
 from ..errors import Failed
 from ..system_command import run, succeeds
 from .scripts import APT_WAIT_S, script_path

@@ -12,6 +12,7 @@ from raftyard.actors.portable.ip_addresses import source_address
 from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.durable_files import replace_file
 from raftyard.actors.storage.folder import DataFolder
+from raftyard.actors.storage.installed_paths import DATA, FIRST_START
 from raftyard.actors.transport.interface import split
 from raftyard.api.client import Client
 from raftyard.api.security import is_loopback
@@ -19,7 +20,6 @@ from raftyard.server.host_addresses import resolve_host
 from raftyard.server.settings import Settings, peer_host
 
 from ..errors import Failed
-from ..installed_paths import DATA, FIRST_START
 from .settings_file import cipher_of, write_settings
 
 INVITATION = "invitation.env"

@@ -8,14 +8,14 @@ from collections.abc import Mapping
 import click
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.projects.server_host import ServerHost
+from raftyard.actors.storage.installed_paths import DATA
+from raftyard.projects.local_engine import LocalEngine
 from raftyard.server.setting_values import SettingError
 
 from ..client.installed_server import installed_client
 from ..errors import Failed
-from ..installed_paths import DATA
-from ..stacks.local_engine import LocalEngine
 from ..stacks.removal import hand_back_volumes, list_stack_containers
-from ..stacks.server_host import ServerHost
 
 ANSWER_S = 10.0
 Stacks = Mapping[str, list[str]]

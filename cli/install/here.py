@@ -8,10 +8,10 @@ from typing import NamedTuple
 
 import click
 
+from raftyard.actors.storage.installed_paths import CURRENT, FIRST_START, USER
 from raftyard.server.settings import Settings
 
 from ..client.installed_server import installed_client
-from ..installed_paths import CURRENT, FIRST_START, USER
 from .compose_program import provide_compose
 from .dependencies import Consent, provide_dependencies
 from .firewall import active_firewall, ports_to_open

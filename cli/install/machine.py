@@ -15,11 +15,11 @@ from raftyard.actors.errors import RaftyardError
 from raftyard.actors.portable.machine import IS_LINUX
 from raftyard.actors.runtimes.updated_code import find_replaced_code
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
+from raftyard.actors.storage.installed_paths import CURRENT, HOME, PODMAN, SETTINGS, UNIT, USER
+from raftyard.api.calling.polling import poll, wait_until
 
 from ..client.installed_server import installed_client
 from ..errors import Failed
-from ..installed_paths import CURRENT, HOME, PODMAN, SETTINGS, UNIT, USER
-from ..polling import poll, wait_until
 from ..system_command import run, succeeds
 from .dependencies import has_docker, has_podman
 

@@ -19,9 +19,9 @@ import click
 
 from raftyard.actors.portable.files import sync_folder
 from raftyard.actors.storage.durable_files import make_folder, replace_file
+from raftyard.actors.storage.installed_paths import COMMAND, CURRENT, PROGRAMS, SCRIPTS, SUDO_COMMAND
 
 from ..errors import Failed
-from ..installed_paths import COMMAND, CURRENT, PROGRAMS, SCRIPTS, SUDO_COMMAND
 from ..system_command import run, succeeds
 from .scripts import APT_WAIT_S, BUILD_SCRIPTS, script_path
 from .wheel import pack_wheel

@@ -8,11 +8,7 @@ from contextlib import suppress
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.storage.durable_files import replace_file
-from raftyard.server.setting_values import SettingError
-
-from ..client.installed_server import installed_client
-from ..commands.replicas import end_replicas
-from ..installed_paths import (
+from raftyard.actors.storage.installed_paths import (
     ADDRESS,
     COMMAND,
     DATA,
@@ -28,7 +24,11 @@ from ..installed_paths import (
     UNIT,
     USER,
 )
-from ..polling import wait_until
+from raftyard.api.calling.polling import wait_until
+from raftyard.server.setting_values import SettingError
+
+from ..client.installed_server import installed_client
+from ..commands.replicas import end_replicas
 from ..system_command import run, succeeds
 from .hand_back import hand_back_stacks, list_installed_stacks
 from .settings_file import KEPT

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 
 from raftyard.actors.storage.durable_files import PUBLIC, replace_file
+from raftyard.actors.storage.installed_paths import COMMAND, CURRENT, FIRST_START, REJECTED, SETTINGS, UNIT
 from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Failed
-from ..installed_paths import COMMAND, CURRENT, FIRST_START, REJECTED, SETTINGS, UNIT
 from ..settings_text import variables_in, with_lines, with_setting
 from ..system_command import run
 from .machine import StartFailed, is_service_active, restart_service

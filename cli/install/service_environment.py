@@ -9,10 +9,10 @@ import sys
 from pathlib import Path
 
 from raftyard.actors.storage.durable_files import PUBLIC, replace_file
+from raftyard.actors.storage.installed_paths import ADDRESS, ENVIRONMENT, SETTINGS
 from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Invalid
-from ..installed_paths import ADDRESS, ENVIRONMENT, SETTINGS
 from ..settings_text import line_of, variables_in
 
 

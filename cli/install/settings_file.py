@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import click
 
 from raftyard.actors.storage.durable_files import make_folder, replace_file
+from raftyard.actors.storage.installed_paths import DATA, ENVIRONMENT, HOME, SETTINGS, UNIT
 from raftyard.actors.storage.text_files import read_text
 from raftyard.server.encryption_key import open_cipher
 from raftyard.server.errors import KeyUnusable
@@ -18,7 +19,6 @@ from raftyard.server.setting_values import SettingError
 from raftyard.server.settings import Settings, load
 
 from ..errors import Invalid
-from ..installed_paths import DATA, ENVIRONMENT, HOME, SETTINGS, UNIT
 from ..settings_text import variables_in, with_setting
 from .earlier_settings import with_values_kept
 

@@ -9,10 +9,10 @@ from pathlib import Path
 import click
 
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
+from raftyard.actors.storage.installed_paths import HOME, SETTINGS
 from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Failed
-from ..installed_paths import HOME, SETTINGS
 from ..settings_text import line_of, variables_in
 
 SHARED = (

@@ -9,15 +9,15 @@ from urllib.parse import urlsplit
 import click
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.storage.installed_paths import UNIT
+from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
 from raftyard.build import build_version
 
 from ..client.server_address import is_here
 from ..errors import Failed
-from ..installed_paths import UNIT
 from ..output.health import ask_health, described
 from ..output.printing import Answer
-from ..polling import wait_until
 from ..stop_signals import signals_raise
 from .here import install_here
 from .machine import check_machine

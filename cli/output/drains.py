@@ -11,9 +11,9 @@ from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.hostnames import labelled
 from raftyard.actors.problems.words import sentence, some
 from raftyard.api.calling.drains import DrainReader
+from raftyard.api.calling.polling import poll
 
 from ..errors import Failed
-from ..polling import poll
 from .rollout import LATE, Screen, Standing
 from .screen import interruptible
 

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 import click
 
 from raftyard.actors.problems.words import span
+from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 
 from ..errors import Failed
-from ..polling import poll
 from .printing import Answer, Rows
 from .screen import interruptible
 from .tables import BACKUPS

@@ -5,10 +5,10 @@ from __future__ import annotations
 import click
 
 from raftyard.actors.problems.words import mebibytes, some
+from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 
 from ..errors import Failed
-from ..polling import poll
 from .printing import Answer
 from .rollout import Screen, Standing
 from .screen import interruptible

@@ -12,11 +12,11 @@ import yaml
 
 from raftyard.actors.errors import command_line
 from raftyard.actors.parsing.printable import printable
+from raftyard.actors.projects.sources import Sources, compose_files, project_folder
 from raftyard.actors.rehearsal.overrides import REQUIRED
 from raftyard.actors.rehearsal.project import Document
 from raftyard.actors.storage.text_files import read_text
 
-from ..compose.sources import Sources, compose_files, project_folder
 from ..errors import Invalid
 
 _HEADER = "# Advice of `raftyard rehearse`. It overrides the project's Compose files."

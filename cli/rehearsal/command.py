@@ -21,11 +21,11 @@ from ..output.printing import echo_json
 from ..stacks.options import with_project
 
 if TYPE_CHECKING:
+    from raftyard.actors.projects.sources import Sources
     from raftyard.actors.rehearsal.events import Event
     from raftyard.actors.rehearsal.project import Project
     from raftyard.actors.rehearsal.rehearsal import Report
 
-    from ..compose.sources import Sources
     from .project import ProjectReader
 
 HOSTS, MAX_HOSTS = 3, 50

@@ -15,6 +15,11 @@ from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.leader.services.cron_schedules import check_schedules
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.compose.extensions import describe_wrong_extensions
+from raftyard.actors.projects.binds import bind_of, listed
+from raftyard.actors.projects.file import WrongFile
+from raftyard.actors.projects.loader import Loaded, load
+from raftyard.actors.projects.simulation import use_paths_in_place
+from raftyard.actors.projects.sources import Sources, project_folder
 from raftyard.actors.rehearsal.hosts import make_hosts
 from raftyard.actors.rehearsal.overrides import DESTINATION, PASSWORD
 from raftyard.actors.rehearsal.project import (
@@ -25,12 +30,7 @@ from raftyard.actors.rehearsal.project import (
     prepare_project,
 )
 
-from ..compose.binds import bind_of, listed
-from ..compose.file import WrongFile
-from ..compose.loader import Loaded, load
-from ..compose.sources import Sources, project_folder
 from ..errors import Invalid
-from ..simulated_up import use_paths_in_place
 from ..stacks.file_messages import naming
 from .advice_file import add_override, write_override
 from .local_images import read_image_volumes

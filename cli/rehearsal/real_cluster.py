@@ -9,6 +9,7 @@ from statistics import median
 from msgspec.structs import replace
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.projects.path_decisions import tied_nodes
 from raftyard.actors.rehearsal.hosts import RehearsedHost, RehearsedNode
 from raftyard.actors.rehearsal.project import REPLACE_AFTER_S, Surroundings
 from raftyard.actors.state.specs.constraints import Machine
@@ -17,7 +18,6 @@ from raftyard.api.client import Client
 
 from ..client.connection import connect
 from ..client.lookups import find_stack
-from ..compose.path_decisions import tied_nodes
 from ..errors import failed_by
 from ..output.printing import Answer
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ..compose.binds import binds_in
-from ..compose.loader import Loaded
-from ..compose.local_content import local_content
-from ..compose.path_decisions import RelativePath, holds_settings
+from raftyard.actors.projects.binds import binds_in
+from raftyard.actors.projects.loader import Loaded
+from raftyard.actors.projects.local_content import local_content
+from raftyard.actors.projects.path_decisions import RelativePath, holds_settings
 
 
 def find_settings(loaded: Loaded, folder: Path) -> list[str]:

@@ -6,9 +6,9 @@ import os
 import sqlite3
 import sys
 
+from raftyard.actors.storage.installed_paths import DATA
 from raftyard.server.settings import Settings
 
-from ..installed_paths import DATA
 from .output import prints_to_journal
 
 _PYTHON = (os.path.realpath(sys.executable), sqlite3.__file__)

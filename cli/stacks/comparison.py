@@ -8,14 +8,14 @@ from typing import Any
 
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.parsing.printable import printable
+from raftyard.actors.projects.sources import Sources
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
+from raftyard.projects.host_access import read_specs
+from raftyard.projects.local_engine import LocalEngine
+from raftyard.projects.unset_variables import MAX_SHOWN, find_lost_variables
 
-from ..compose.sources import Sources
 from ..errors import Failed
 from .container_differences import Comparison, Difference, Inspected
-from .host_access import read_specs
-from .local_engine import LocalEngine
-from .unset_variables import MAX_SHOWN, find_lost_variables
 
 Differences = list[tuple[ComposeContainer, Difference]]
 

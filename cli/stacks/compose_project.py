@@ -12,11 +12,11 @@ from raftyard.actors.runtimes.containers.compose_containers import (
     ComposeContainer,
     project_filter,
 )
+from raftyard.api.calling.polling import wait_until
+from raftyard.projects.local_engine import LocalEngine
+from raftyard.projects.ordering import find_dependents, run_in_order
 
 from ..errors import Failed
-from ..polling import wait_until
-from .local_engine import LocalEngine
-from .ordering import find_dependents, run_in_order
 
 MAX_HEALTH_WAIT_S = 60.0
 _DEFAULT_GRACE_S = 10

@@ -15,31 +15,31 @@ from msgspec.structs import replace
 from raftyard.actors.errors import InvalidRequest, RaftyardError
 from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.actors.parsing.compose.profiles import active_services
+from raftyard.actors.projects.copies import has_copies
+from raftyard.actors.projects.sources import Sources
 from raftyard.actors.rollouts.waiting import versions_in
+from raftyard.api.calling.polling import poll
 from raftyard.api.calling.rollouts import RolloutReader
 from raftyard.api.client import Client
+from raftyard.projects.document import compose_document
+from raftyard.projects.host_access import AccessOptions
+from raftyard.projects.labels import find_compose_labels
+from raftyard.projects.local_engine import LocalEngine, find_local_engine
+from raftyard.projects.service_choice import ALL_SERVICES, ServiceChoice
 
 from ..client.lookups import find_stack
 from ..client.volume_import import import_directories
-from ..compose.copies import has_copies
-from ..compose.labels import find_compose_labels
-from ..compose.sources import Sources
 from ..errors import Invalid
 from ..output.deployment_notes import finish
 from ..output.printing import Answer, echo_json, terminal_width
 from ..output.rollout import FAILED, follow
 from ..output.tables import SERVICES
-from ..polling import poll
 from .dangers import confirm_dangers, echo_dangers, is_attended
-from .document import compose_document
 from .file_messages import echo_warnings, naming
-from .host_access import AccessOptions
 from .lifecycle import can_restart
-from .local_engine import LocalEngine, find_local_engine
 from .notes import Notes
 from .options import IMPORT_IMAGE
 from .other_names import warn_of_other_names, warn_of_unadopted_volumes
-from .service_choice import ALL_SERVICES, ServiceChoice
 
 if TYPE_CHECKING:
     from .takeover import Takeover

@@ -11,9 +11,9 @@ import click
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.parsing.compose.extensions import describe_wrong_extensions, is_wrong_extension
 from raftyard.actors.parsing.printable import printable
+from raftyard.actors.projects.lines import located
+from raftyard.actors.projects.sources import Sources
 
-from ..compose.lines import located
-from ..compose.sources import Sources
 from ..errors import failed_by
 
 _OF_SERVICE = re.compile(r"services\.(?P<service>[^.]+)\.(?P<key>.+?)(?:\[\d+\].*)?", re.DOTALL)

@@ -6,16 +6,16 @@ from collections.abc import Sequence
 
 import click
 
+from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
+from raftyard.projects.ordering import add_dependencies, find_dependents, run_in_order
 
 from ..client.declaring import with_client
 from ..client.lookups import find_service
 from ..errors import Failed
 from ..output.printing import Answer
 from ..output.rollout import follow_services, with_wait
-from ..polling import wait_until
 from .options import with_selection
-from .ordering import add_dependencies, find_dependents, run_in_order
 from .selection import Selection
 
 MAX_OVERTIME_S = 60.0

@@ -13,7 +13,7 @@ from ..client.declaring import names_of
 from .selection import Selection, require_project_name
 
 if TYPE_CHECKING:
-    from ..compose.sources import Sources
+    from raftyard.actors.projects.sources import Sources
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 IMPORT_IMAGE = "busybox:1"
@@ -116,7 +116,7 @@ def _file_options(*aliases: str) -> Callable[[_Command], _Command]:
 
 def _pop_sources(options: dict[str, Any]) -> Sources:
     """Remove the file options from a command's options, and check that the files exist."""
-    from ..compose.sources import Sources
+    from raftyard.actors.projects.sources import Sources
 
     sources = Sources(**{key: options.pop(key) for key in _SOURCE_OPTIONS})
     for file in (*sources.files, *sources.env_files):

@@ -11,13 +11,13 @@ from typing import Any
 import click
 
 from raftyard.actors.errors import NotFound, NotPermitted
+from raftyard.actors.projects.file import WrongFile
+from raftyard.actors.projects.project_names import find_project_name
+from raftyard.actors.projects.sources import Sources, project_folder, project_name
 from raftyard.api.client import Client
+from raftyard.projects.local_engine import LocalEngine
 
 from ..client.volume_list import list_volumes
-from ..compose.file import WrongFile
-from ..compose.project_names import find_project_name
-from ..compose.sources import Sources, project_folder, project_name
-from .local_engine import LocalEngine
 from .questions import require_consent
 
 

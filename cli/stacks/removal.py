@@ -12,12 +12,12 @@ import click
 from raftyard.actors.errors import NotFound
 from raftyard.actors.runtimes.containers.compose_containers import ADOPTS, COMPOSE, OFFER, PLACEHOLDER
 from raftyard.api.calling.http_client import Rejected
+from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
+from raftyard.projects.local_engine import LocalEngine
 
 from ..output.printing import Answer
-from ..polling import wait_until
 from .lifecycle import MAX_OVERTIME_S, still_running, stop_services
-from .local_engine import LocalEngine
 
 MAX_NETWORK_WAIT_S = 15.0
 SlotVolumes = dict[tuple[str, int], dict[str, str]]

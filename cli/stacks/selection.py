@@ -13,7 +13,7 @@ from ..errors import Invalid
 from ..output.printing import Answer
 
 if TYPE_CHECKING:
-    from ..compose.sources import Sources
+    from raftyard.actors.projects.sources import Sources
 
 
 class Selected(NamedTuple):
@@ -62,9 +62,9 @@ class Selection(NamedTuple):
 def require_project_name(sources: Sources | None = None) -> str:
     """Return the name of the project, by default the one in this directory. Raises Failed."""
     # Imported here, because YAML and msgspec would slow down every `ps`.
-    from ..compose.file import WrongFile
-    from ..compose.project_names import find_project_name
-    from ..compose.sources import Sources
+    from raftyard.actors.projects.file import WrongFile
+    from raftyard.actors.projects.project_names import find_project_name
+    from raftyard.actors.projects.sources import Sources
 
     try:
         return find_project_name(sources or Sources())

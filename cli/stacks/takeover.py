@@ -17,20 +17,20 @@ import click
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.problems.words import counted
+from raftyard.actors.projects.host_ties import constrain_service
+from raftyard.actors.projects.loader import reference_loader
+from raftyard.actors.projects.sources import Sources, compose_files, project_folder, readable
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
 from raftyard.api.client import Client
+from raftyard.projects.local_engine import LocalEngine
 
 from ..client.lookups import find_stack
-from ..compose.loader import reference_loader
-from ..compose.sources import Sources, compose_files, project_folder, readable
 from ..errors import Failed
 from ..output.health import described
 from ..output.printing import Answer
 from ..stop_signals import signals_raise
 from .comparison import compare_with_compose
 from .compose_project import ComposeProject
-from .host_ties import constrain_service
-from .local_engine import LocalEngine
 from .questions import require_consent
 from .removal import list_stack_containers, remove_stack
 

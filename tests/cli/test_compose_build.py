@@ -3,9 +3,9 @@
 import pytest
 
 from raftyard.actors.errors import NotPermitted
-from raftyard.cli import polling
-from raftyard.cli.compose import build as compose_build
-from raftyard.cli.images.delivery import DeliveryOptions, ImageDelivery
+from raftyard.api.calling import polling
+from raftyard.projects import build as compose_build
+from raftyard.projects.images.delivery import DeliveryOptions, ImageDelivery
 
 
 class StartingServer:

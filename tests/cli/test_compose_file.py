@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from raftyard.cli.compose.file import WrongFile, read_yaml, with_variables
+from raftyard.actors.projects.file import WrongFile, read_yaml, with_variables
 
 
 def read(tmp_path: Path, text: str):

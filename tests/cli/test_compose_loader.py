@@ -9,11 +9,11 @@ import pytest
 from raftyard.actors import InvalidRequest
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.compose.writer import compose_file
+from raftyard.actors.projects import loader as compose_loader
+from raftyard.actors.projects.file import WrongFile
+from raftyard.actors.projects.lines import located
+from raftyard.actors.projects.loader import Sources, load
 from raftyard.actors.state.specs.redaction import redacted
-from raftyard.cli.compose import loader as compose_loader
-from raftyard.cli.compose.file import WrongFile
-from raftyard.cli.compose.lines import located
-from raftyard.cli.compose.loader import Sources, load
 
 PLAIN = {
     "short forms": """

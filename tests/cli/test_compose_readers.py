@@ -9,10 +9,10 @@ import pytest
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.compose.writer import compose_file
-from raftyard.cli.compose import loader
-from raftyard.cli.compose.file import WrongFile
-from raftyard.cli.compose.printed_config import may_lack_line_breaks, parse_config, restore_line_breaks
-from raftyard.cli.compose.sources import Sources, select_paths
+from raftyard.actors.projects import loader
+from raftyard.actors.projects.file import WrongFile
+from raftyard.actors.projects.printed_config import may_lack_line_breaks, parse_config, restore_line_breaks
+from raftyard.actors.projects.sources import Sources, select_paths
 
 BY_COMPOSE = pytest.param("compose", marks=(pytest.mark.compose, pytest.mark.slow))
 

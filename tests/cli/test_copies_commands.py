@@ -13,10 +13,10 @@ from served_simulation import serve_simulation
 
 from raftyard.actors.errors import InvalidRequest, RaftyardError
 from raftyard.actors.problems import copies as copy_problems, services as service_problems
+from raftyard.actors.projects import loader
 from raftyard.actors.runtimes.simulated.images import DECLARES_VOLUME
 from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape
-from raftyard.cli.compose import loader
 
 pytestmark = pytest.mark.slow
 

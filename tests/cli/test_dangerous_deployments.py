@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from served_simulation import served_simulation
 
-from raftyard.cli.compose import loader
+from raftyard.actors.projects import loader
 from raftyard.cli.stacks import deployment
 
 pytestmark = pytest.mark.slow

@@ -6,7 +6,7 @@ import pytest
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.problems.deployments import notes_on
 from raftyard.actors.state.specs.kept_settings import keep_settings
-from raftyard.cli.stacks.direct_ports import publish_directly
+from raftyard.projects.direct_ports import publish_directly
 
 
 class Server:

@@ -13,8 +13,9 @@ from threading import Thread
 import pytest
 from yard_process import ROOT
 
-from raftyard.cli.compose import docker_build, docker_compose
+from raftyard.actors.projects import docker_compose
 from raftyard.cli.install import compose_program, dependencies
+from raftyard.projects import docker_build
 
 
 def write_script(path: Path, text: str) -> None:

@@ -15,11 +15,11 @@ import pytest
 from click.testing import CliRunner
 
 from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
+from raftyard.actors.projects.loader import load, reference_loader
+from raftyard.actors.projects.sources import Sources
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine
 from raftyard.api import Client, create_server
 from raftyard.cli import main
-from raftyard.cli.compose.loader import load, reference_loader
-from raftyard.cli.compose.sources import Sources
 from raftyard.cli.habits import advice
 from raftyard.server.rest_to_actors import ActorClusters
 
@@ -65,7 +65,7 @@ def project(server: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     (tmp_path / "compose.yaml").write_text(SHOP)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("RAFTYARD_API", server.url)
-    monkeypatch.setattr("raftyard.cli.compose.loader.find_compose", lambda: None)
+    monkeypatch.setattr("raftyard.actors.projects.loader.find_compose", lambda: None)
     yield server
     for service in server.services():
         server.delete(service["name"])

@@ -7,10 +7,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from raftyard.actors.projects.server_host import ServerHost
 from raftyard.cli.errors import Failed
 from raftyard.cli.install import hand_back
 from raftyard.cli.stacks import removal
-from raftyard.cli.stacks.server_host import ServerHost
 
 OWN = {"raftyard.home": "home", "raftyard.cluster": "0"}
 

@@ -11,18 +11,18 @@ from types import SimpleNamespace
 import pytest
 
 from raftyard.actors.errors import NotFound
+from raftyard.actors.projects.docker_compose import DockerCompose
 from raftyard.actors.runtimes.containers.images.upload_archives import UploadArchive, find_stored_layers
 from raftyard.actors.runtimes.image_uploads import digest_of, read_upload
 from raftyard.actors.runtimes.interface import EngineRefused
+from raftyard.api.calling import polling
 from raftyard.api.calling.http_client import NoServer
-from raftyard.cli import polling
-from raftyard.cli.compose import build
-from raftyard.cli.compose.docker_compose import DockerCompose
 from raftyard.cli.errors import Failed
-from raftyard.cli.images import delivery, upload
-from raftyard.cli.images.delivery import DeliveryOptions
-from raftyard.cli.images.progress import UploadProgress
-from raftyard.cli.images.saved_image import SavedImage
+from raftyard.projects import build
+from raftyard.projects.images import delivery, upload
+from raftyard.projects.images.delivery import DeliveryOptions
+from raftyard.projects.images.progress import UploadProgress
+from raftyard.projects.images.saved_image import SavedImage
 
 LAYERS = (b"base", b"twice", Random(1).randbytes(3000), b"twice", bytes(600_000))
 DIGESTS = tuple(map(digest_of, LAYERS))

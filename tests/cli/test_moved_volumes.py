@@ -5,7 +5,7 @@ import pytest
 from answering_server import AnsweringServer
 
 from raftyard.actors import NoLeader
-from raftyard.cli import polling
+from raftyard.api.calling import polling
 from raftyard.cli.errors import Failed
 from raftyard.cli.output.volume_moves import described, follow_move
 

@@ -16,14 +16,15 @@ from click.testing import CliRunner, Result
 from yard_process import until
 
 from raftyard.actors import InvalidRequest, Live, OrchestratorSettings, start_orchestrator
+from raftyard.actors.projects import loader
+from raftyard.actors.projects.host_ties import services_elsewhere
+from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.runtimes.permissions import HostAccess, read_permissions
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.api import Client, create_server
 from raftyard.cli import main
-from raftyard.cli.compose import loader
-from raftyard.cli.stacks import deployment, older_servers, server_port
-from raftyard.cli.stacks.host_ties import services_elsewhere
-from raftyard.cli.stacks.server_host import ServerHost
+from raftyard.cli.stacks import deployment
+from raftyard.projects import older_servers, server_port
 from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow

@@ -4,10 +4,10 @@ import pytest
 
 from raftyard.actors import NoLeader
 from raftyard.actors.errors import NotFound
+from raftyard.api.calling import polling
 from raftyard.api.calling.http_client import NoServer
-from raftyard.cli import polling
+from raftyard.api.calling.polling import MAX_SILENCE_S, poll, wait_until
 from raftyard.cli.backups import progress
-from raftyard.cli.polling import MAX_SILENCE_S, poll, wait_until
 
 
 class Clock:

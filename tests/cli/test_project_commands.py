@@ -14,13 +14,13 @@ from click.testing import CliRunner
 
 from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
 from raftyard.actors.errors import InvalidRequest
+from raftyard.actors.projects.loader import reference_loader
+from raftyard.actors.projects.project_names import find_project_name
+from raftyard.actors.projects.sources import Sources
 from raftyard.api import Client, create_server
 from raftyard.api.errors import Malformed
 from raftyard.api.formats.query import FIELDS
 from raftyard.cli import main
-from raftyard.cli.compose.loader import reference_loader
-from raftyard.cli.compose.project_names import find_project_name
-from raftyard.cli.compose.sources import Sources
 from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow

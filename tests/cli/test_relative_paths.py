@@ -15,16 +15,16 @@ from falcon.testing import TestClient
 
 from raftyard.actors.orchestrator import OrchestratorSettings, start_orchestrator
 from raftyard.actors.parsing.compose.document import read_stack
+from raftyard.actors.projects import loader
+from raftyard.actors.projects.file import WrongFile
+from raftyard.actors.projects.path_decisions import PathOptions, RelativePath, importer_of
+from raftyard.actors.projects.relative_paths import Replaced, deployed_services, replace_relative_paths
+from raftyard.actors.projects.sources import Sources
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.system import Virtual
 from raftyard.api.app import create_app
 from raftyard.api.calling.http_client import _rejection
 from raftyard.cli.client.volume_import import _importer_spec
-from raftyard.cli.compose import loader
-from raftyard.cli.compose.file import WrongFile
-from raftyard.cli.compose.path_decisions import PathOptions, RelativePath, importer_of
-from raftyard.cli.compose.relative_paths import Replaced, deployed_services, replace_relative_paths
-from raftyard.cli.compose.sources import Sources
 from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow

@@ -10,13 +10,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftyard.cli.compose import home, loader
-from raftyard.cli.compose.binds import binds_in
-from raftyard.cli.compose.sources import Sources
+from raftyard.actors.projects import home, loader
+from raftyard.actors.projects.binds import binds_in
+from raftyard.actors.projects.sources import Sources
 from raftyard.cli.errors import Failed
 from raftyard.cli.stacks.comparison import compare_with_compose
-from raftyard.cli.stacks.project_home import load_with_project_home
-from raftyard.cli.stacks.service_choice import ALL_SERVICES
+from raftyard.projects.project_home import load_with_project_home
+from raftyard.projects.service_choice import ALL_SERVICES
 
 ANONYMOUS = "a" * 64
 CONFIG = {"Env": ["PATH=/bin"], "Entrypoint": ["enter"], "Cmd": ["serve"], "Volumes": {"/data": {}}}

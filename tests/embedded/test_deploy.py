@@ -10,7 +10,7 @@ from raftyard import Yard
 from raftyard.actors import InvalidRequest
 from raftyard.actors.scenarios import Simulation
 from raftyard.api import Client
-from raftyard.cli import embedded_up
+from raftyard.projects import for_programs as embedded_up
 
 pytestmark = pytest.mark.slow
 SHOP = {

@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from raftyard.cli.compose.loader import reference_loader
+from raftyard.actors.projects.loader import reference_loader
 
 COLUMNS = "{{.ID}} {{.Names}} {{.State}} home={{.Label \"raftyard.home\"}}"
 

@@ -19,7 +19,7 @@ from reader import Block, Told, blocks_of, commands_of, is_shown
 from rented_servers import OUTSIDE, PACKAGES, SERVERS, Rented, rented_servers
 from yard_process import attempts
 
-from raftyard.cli.compose.docker_compose import find_compose
+from raftyard.actors.projects.docker_compose import find_compose
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(900), only_in_full]
 

@@ -13,14 +13,14 @@ import pytest
 from engine_case import until
 from msgspec.structs import replace
 
+from raftyard.actors.projects.loader import load
+from raftyard.actors.projects.sources import Sources
 from raftyard.actors.runtimes.containers.client.api import EngineApi
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.image_uploads import digest_of, read_upload
 from raftyard.actors.runtimes.interface import EngineRefused
-from raftyard.cli.compose import build
-from raftyard.cli.compose.loader import load
-from raftyard.cli.compose.sources import Sources
-from raftyard.cli.images.saved_image import save_image
+from raftyard.projects import build
+from raftyard.projects.images.saved_image import save_image
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 

@@ -117,9 +117,9 @@ def breaches(path: str, source: str) -> list[str]:
 
 def breach(path: str, module: str, relative: bool) -> str | None:
     top, *rest = Path(path).parts
-    if path == "actors/scenarios/projects.py" and is_in(module, ("raftyard.cli.simulated_up",)):
+    if path == "actors/scenarios/projects.py" and is_in(module, ("raftyard.actors.projects.simulation",)):
         return None  # Scenarios read Compose projects with the code of `raftyard up`, so that both agree.
-    if path == "api/client.py" and is_in(module, ("raftyard.cli.embedded_up",)):
+    if path == "api/client.py" and is_in(module, ("raftyard.projects.for_programs",)):
         return None  # So does the client, and only when it is given a path.
     if top in ("actors", "api") and is_in(module, ("raftyard.server", "raftyard.embedded", "raftyard.Yard")):
         return "a server is assembled from these parts, not the other way round"

@@ -69,7 +69,7 @@ connect("localhost", None)"""
 @pytest.mark.slow
 def test_up_reads_a_project_without_the_tables_of_the_state() -> None:
     statement = "import raftyard.cli.stacks.deployment, raftyard.actors.parsing.compose.document\n"
-    statement += "import raftyard.actors.parsing.specs, raftyard.cli.stacks.needs"
+    statement += "import raftyard.actors.parsing.specs, raftyard.actors.projects.needs"
     assert not loaded_by(statement, ("numpy", "pykka", "docker"))
 
 

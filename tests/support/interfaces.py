@@ -20,12 +20,12 @@ from click.testing import CliRunner
 
 from raftyard import Yard
 from raftyard.actors import errors
+from raftyard.actors.projects import loader
 from raftyard.actors.scenarios import ScenarioFailed, WrongScenario, read_scenario
 from raftyard.actors.scenarios.running import play_step
 from raftyard.api import Client
-from raftyard.api.calling import http_client
-from raftyard.cli import main, polling
-from raftyard.cli.compose import loader
+from raftyard.api.calling import http_client, polling
+from raftyard.cli import main
 from raftyard.cli.output import rollout
 
 SHAPE = {"nodes": 3, "engine": {"per_node": True}}

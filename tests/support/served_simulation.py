@@ -16,8 +16,8 @@ from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape, EngineShape
 from raftyard.actors.system import Promise
 from raftyard.api import Client, create_server
-from raftyard.api.calling import http_client, older_drains, rollouts
-from raftyard.cli import main, polling
+from raftyard.api.calling import http_client, older_drains, polling, rollouts
+from raftyard.cli import main
 from raftyard.cli.output import rollout
 from raftyard.server.rest_to_actors import ActorClusters
 

@@ -8,22 +8,22 @@ from urllib.parse import quote
 import click
 
 from raftyard.actors.errors import NotFound, NotPermitted
+from raftyard.actors.projects.server_host import ServerHost
+from raftyard.actors.projects.sources import Sources
 from raftyard.actors.state.specs.directories import is_directory
 from raftyard.actors.state.specs.volumes import is_anonymous, slot_with
+from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
+from raftyard.projects.local_engine import LocalEngine, find_local_engine
 
 from ...client.declaring import with_client
 from ...client.volume_list import list_volumes
-from ...compose.sources import Sources
 from ...errors import Failed
 from ...output.printing import Answer
-from ...polling import wait_until
 from ..lifecycle import MAX_OVERTIME_S
-from ..local_engine import LocalEngine, find_local_engine
 from ..options import with_project
 from ..questions import require_consent
 from ..removal import leave_placeholders, remove_stack
-from ..server_host import ServerHost
 
 
 @click.command("down")

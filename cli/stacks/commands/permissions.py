@@ -8,13 +8,13 @@ import click
 import msgspec
 
 from raftyard.actors.problems.words import counted
+from raftyard.actors.projects.server_host import ServerHost, describe_host
 from raftyard.api.client import Client
 
 from ...client.declaring import Commands, name_of, shown_as, with_client
 from ...errors import Failed
 from ...output.printing import Answer, Column, Table
 from ..questions import require_consent
-from ..server_host import ServerHost, describe_host
 
 _PERMISSIONS = Table(
     Column("Permission", "name"),
@@ -50,9 +50,8 @@ def _grant(client: Client, name: str, is_agreed: bool) -> None:
 
     Lists the paths and privileges, and asks first. Run it on the host itself, as root or as the server's user.
     """
+    from raftyard.actors.projects.needs import echo_needs, find_needs, missing_needs
     from raftyard.actors.state.specs.service import ServiceSpec
-
-    from ..needs import echo_needs, find_needs, missing_needs
 
     host = _require_this_host(client)
     services = {service["name"]: service for service in client.ask("GET", f"stacks/{name}")["services"]}

@@ -7,14 +7,14 @@ from typing import Any
 
 from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.actors.parsing.compose.profiles import active_services
+from raftyard.actors.projects.server_host import describe_host
 from raftyard.api.client import Client
+from raftyard.projects.document import compose_document
+from raftyard.projects.host_access import AccessOptions
+from raftyard.projects.local_engine import find_local_engine
 
 from ..deployment import Deployment, find_takeover
-from ..document import compose_document
-from ..host_access import AccessOptions
-from ..local_engine import find_local_engine
 from ..plan_report import echo_plan
-from ..server_host import describe_host
 
 
 def preview_deployment(client: Client, deployment: Deployment) -> None:

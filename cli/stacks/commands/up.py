@@ -62,8 +62,9 @@ def up(
     Files, variables, profiles and the project's name are found as by `docker compose up -d`. If Compose is running
     the project, its containers are replaced, and their data is kept. With SERVICE, other services stay as they are.
     """
+    from raftyard.projects.service_choice import ServiceChoice
+
     from ..deployment import UP_MONITOR_S, Deployment, deploy_stack
-    from ..service_choice import ServiceChoice
 
     choice = ServiceChoice(services, with_dependencies=not no_deps, replicas=dict(map(_parse_scale, scale)))
     deployment = Deployment(is_up=True, max_monitor_s=UP_MONITOR_S, choice=choice, pull=pull == "always", **options)

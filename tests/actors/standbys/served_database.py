@@ -15,7 +15,8 @@ from database_hosts import DatabaseHosts
 from raftyard.actors.errors import TimedOut
 from raftyard.actors.system import Promise
 from raftyard.api import Client, create_server
-from raftyard.cli import main, polling
+from raftyard.api.calling import polling
+from raftyard.cli import main
 from raftyard.cli.output import rollout
 from raftyard.server.rest_to_actors import ActorClusters
 

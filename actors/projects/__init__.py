@@ -1,0 +1,1 @@
+"""Reads the files of a Compose project, without a server. `raftyard.projects` adds the steps that need one."""

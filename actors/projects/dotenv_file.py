@@ -1,0 +1,90 @@
+"""Reads the variables of a `.env` file by the rules of Docker Compose.
+
+They differ from those of python-dotenv, which reads the server's settings: `\\$` in double quotes is a dollar sign, and
+a backslash in single quotes stays.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import ChainMap
+from collections.abc import Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from ..parsing.compose.variables import ExpandsTooFar, Replacer, WrongVariable
+from ..storage.text_files import read_text
+from .file import TooLarge, WrongFile
+
+_VARIABLE = re.compile(
+    r"""
+    ^[^\S\n]* (?:export[^\S\n]+)? (?P<name>[\w.\[\]-]+) [^\S\n]* [=:] [^\S\n]*
+    (?: "(?P<double>(?:\\.|[^"\\])*)" [^\n]* | '(?P<single>(?:\\.|[^'\\])*)' [^\n]* | (?P<plain>[^\n]*) ) \n?
+    """,
+    re.MULTILINE | re.DOTALL | re.VERBOSE,
+)
+_ESCAPE = re.compile(r"\\(?:0([0-7]{1,3})|([abcfnrtv$\"\\]))")
+_CHARACTERS = dict(zip("abfnrtv\"\\", "\a\b\f\n\r\t\v\"\\", strict=True)) | {"$": "$$", "c": "\\c"}
+
+
+class Variable(NamedTuple):
+    """A variable, and the part of the text that defines it. Unless it `is_literal`, its value may contain others."""
+
+    name: str
+    value: str
+    is_literal: bool
+    start: int
+    end: int
+
+    @property
+    def literal(self) -> str:
+        """The value, if it contains no other variables."""
+        return self.value if self.is_literal else self.value.replace("$$", "$")
+
+
+def variables_of(
+    folder: Path,
+    env_files: tuple[Path, ...],
+    environ: Mapping[str, str] | None = None,
+    unset: dict[str, None] | None = None,
+) -> dict[str, str]:
+    """`environ` (default: os.environ), complemented by the `.env` of the directory or by `env_files`. Variables that
+    their values use, but that are not set, are added to `unset`. Raises WrongFile."""
+    given = dict(os.environ if environ is None else environ)
+    found: dict[str, str] = {}
+    # A value may refer to earlier variables.
+    replacer = Replacer(ChainMap(given, found), {} if unset is None else unset)
+    for file in env_files or (folder / ".env",):
+        if not env_files and not file.is_file():
+            continue
+        try:
+            for one in parse_variables(read_text(file), str(file)):
+                found[one.name] = one.value if one.is_literal else replacer.replace_variables(one.value, one.name)
+        except ExpandsTooFar as error:
+            raise TooLarge(f"{file}: {error}") from None
+        except (OSError, UnicodeDecodeError, WrongVariable) as error:
+            raise WrongFile(f"{file}: {error}") from None
+    return found | given
+
+
+def parse_variables(text: str, label: str) -> tuple[Variable, ...]:
+    """The variables in order. Messages start with `label`. Raises WrongFile."""
+    found = []
+    for one in _VARIABLE.finditer(text):
+        double, single, plain = one["double"], one["single"], one["plain"]
+        if double is not None:
+            value = _ESCAPE.sub(_unescaped, double)
+        elif single is not None:
+            value = single.replace("\\'", "'")
+        elif plain.startswith(("'", '"')):
+            line = text.count("\n", 0, one.start()) + 1
+            raise WrongFile(f"{label}:{line}: the quote after {one['name']} is not closed; add {plain[0]} at its end")
+        else:
+            value = plain.partition(" #")[0].rstrip()
+        found.append(Variable(one["name"], value, single is not None, one.start(), one.end()))
+    return tuple(found)
+
+
+def _unescaped(found: re.Match[str]) -> str:
+    return chr(int(found[1], 8)) if found[1] else _CHARACTERS[found[2]]

@@ -1,0 +1,23 @@
+"""Finds the line of a Compose file for an error that only names a path, such as `$.services.web.ports[0]`."""
+
+from __future__ import annotations
+
+from ..parsing.yaml_document import Document
+from ..storage.text_files import read_text
+from .sources import Sources, compose_files
+
+
+def located(sources: Sources, path: str) -> str:
+    """`compose.yaml:4`, or only the names of the files if it is not clear where it is."""
+    files = compose_files(sources)
+    if len(files) != 1 or "-" in sources.files:
+        return sources.label
+    try:
+        document = Document(read_text(files[0]), sources.label, with_aliases=True)
+    except (OSError, ValueError):
+        return sources.label
+    found = document.find(path)
+    # What is in an included file is not below `services` here.
+    if len(found) < 2 and path != f"$.{'.'.join(map(str, found))}":
+        return sources.label
+    return f"{sources.label}:{document.place(found, key=True)[0]}"

@@ -1,0 +1,86 @@
+"""Reads the YAML that `docker compose config` prints. Its JSON would omit extensions of services, such as x-raftyard.
+
+The output needs a repair. Compose indents a text with several lines by two spaces, but does not always say so. A parser
+then takes the text's own indentation for that of the file, and refuses a tab at its start. Compose 2 also drops a
+line break at the start of a text, which only its JSON still has.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+import yaml
+
+from ..parsing.yaml_limits import BASE_LOADER
+from .file import WrongFile
+
+_INDENT = 2
+_BEFORE_KEY = re.compile(r" *(?:[-?:] )*")
+_BLOCK_HEADER = re.compile(r"\|[1-9]?(?P<chomping>[-+]?)\n")
+_STATED_INDENTATION = re.compile(r" \|[1-9][-+]?\n")
+
+
+def parse_config(output: str, label: str) -> Any:
+    """Return the value of the output. Messages start with `label`. Raises WrongFile."""
+    text = "".join(_state_indentation(without_escapes(output)))
+    try:
+        node = yaml.compose(text, Loader=BASE_LOADER)
+    except yaml.YAMLError as error:
+        raise WrongFile(f"{label}: the output of Docker Compose cannot be read: {error}") from None
+    return None if node is None else _build_value(node)
+
+
+def without_escapes(output: str) -> str:
+    """Undo the doubling of dollar signs, with which Compose makes its output readable again."""
+    return output.replace("$$", "$")
+
+
+def may_lack_line_breaks(output: str) -> bool:
+    """Check for a text that begins with a space or a line break, which is when Compose 2 states the indentation."""
+    return _STATED_INDENTATION.search(output) is not None
+
+
+def restore_line_breaks(value: Any, from_json: Any) -> Any:
+    """Return the value with the line breaks that begin its texts in the JSON output."""
+    match value, from_json:
+        case dict(), dict():
+            return {key: restore_line_breaks(item, from_json.get(key)) for key, item in value.items()}
+        case list(), list() if len(value) == len(from_json):
+            return list(map(restore_line_breaks, value, from_json))
+        case str(), str() if from_json == f"\n{value}":
+            return from_json
+    return value
+
+
+def _state_indentation(text: str) -> Iterator[str]:
+    """Yield the lines, with an indentation indicator in the header of each block scalar."""
+    block_indent = ""
+    for line in text.splitlines(keepends=True):
+        if block_indent and (line.startswith(block_indent) or line.isspace()):
+            yield line
+            continue
+        before_key = _BEFORE_KEY.match(line)
+        column, start = before_key.end() if before_key else 0, line.rfind("|")
+        header = _BLOCK_HEADER.fullmatch(line, max(start, 0))
+        if header and (start == column or line[:start].endswith(": ")):
+            block_indent = " " * (column if start == column else column + _INDENT)
+            yield f"{line[:start]}|{_INDENT}{header['chomping']}\n"
+        else:
+            block_indent = ""
+            yield line
+
+
+def _build_value(node: yaml.Node) -> Any:
+    if isinstance(node, yaml.MappingNode):
+        return {key.value: _build_value(value) for key, value in node.value}
+    if isinstance(node, yaml.SequenceNode):
+        return [_build_value(item) for item in node.value]
+    if isinstance(node, yaml.ScalarNode) and not node.style:
+        # Numbers, booleans and null are written as in JSON. Texts that look like them have quotes.
+        with suppress(msgspec.DecodeError):
+            return msgspec.json.decode(node.value)
+    return node.value

@@ -1,0 +1,257 @@
+"""Replaces mounts of relative paths that do not stay in place by what their author meant (`path_decisions.py`)."""
+
+from __future__ import annotations
+
+import posixpath
+import shlex
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from hashlib import sha256
+from pathlib import Path, PurePosixPath
+from typing import Any, NamedTuple
+
+import msgspec
+
+from raftyard.api.client import Client
+
+from ..errors import NotFound, NotPermitted
+from .binds import Bind, bind_of, binds_in, inherited_binds, listed, target_of
+from .copies import has_copies, must_follow_stack
+from .file import WrongFile
+from .owners import ownership_of_file, ownership_of_volume
+from .path_decisions import (
+    Decision,
+    Deployed,
+    PathOptions,
+    RelativePath,
+    decide,
+    decide_in_place,
+    decide_to_deliver,
+    decide_to_send,
+    decide_with_copies,
+    importer_of,
+    separated,
+)
+from .secrets import definition_of
+
+MOST_REQUEST_BYTES = 1 << 20
+"""What a server accepts."""
+
+
+class Replaced(NamedTuple):
+    """`note` says what has become of the paths. `imports` are the local directories that have to be copied before the
+    stack is deployed, by the names of their volumes in the cluster."""
+
+    note: str = ""
+    imports: Mapping[str, str] = {}
+
+
+def replace_relative_paths(
+    client: Client | None,
+    document: dict[str, Any],
+    relative: Mapping[str, str],
+    stack: str,
+    services: Mapping[str, Any],
+    options: PathOptions,
+) -> Replaced:
+    """Change the document, whose `relative` sources were written as these paths. `services` are the deployed ones.
+    Without a `client`, the stack is new, and the server's settings allow no mounts. Raises WrongFile."""
+    paths = _paths(document, relative)
+    for source in sorted(options.send.difference(path.source for path in paths)):
+        known = ", ".join(path.shown for path in paths) or "none"
+        raise WrongFile(f"--send {source}: no service mounts this as a relative path (the relative paths are: {known})")
+    if not paths:
+        return Replaced()
+    mountable = [path.source for path in paths if path.source.startswith("/")]  # Paths of Windows are not.
+    asked = {"paths": mountable, "volumes": [path.volume for path in paths]}
+    answer: Any = {"volumes": {}, "refused": mountable}
+    try:
+        if client is not None:
+            answer = client.ask("POST", f"stacks/{stack}/mounts", asked)
+    except (NotFound, NotPermitted):
+        return Replaced()  # The server is older, or the token is for other stacks. The deployment says what is refused.
+    complete = [name for name, users in answer["volumes"].items() if importer_of(f"{stack}_{name}") not in users]
+    deployed = Deployed(services, frozenset(complete))
+    targets = {name: [*_targets(service)] for name, service in document["services"].items()}
+    binds = binds_in(document)
+
+    def decide_path(path: RelativePath) -> Decision:
+        if path.source in options.send:
+            return decide_to_send(path, targets)
+        if must_follow_stack(document, path):
+            return decide_with_copies(path, deployed, stack, targets, options)
+        is_here = options.is_in_place and options.elsewhere.isdisjoint(bind.service for bind in path.binds)
+        if is_here:
+            decision = decide_in_place(path, deployed, binds, targets, is_alone=options.is_alone)
+        else:
+            decision = decide_to_deliver(path, deployed, binds, targets)
+        is_allowed = path.source in mountable and path.source not in answer["refused"]
+        return decision or decide(path, is_allowed, deployed, stack, targets, options)
+
+    decisions = {path: decide_path(path) for path in paths}
+    for path in paths:
+        if path.volume in answer["volumes"] and path.volume not in complete and decisions[path].kind == "volume":
+            decisions[path] = Decision("refused", _unfinished(f"{stack}_{path.volume}"))
+    _check(decisions, options, with_copies=has_copies(document))
+    for path, decision in decisions.items():
+        for bind in path.binds:
+            _replace_mount(document, path, bind, decision)
+            _add_files(document, bind, decision, targets[bind.service], deployed, options.folder)
+        owner = _owner_of_volume(document, path, deployed, options.folder) if decision.kind == "volume" else None
+        if owner is not None:
+            definition = document["volumes"][path.volume] or {}
+            settings = {"owner": owner} | (definition.get("x-raftyard") or {})
+            document["volumes"][path.volume] = definition | {"x-raftyard": settings}
+    sent = [path.shown for path, decision in decisions.items() if decision.content.files]
+    if sent and len(msgspec.json.encode(document)) > MOST_REQUEST_BYTES - 1_000:
+        raise WrongFile(
+            f"with {', '.join(sent)}, the stack has more than {MOST_REQUEST_BYTES:,} bytes; put some files into images"
+        )
+    imports = {f"{stack}_{path.volume}": path.source for path, one in decisions.items() if one.kind == "import"}
+    notes = [
+        f"{path.shown} " + (f"is copied to the volume {stack}_{path.volume}" if one.kind == "import" else one.text)
+        for path, one in decisions.items()
+        if one.text
+    ]
+    in_place = [path.shown for path, decision in decisions.items() if decision.kind == "bind" and not decision.text]
+    if in_place and options.is_in_place:
+        notes.insert(0, f"{', '.join(in_place)} {'is' if len(in_place) == 1 else 'are'} used in place")
+    return Replaced("; ".join(notes), imports)
+
+
+def _paths(document: dict[str, Any], relative: Mapping[str, str]) -> list[RelativePath]:
+    """Those that only containers mount. Processes can use any directory, and a path with a placeholder is another
+    one for each replica."""
+    services = document["services"]
+    binds = [*binds_in(document), *[bind for name in services for bind in inherited_binds(document, name)]]
+    paths = [
+        RelativePath(written, source, tuple([bind for bind in binds if bind.source == source]))
+        for source, written in relative.items()
+        if "{{" not in written
+    ]
+    return [path for path in paths if all(_is_container(services[bind.service]) for bind in path.binds)]
+
+
+def _is_container(service: dict[str, Any]) -> bool:
+    ours = service.get("x-raftyard")
+    is_process = isinstance(ours, dict) and ours.get("runtime") == "process"
+    return bool(service.get("image") or service.get("build")) and not is_process
+
+
+def deployed_services(client: Client, stack: str) -> dict[str, Any]:
+    """Fetch the services that the stack has now, by their names in the Compose file."""
+    with suppress(NotFound, NotPermitted):
+        services = client.ask("GET", f"stacks/{stack}")["services"]
+        return {service["name"].removeprefix(f"{stack}_"): service for service in services}
+    return {}
+
+
+def _targets(service: Any) -> Iterator[str]:
+    yield from map(target_of, listed(service, "volumes"))
+    for kind, folder in (("configs", "/"), ("secrets", "/run/secrets")):
+        for entry in listed(service, kind):
+            name = entry.get("target") or entry.get("source") if isinstance(entry, dict) else entry
+            yield posixpath.join(folder, str(name))
+
+
+def _unfinished(volume: str) -> str:
+    return (
+        f"has no data here, and its import into {volume} has not finished; repeat that where the data is, or remove "
+        f"the service {importer_of(volume)} and the volume"
+    )
+
+
+def _check(decisions: Mapping[RelativePath, Decision], options: PathOptions, *, with_copies: bool) -> None:
+    """Raises WrongFile with everything that is refused."""
+    lines = [f"{path.shown} {one.text}" for path, one in decisions.items() if one.kind == "refused"]
+    lines += [
+        f"{inner.shown} is inside {outer.shown}, but services could not share it; mount only one of them"
+        for outer, inner in separated(decisions)
+    ]
+    with_data = [f"{path.shown} {one.text}" for path, one in decisions.items() if one.kind == "import"]
+    lines += [] if options.import_data else with_data
+    if lines:
+        lines += _remedies(decisions, options._replace(in_place_command="") if with_copies else options)
+    unused = [path for path, one in decisions.items() if (one.kind, one.content.kind) == ("volume", "directory")]
+    if options.import_data and not with_data:
+        lines += [
+            f"{path.shown} has a volume already, which an import never replaces; omit --import-data, or remove the "
+            "stack and the volume first"
+            for path in unused
+        ]
+    if lines:
+        why = ", because a stack with copies cannot use them in place" if with_copies else ""
+        raise WrongFile("\n  ".join((f"these paths cannot be deployed as they are{why}:", *lines)))
+
+
+def _remedies(decisions: Mapping[RelativePath, Decision], options: PathOptions) -> Iterator[str]:
+    """Yield the commands that deploy the files unchanged."""
+    if options.in_place_command:
+        yield f"to use the paths in place, as Compose does, run this on the server: sudo {options.in_place_command}"
+        setting = f"ALLOW_MOUNTS={shlex.quote(str(options.folder))}"
+        yield f"  (a server on this machine with the setting {setting} does that for every deployment)"
+    send = {path: f" --send {shlex.quote(path.shown)}" for path, decision in decisions.items() if decision.can_be_sent}
+    if new := [option for path, option in send.items() if decisions[path].kind != "configs"]:
+        command = options.command + "".join(new)
+        yield f"to send settings with every deployment (what replicas write there is lost), run: {command}"
+    if not options.import_data and any(decision.kind == "import" for decision in decisions.values()):
+        command = options.command + "".join(option for option in send.values() if option not in new)
+        yield f"to copy data to the cluster once, stop what writes to it, and run: {command} --import-data"
+
+
+def _owner_of_volume(document: dict[str, Any], path: RelativePath, deployed: Deployed, folder: Path) -> Any:
+    """Return the setting `owner` for the volume of a path, or None. It stays as it is once the volume exists."""
+    if path.volume in deployed.volumes:
+        mounts = [mount for service in deployed.services for mount in deployed.parts(service, "volumes")]
+        return next((mount.get("owner") for mount in mounts if mount.get("source") == path.volume), None)
+    users = [str(document["services"][bind.service].get("user", "")) for bind in path.binds]
+    ownership = ownership_of_volume(Path(path.source), folder, users)
+    return ownership and ownership._asdict()
+
+
+def _replace_mount(document: dict[str, Any], path: RelativePath, bind: Bind, decision: Decision) -> None:
+    service = document["services"][bind.service]
+    entries = listed(service, "volumes")
+    if decision.kind == "bind":
+        if decision.source != path.source:
+            service["volumes"] = [
+                _with_source(entry, decision.source) if bind_of(bind.service, entry) == bind else entry
+                for entry in entries
+            ]
+        return
+    service["volumes"] = [entry for entry in entries if bind_of(bind.service, entry) != bind]
+    if decision.kind != "configs":
+        _section(document, "volumes").setdefault(path.volume, {})
+        mount = {"type": "volume", "source": path.volume, "target": bind.target, "read_only": bind.read_only}
+        service["volumes"].append(mount)
+        return
+    if decision.content.kind != "file":
+        # Like a mounted directory, this hides what the image has there.
+        service["volumes"].append({"type": "tmpfs", "target": bind.target, "read_only": True})
+
+
+def _add_files(
+    document: dict[str, Any], bind: Bind, decision: Decision, targets: list[str], deployed: Deployed, folder: Path
+) -> None:
+    service, is_running = document["services"][bind.service], deployed.services.get(bind.service, {}).get("running")
+    running = {file["target"]: file for file in deployed.parts(bind.service, "configs", "secrets") if is_running}
+    hidden = [target for target in targets if target.startswith(f"{bind.target}/")]
+    for file in decision.content.files:
+        target = PurePosixPath(bind.target, file.path)
+        if not any(map(target.is_relative_to, hidden)):
+            kind, name = "secrets" if file.is_secret else "configs", f"file-{sha256(file.content).hexdigest()[:16]}"
+            _section(document, kind)[name] = definition_of(file.content)
+            owner = ownership_of_file(file.ownership, folder, running.get(str(target)), is_writable=not bind.read_only)
+            entry = {"source": name, "target": str(target), **owner._asdict()}
+            service[kind] = [*listed(service, kind), entry]
+
+
+def _with_source(entry: Any, source: str) -> Any:
+    return entry | {"source": source} if isinstance(entry, dict) else f"{source}:{entry.partition(':')[2]}"
+
+
+def _section(document: dict[str, Any], name: str) -> dict[str, Any]:
+    section = document[name] = document.get(name) or {}
+    if not isinstance(section, dict):
+        raise WrongFile(f"{name}: expected names and their definitions")
+    return section

@@ -1,0 +1,96 @@
+"""Inserts the contents of secrets and configs into a Compose document, because the cluster cannot read the user's
+files."""
+
+from __future__ import annotations
+
+import base64
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from ..parsing.compose.values import NOT_FOR_FILES
+from .file import WrongFile
+
+MOST_BYTES = 500_000
+"""The size limit of secrets and configs, as in Docker. Larger files belong in a volume or an image."""
+
+
+def variables_in(document: dict[str, Any]) -> tuple[str, ...]:
+    """The names of the variables that secrets and configs are made of."""
+    defined = [one for kind in ("secrets", "configs") for one in (document.get(kind) or {}).values()]
+    named = [str(one["environment"]) for one in defined if isinstance(one, dict) and "environment" in one]
+    return tuple(dict.fromkeys(named))
+
+
+def add_contents(document: dict[str, Any], variables: Mapping[str, str | None]) -> None:
+    """Add the `content` of every secret and config that a service uses. `variables` are those of the environment and
+    `.env`. Raises WrongFile."""
+    services = [service for service in document["services"].values() if isinstance(service, dict)]
+    for kind in ("secrets", "configs"):
+        defined = document.get(kind)
+        if not isinstance(defined, dict):
+            continue
+        entries = [entry for service in services for entry in _entries(service, kind)]
+        for name in dict.fromkeys([entry["source"] for entry in entries]):
+            given = defined.get(name)
+            if not isinstance(given, dict) or "content" in given:
+                continue
+            reported = {key: given[key] for key in NOT_FOR_FILES if key in given}
+            if "file" in given:
+                path = Path(str(given["file"]))
+                defined[name] = {**reported, **definition_of(_read(path, name, kind))}
+                if os.access(path, os.X_OK):
+                    _make_executable([entry for entry in entries if entry["source"] == name])
+            elif "environment" in given:
+                value = variables.get(str(given["environment"]))
+                if value is None:
+                    raise WrongFile(
+                        f"{kind}.{name}: {given['environment']} is not set; set it in the environment or in .env"
+                    )
+                defined[name] = {**reported, **definition_of(value.encode())}
+
+
+def add_included_contents(
+    document: dict[str, Any], defined: list[tuple[str, str]], variables: Mapping[str, str | None]
+) -> None:
+    """Add the `content` of the secrets and configs that an included file has `defined` with its own variables."""
+    for kind, name in defined:
+        definition = (document.get(kind) or {}).get(name) or {}
+        if (value := variables.get(definition.get("environment", ""))) is not None:
+            del definition["environment"]
+            definition["content"] = value
+
+
+def _entries(service: dict[str, Any], kind: str) -> list[dict[str, Any]]:
+    """The references of a service to secrets or configs, in the long form."""
+    if not isinstance(service.get(kind), list):
+        return []
+    service[kind] = [{"source": entry} if isinstance(entry, str) else entry for entry in service[kind]]
+    return [
+        entry for entry in service[kind] if isinstance(entry, dict) and isinstance(entry.get("source"), str)
+    ]
+
+
+def _read(path: Path, name: str, kind: str) -> bytes:
+    try:
+        content = path.read_bytes()
+    except OSError as error:
+        raise WrongFile(f"{kind}.{name}: {path} cannot be read: {error.strerror}") from None
+    if len(content) > MOST_BYTES:
+        raise WrongFile(f"{kind}.{name}: {path} has more than {MOST_BYTES:,} bytes; mount it as a volume")
+    return content
+
+
+def definition_of(content: bytes) -> Mapping[str, Any]:
+    """A secret or config with this content."""
+    try:
+        return {"content": content.decode()}
+    except UnicodeDecodeError:
+        return {"content": base64.b64encode(content).decode(), "x-raftyard": {"is_base64": True}}
+
+
+def _make_executable(entries: list[dict[str, Any]]) -> None:
+    """Scripts remain executable."""
+    for entry in entries:
+        entry.setdefault("mode", 0o555)

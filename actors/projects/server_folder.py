@@ -1,0 +1,38 @@
+"""Tells the directory in which somebody runs `raftyard serve` from a project that also has `.env` and `data`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from raftyard.server.setting_values import SettingError, read_variables
+
+from ..storage.text_files import read_text
+
+_OWN_FILES = ("0/home.json", "0@home", ".runtimes/id")
+"""Many programs keep a `lock` in their data directory, but none has one of these beside it."""
+
+
+def is_server_folder(folder: Path, environ: Mapping[str, str]) -> bool:
+    """Check whether a server that is started in this directory finds its data."""
+    data = folder / (environ.get("DATA_DIR") or _read_data_dir(folder) or "data")
+    # Unlike Path, os.path does not raise for a directory that only a container's user may enter.
+    return os.path.isfile(data / "lock") and any(os.path.isfile(data / name) for name in _OWN_FILES)
+
+
+def _read_data_dir(folder: Path) -> str:
+    """Only parse the file if necessary, because the parser warns of lines that Compose accepts."""
+    with suppress(OSError, ValueError):
+        if (folder / ".env").is_file() and "DATA_DIR" in read_text(folder / ".env"):
+            return read_dotenv(folder).get("DATA_DIR", "")
+    return ""
+
+
+def read_dotenv(folder: Path) -> dict[str, str]:
+    """Return the variables in the `.env` of a directory, or none if it cannot be read."""
+    try:
+        return read_variables(folder / ".env")
+    except (SettingError, OSError):
+        return {}

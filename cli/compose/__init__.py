@@ -1,1 +1,0 @@
-"""Compose files, read on the user's machine."""

@@ -1,0 +1,159 @@
+"""Has Docker Compose build the images that a document defines with `build`, and has its services run these."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from raftyard.actors.errors import NotPermitted
+from raftyard.actors.parsing.compose.profiles import active_services
+from raftyard.actors.projects.docker_compose import find_compose, installation_advice
+from raftyard.actors.projects.dotenv_file import variables_of
+from raftyard.actors.projects.relative_paths import deployed_services
+from raftyard.actors.projects.sources import Sources, project_folder, project_name, readable
+from raftyard.actors.runtimes.containers.images.names import build_mark, normalized_platform, with_tag
+from raftyard.api.calling.polling import poll
+from raftyard.api.client import Client
+from raftyard.cli.errors import Invalid
+from raftyard.server.user_engine import user_engine
+
+from .docker_build import build_with_docker, needs_docker_build, uses_classic_builder
+from .images.delivery import DeliveryOptions, ImageDelivery
+
+_REPORTED_S = 10.0
+
+
+def name_images(document: dict[str, Any], stack: str) -> tuple[str, ...]:
+    """Set the image name of each service that is built, as Compose does, and return these services."""
+    built = [
+        name
+        for name, service in document["services"].items()
+        if isinstance(service, dict) and service.get("build")
+    ]
+    for name in built:
+        service = document["services"][name]
+        service["image"] = service.get("image") or _default_name(stack, name)
+    return tuple(built)
+
+
+def prepare_images(
+    client: Client, sources: Sources, document: dict[str, Any], stack: str, options: DeliveryOptions, *, build: bool
+) -> None:
+    """Build the images if the cluster runs containers, and upload those that it lacks; clusters that only simulate
+    replicas need none. Without `build`, existing images are used. A changed image replaces the service's replicas, even
+    if its name is the same. Raises Failed."""
+    services = {name: service for name, service in active_services(document).items() if isinstance(service, dict)}
+    all_built = name_images(document, stack)
+    names = {with_tag(str(document["services"][name]["image"])) for name in all_built}
+    users: dict[str, dict[str, Any]] = {}
+    for name, service in services.items():
+        # Services without `build` can have the image of another service.
+        if isinstance(image := service.get("image"), str) and with_tag(image) in names:
+            users.setdefault(with_tag(image), {})[name] = service
+    if not users or not _runs_containers(client):
+        return
+    delivery = ImageDelivery(client, stack, options)
+    if build and (built := tuple([name for name in all_built if name in services])):
+        _build(sources, document, stack, built, delivery.platform)
+    for same in users.values():
+        if not _use_local_image(delivery, same):
+            _keep_uploaded_image(client, stack, same, is_preview=options.is_preview)
+
+
+def _use_local_image(delivery: ImageDelivery, services: Mapping[str, Any]) -> bool:
+    """Have services with the same image run the one on this machine. Returns False if there is none."""
+    first = max(services, key=lambda name: bool(services[name].get("build")))
+    name = services[first]["image"]
+    image = delivery.inspect_image(name)
+    if image is None:
+        return False
+    delivered = delivery.deliver_image(name, image, first, str(services[first].get("platform") or ""))
+    for service in services.values():
+        if delivered != name:
+            _pin_image(service, delivered)
+        elif service.get("build"):
+            service["x-raftyard"] = {"force_update": build_mark(image)} | (service.get("x-raftyard") or {})
+    return True
+
+
+def _keep_uploaded_image(client: Client, stack: str, services: Mapping[str, Any], *, is_preview: bool) -> None:
+    """Without a new build, the default name still means the last upload. In a preview, every name does."""
+    for name, deployed in deployed_services(client, stack).items():
+        image = deployed["spec"].get("image", "")
+        is_meant = name in services and (is_preview or services[name]["image"] == _default_name(stack, name))
+        if is_meant and image.startswith("sha256:"):
+            _pin_image(services[name], image)
+
+
+def _pin_image(service: dict[str, Any], id: str) -> None:
+    service["image"] = id
+    service.pop("pull_policy", None)
+
+
+def _default_name(stack: str, service: str) -> str:
+    return f"{project_name(stack)}-{service}"
+
+
+def _build(sources: Sources, document: dict[str, Any], stack: str, services: tuple[str, ...], platform: str) -> None:
+    """Build for the server's `platform`, if that is known, unless a service states another."""
+    compose, names = find_compose(), ", ".join(services)
+    if compose is None:
+        raise Invalid(f"{sources.label}: Docker Compose is needed to build {names}; {installation_advice()}")
+    environment, own_platform = _describe_builder(sources)
+    is_foreign = platform not in ("", own_platform)
+    if is_foreign:
+        environment["DOCKER_DEFAULT_PLATFORM"] = platform
+    stated = {normalized_platform(document["services"][name].get("platform") or own_platform) for name in services}
+    with_buildkit = needs_docker_build(compose, environment)
+    if with_buildkit or ((is_foreign or stated != {own_platform}) and uses_classic_builder(compose, environment)):
+        if not shutil.which("docker", path=environment.get("PATH")):
+            raise Invalid(f"{sources.label}: the command docker is needed to build {names} for another processor")
+        variables = variables_of(project_folder(sources), tuple(map(Path, sources.env_files)), environment)
+        is_built = build_with_docker(document, services, environment, variables, with_buildkit=with_buildkit)
+    else:
+        # The output is for people; standard output is reserved for the result of this command.
+        with readable(sources) as copied:
+            words = [*compose.command, *copied.options(stack), "build", *services]
+            is_built = subprocess.run(words, env=environment, stdout=2, check=False).returncode == 0
+    if not is_built:
+        why = f"{sources.label}: {names} could not be built, so nothing was deployed"
+        needs = f"the server runs {platform}; after an `exec format error`, install QEMU (package qemu-user-static)"
+        raise Invalid(f"{why}\n  {needs}" if is_foreign else why)
+
+
+def _describe_builder(sources: Sources) -> tuple[dict[str, str], str]:
+    """Return the environment for builds with the user's engine, and that engine's platform. For Podman, BuildKit would
+    be a container with its own image; Podman's builder needs neither."""
+    from raftyard.actors.runtimes.containers.client.api import EngineFailure
+    from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
+
+    try:
+        engine = user_engine()
+        with engine.client():
+            defaults = {"DOCKER_BUILDKIT": "0"} if engine.is_podman else {}
+    except (EngineAway, EngineRefused, EngineFailure) as error:
+        raise Invalid(f"there is no engine to build images with: {error}") from None
+    tls = {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": engine.certs} if engine.certs else {}
+    # An attestation would give the same image another digest with every build.
+    defaults |= {"COMPOSE_BAKE": "false", "BUILDX_NO_DEFAULT_ATTESTATIONS": "1"}
+    return defaults | sources.environment() | {"DOCKER_HOST": engine.url} | tls, normalized_platform(engine.platform)
+
+
+def _runs_containers(client: Client) -> bool:
+    """Judged by the first node that responds. A server that has just started is given time to find out its runtimes.
+    A token that may only deploy stacks cannot see nodes, and is hardly used with a simulation."""
+    try:
+        for runtimes in poll(lambda: _read_runtimes(client), _REPORTED_S):
+            if runtimes or client.ask("GET", "stats").get("is_simulated", True):
+                break
+    except NotPermitted:
+        return True
+    return "container" in runtimes
+
+
+def _read_runtimes(client: Client) -> list[str]:
+    nodes = [node for node in client.ask("GET", "nodes")["results"] if node["accessible"]]
+    return list(client.ask("GET", f"nodes/{nodes[0]['address']}").get("runtimes") or ()) if nodes else []

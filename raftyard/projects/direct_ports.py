@@ -1,0 +1,86 @@
+"""Lets a stack's own proxy or mail server see its clients' addresses, by having the engine publish its ports.
+
+`up` decides this when it creates a service. The server keeps the decision in later deployments.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from raftyard.actors.errors import NotPermitted
+from raftyard.actors.parsing.compose.network import read_ports
+from raftyard.actors.parsing.errors import InvalidCall
+from raftyard.actors.problems.loopback import is_loopback
+from raftyard.actors.problems.visitors import checks_client_addresses
+from raftyard.actors.projects.binds import listed, target_of
+from raftyard.actors.projects.host_ties import add_fields
+from raftyard.actors.projects.relative_paths import deployed_services
+from raftyard.actors.state.specs.direct_ports import needs_load_balancing
+from raftyard.api.client import Client
+
+from .host_access import read_specs
+
+Service = dict[str, Any]
+
+
+def publish_directly(client: Client, stack: str, document: dict[str, Any]) -> list[str]:
+    """Set `direct_ports` for the new proxies and mail servers in the document. Returns notes for the user."""
+    services = {name: service for name, service in document["services"].items() if _open_ports(service)}
+    deployed = deployed_services(client, stack) if services else {}
+    specs = read_specs(stack, document) if services.keys() - deployed.keys() else {}
+    direct, proxied = [], []
+    for name, service in services.items():
+        if name in deployed or name not in specs or specs[name].direct_ports is not None:
+            continue
+        if not checks_client_addresses(_names_of(name, service), _port_numbers(service)):
+            proxied.append(name)
+        elif not needs_load_balancing(specs[name], specs[name].replicas) and _has_single_host(client):
+            add_fields(service, {"direct_ports": True})
+            direct.append(name)
+    return list(_describe_ports(direct, proxied))
+
+
+def _describe_ports(direct: list[str], proxied: list[str]) -> Iterator[str]:
+    """The server itself warns about proxies and mail servers that are not direct."""
+    if direct:
+        yield (
+            f"{', '.join(direct)}: to keep the client's address, ports are published as under Compose: for one "
+            "replica, on its host only, and regardless of ufw"
+        )
+    if proxied:
+        yield (
+            f"{', '.join(proxied)}: ports are load balanced, so the client's address only arrives in X-Forwarded-For; "
+            "a port with `mode: host` keeps it"
+        )
+
+
+def _open_ports(service: object) -> list[dict[str, Any]]:
+    """Return the ports with a fixed number that the proxy would open to other machines."""
+    try:
+        ports = read_ports(listed(service, "ports")) if isinstance(service, dict) and service.get("image") else []
+    except InvalidCall:
+        return []  # The server reports it, with its place in the file.
+    fixed = [port for port in ports if port["mode"] == "ingress" and port["published"]]
+    return [port for port in fixed if not is_loopback(str(port.get("host_ip")))]
+
+
+def _port_numbers(service: Service) -> list[tuple[int, int]]:
+    return [(port["published"], port["target"]) for port in _open_ports(service)]
+
+
+def _image_name(service: Service) -> str:
+    return str(service["image"]).rpartition("/")[2]
+
+
+def _names_of(name: str, service: Service) -> list[str]:
+    mounts = [*listed(service, "volumes"), *[entry for entry in listed(service, "configs") if isinstance(entry, dict)]]
+    return [name, _image_name(service), *map(target_of, mounts)]
+
+
+def _has_single_host(client: Client) -> bool:
+    """With several hosts, a port has to answer on all of them."""
+    try:
+        return len(client.ask("GET", "hosts")["results"]) <= 1
+    except NotPermitted:
+        return False

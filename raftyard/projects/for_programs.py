@@ -1,0 +1,58 @@
+"""Reads a Compose project for `Client` and `Yard` as the command line does, but without questions and output."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from raftyard.actors.errors import InvalidRequest
+from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
+from raftyard.actors.projects.file import WrongFile
+from raftyard.actors.projects.project_names import find_project_name
+from raftyard.actors.projects.sources import Sources, select_paths
+from raftyard.api.client import Client
+from raftyard.cli.errors import Failed
+from raftyard.server.notices import log_notice
+
+from .document import compose_document
+from .host_access import AccessOptions
+from .labels import find_compose_labels
+from .local_engine import LocalEngine, find_local_engine
+
+
+def read_for_program(
+    client: Client,
+    paths: Sequence[str],
+    *,
+    name: str | None,
+    variables: Mapping[str, str],
+    profiles: Sequence[str],
+    env_files: Sequence[str],
+) -> tuple[str, dict[str, Any]]:
+    """Return the name and the document of a stack, after building its images. A directory is read as by `up`, and
+    files as by `stack deploy`. Raises InvalidRequest."""
+    sources = Sources(
+        env_files=tuple(env_files), profiles=tuple(profiles), variables=tuple(variables.items()), url=client.url
+    )
+    try:
+        sources = select_paths(sources, [Path(path) for path in paths])
+        name = name or find_project_name(sources)
+        access = AccessOptions(is_up=Path(paths[0]).is_dir(), may_ask=False, tell=log_notice)
+        engine = find_local_engine(client) if access.is_up else None
+        if engine is not None:
+            _refuse_takeover(engine, name)
+        document, _ = compose_document(client, sources, name, access, build=True)
+        if access.is_up:
+            document[COMPOSE_LABELS] = find_compose_labels(sources, name) if engine else {}
+    except (WrongFile, Failed) as error:
+        raise InvalidRequest(str(error)) from None
+    return name, document
+
+
+def _refuse_takeover(engine: LocalEngine, name: str) -> None:
+    """Raise InvalidRequest if replicas would use the project's data beside the containers of Docker Compose."""
+    containers = engine.list_compose_containers(name)
+    if any(container.is_running and not container.is_placeholder for container in containers):
+        hint = "run `raftyard up` once in its directory, which replaces these containers and keeps their data"
+        raise InvalidRequest(f"Docker Compose is running the project {name}", hint=hint)

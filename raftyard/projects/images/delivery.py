@@ -1,0 +1,148 @@
+"""Decides how a build reaches the cluster: by its name if a host's engine has built it, and otherwise as an upload,
+which services name by its ID."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import ExitStack
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, NamedTuple
+from urllib.parse import urlsplit
+
+from raftyard.actors.errors import NotFound, Unavailable
+from raftyard.actors.portable.ip_addresses import is_own
+from raftyard.actors.runtimes.containers.images.names import (
+    build_mark,
+    is_for,
+    is_in_containerd,
+    is_official_name,
+)
+from raftyard.api.calling.http_client import Answer, NoServer
+from raftyard.api.calling.polling import poll
+from raftyard.api.client import Client
+from raftyard.cli.errors import Invalid
+from raftyard.server.user_engine import user_engine
+
+from .progress import UploadProgress
+
+if TYPE_CHECKING:
+    from raftyard.actors.runtimes.containers.client.api import EngineApi
+
+
+class DeliveryOptions(NamedTuple):
+    """A preview uploads nothing. `tell` receives notes, and inside another program also the progress."""
+
+    is_preview: bool = False
+    tell: Callable[[str], None] = lambda _: None
+    has_terminal: bool = False
+
+
+class ImageDelivery:
+    """The builds for one stack. Its methods raise Failed and RaftyardError."""
+
+    def __init__(self, client: Client, stack: str, options: DeliveryOptions) -> None:
+        self._client = client
+        self._stack = stack
+        self._options = options
+
+    @property
+    def platform(self) -> str:
+        """What the server runs, such as `linux/arm64`. Empty if it takes no uploads."""
+        return self._server_platform or ""
+
+    @cached_property
+    def _server_platform(self) -> str | None:
+        """None if the server is too old."""
+        try:
+            return str(self._ask_plan({})["platform"])
+        except NotFound as error:
+            if type(error) is not NotFound:
+                raise
+            return None
+        except Unavailable as error:
+            # Its nodes may have engines of their own, and a preview needs none.
+            if isinstance(error, NoServer) or not (self._is_server_here or self._options.is_preview):
+                raise
+            return ""
+
+    @property
+    def _is_server_here(self) -> bool:
+        host = urlsplit(self._client.url).hostname or ""
+        return host == "localhost" or is_own(host)
+
+    @cached_property
+    def _engine(self) -> EngineApi:
+        return user_engine()
+
+    def inspect_image(self, name: str) -> dict[str, Any] | None:
+        """Return None if this machine has no engine, or that does not have the image."""
+        from raftyard.actors.runtimes.containers.client.api import EngineFailure
+        from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
+
+        try:
+            with self._engine.client() as client:
+                return dict(client.inspect_image(name))
+        except (EngineAway, EngineRefused, EngineFailure):
+            return None
+
+    def deliver_image(self, name: str, image: dict[str, Any], service: str, platform: str) -> str:
+        """Upload an inspected image if necessary, and return the ID or name with which the service gets it. `platform`
+        is the one in the Compose file."""
+        if not self.platform:
+            self._check_without_upload(name)
+            return name
+        own_platform = f"{image.get('Os') or ''}/{image.get('Architecture') or ''}"
+        layers = (image.get("RootFS") or {}).get("Layers") or []
+        question = {"layers": layers, "platform": own_platform, "tag": name, "mark": build_mark(image)}
+        id = _known_id(image)
+        plan = self._await_plan(question | {"image": id})
+        if plan["is_named"]:
+            return name
+        if not is_for(image, platform or plan["platform"]):
+            if is_official_name(name) and not self._options.is_preview:
+                why = f"{name} is built for {own_platform}, but {service} needs {platform or plan['platform']}"
+                raise Invalid(f"{why}; build it for that platform, or set `platform` in the Compose file")
+            return name  # Its registry may have it for other platforms.
+        if plan["is_present"] or (id and self._options.is_preview):
+            return id
+        return self._upload(name, image, service, question)
+
+    def _upload(self, name: str, image: dict[str, Any], service: str, question: Answer) -> str:
+        """The server is asked again, because only the archive has the certain ID: Podman may convert the image."""
+        from .saved_image import save_image
+        from .upload import upload_image
+
+        options = self._options
+        progress = UploadProgress(name, None if options.has_terminal and not options.is_preview else options.tell)
+        with ExitStack() as stack:
+            stack.callback(progress.clear)
+            progress.begin()
+            saved = stack.enter_context(save_image(self._engine, name, image))
+            plan = self._await_plan(question | {"image": saved.id})
+            if not plan["is_present"] and not options.is_preview:
+                upload_image(self._client, self._stack, service, saved, plan["shared_layers"], progress)
+            return saved.id
+
+    def _check_without_upload(self, name: str) -> None:
+        """Raise Invalid if an older server has no way to get the image."""
+        shares_engine = self._is_server_here or self._engine.is_remote
+        if self._server_platform is not None or shares_engine or self._options.is_preview:
+            return
+        why = f"the server's version of Raftyard cannot receive {name}, which was built on this machine"
+        if is_official_name(name):
+            raise Invalid(f"{why}; upgrade the server, or deploy an image from a registry")
+        self._options.tell(f"{why}, so it has to be in its registry")
+
+    def _await_plan(self, question: Answer) -> Answer:
+        """A busy engine with many images may not answer the first question in time."""
+        return next(poll(lambda: self._ask_plan(question)))
+
+    def _ask_plan(self, question: Answer) -> Answer:
+        return self._client.ask("POST", f"stacks/{self._stack}/uploads/plan", question)
+
+
+def _known_id(image: dict[str, Any]) -> str:
+    """Return the digest of an image's configuration, unless only its archive has that."""
+    if not is_in_containerd(image):
+        return str(image["Id"])
+    return str(((image.get("Descriptor") or {}).get("annotations") or {}).get("config.digest", ""))

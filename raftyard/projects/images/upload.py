@@ -1,0 +1,69 @@
+"""Sends the layers of an image that the cluster lacks, in parts that can be repeated."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from collections.abc import Iterable, Iterator
+from functools import partial
+
+from raftyard.actors.errors import Conflict, InvalidRequest, NotFound
+from raftyard.api.calling.http_client import Answer
+from raftyard.api.calling.polling import poll
+from raftyard.api.client import Client
+from raftyard.cli.errors import Failed, failed_by
+
+from .progress import UploadProgress
+from .saved_image import SavedImage
+
+PART_BYTES = 1 << 20
+"""The most that the server accepts in one request."""
+
+
+def upload_image(
+    client: Client, stack: str, service: str, image: SavedImage, shared_layers: int, progress: UploadProgress
+) -> None:
+    """Upload an image without so many of its lowest layers, or else with all. Raises Failed and RaftyardError."""
+    try:
+        for first in dict.fromkeys((shared_layers, 0)):
+            if _send_layers(client, f"stacks/{stack}/uploads", service, image, first, progress):
+                return
+    except (Conflict, InvalidRequest, NotFound) as error:
+        raise failed_by(error, f"{image.name} was not uploaded, so nothing was deployed") from None
+    raise Failed(f"the server does not accept {image.name}, so nothing was deployed")
+
+
+def _send_layers(
+    client: Client, path: str, service: str, image: SavedImage, first: int, progress: UploadProgress
+) -> bool:
+    """Return whether the image is loaded, or False if the server needs the lower layers, too."""
+    sizes = image.measure_layers(first)
+    announced = {"service": service, "config": b64encode(image.config).decode(), "layer_sizes": sizes}
+    begun = next(poll(partial(client.ask, "POST", path, announced)))  # A repetition replaces the earlier upload.
+    path += f"/{begun['id']}/parts"
+    client, number = client.keeping_connections(), 0
+    for part, fraction in _cut_parts(image.compress_layers(first)):
+        if _send_part(client, f"{path}/{number}", part)["state"] == "needs-all-layers":
+            return False
+        number += 1
+        progress.add_part(len(part), fraction)
+    answers = poll(partial(_send_part, client, f"{path}/{number}", b""))
+    if next(answer for answer in answers if answer["state"] != "loading")["state"] != "loaded":
+        return False
+    progress.finish(len(sizes), first + len(sizes))
+    return True
+
+
+def _send_part(client: Client, path: str, part: bytes) -> Answer:
+    """Repeat the request while the connection is lost, or the server is busy."""
+    return next(poll(partial(client.ask, "PUT", path, part)))
+
+
+def _cut_parts(blocks: Iterable[tuple[bytes, float]]) -> Iterator[tuple[bytes, float]]:
+    waiting = bytearray()
+    for block, fraction in blocks:
+        waiting += block
+        while len(waiting) >= PART_BYTES:
+            yield bytes(waiting[:PART_BYTES]), fraction
+            del waiting[:PART_BYTES]
+    if waiting:
+        yield bytes(waiting), 1.0
