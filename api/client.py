@@ -184,7 +184,7 @@ class Client(OutputVerbs):
         if isinstance(document, Mapping):
             name, body = name_stack(document, name, env_files), make_stack_body(document, variables, profiles)
         else:
-            # A project has to mean here what it means to `raftyard up`, so this uses the command line's code.
+            # The reader of projects is built on this class, so it cannot be imported earlier.
             from raftyard.projects.for_programs import read_for_program
 
             paths, values = list_paths(document), format_variables(variables)

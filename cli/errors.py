@@ -13,6 +13,7 @@ import click
 
 from raftyard.actors import errors
 from raftyard.actors.causes.older_texts import hint_for_command_line
+from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.storage.installed_paths import SETTINGS, UNIT
 from raftyard.api.calling.exchange import SshFailed
 from raftyard.api.calling.http_client import NoServer, Rejected
@@ -73,6 +74,8 @@ def _hint(error: errors.RaftyardError) -> str:
 
 def _exit_code(error: errors.RaftyardError) -> int:
     match error:
+        case ProjectError(__cause__=errors.RaftyardError() as refusal):
+            return _exit_code(refusal)
         case KeyUnusable():
             return _REFUSED
         case errors.InvalidRequest() | CannotStart():

@@ -14,8 +14,6 @@ from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
-import click
-
 from ..storage.installed_paths import PROGRAMS
 
 OLDEST = (2, 20)
@@ -68,7 +66,7 @@ def _packaged_commands() -> Iterator[tuple[str]]:
     for program, is_pinned in _packaged_programs().items():
         if is_pinned and platform_name() in CHECKSUMS and not is_pinned_build(program):
             advice = installation_advice()
-            click.echo(f"raftyard: {program} is not Docker's Compose {PINNED}, and is not used; {advice}", err=True)
+            sys.stderr.write(f"raftyard: {program} is not Docker's Compose {PINNED}, and is not used; {advice}\n")
         else:
             yield (str(program),)
 

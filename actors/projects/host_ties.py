@@ -5,27 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from raftyard.api.client import Client
-
-from .path_decisions import tied_nodes
-from .server_host import ServerHost
-
-
-def services_elsewhere(
-    client: Client, host: ServerHost, stack: str, document: Mapping[str, Any], deployed: Mapping[str, Any]
-) -> frozenset[str]:
-    """Find the services that cannot be tied to this host: they run on all hosts, or their data is on another one."""
-    if host.is_alone:
-        return frozenset()
-    places = [(name, tied_nodes(service)) for name, service in deployed.items()]
-    for volume in client.all("volumes")["results"]:
-        nodes = [node for copy in volume["copies"] if copy["data"] == "current" for node in copy["nodes"]]
-        places += [(name, nodes) for name in deployed if f"{stack}_{name}" in volume["services"]]
-    here = {*host.nodes, *[node["address"] for node in client.nodes() if node["id"] in host.nodes]}
-    away = [name for name, nodes in places if nodes and here.isdisjoint(nodes)]
-    return frozenset(
-        [*away, *[name for name, service in document["services"].items() if spans_hosts(service)]]
-    )
+from ..state.specs.service import ServiceSpec
+from .needs import Need
 
 
 def spans_hosts(service: Any) -> bool:
@@ -56,3 +37,20 @@ def add_fields(service: dict[str, Any], fields: Mapping[str, Any], **placement: 
     ours = service["x-raftyard"] = {**(service.get("x-raftyard") or {}), **fields}
     if placement:
         ours["placement"] = (ours.get("placement") or {}) | placement
+
+
+def find_tied_services(specs: Mapping[str, ServiceSpec], needs: list[Need], relative: Mapping[str, str]) -> list[str]:
+    """List the services that have to stay on the host where they were deployed."""
+    permitted = {name for need in needs for name in need.services}
+    return [name for name, spec in specs.items() if _must_stay(spec, relative, needs_permission=name in permitted)]
+
+
+def _must_stay(spec: ServiceSpec, relative: Mapping[str, str], *, needs_permission: bool) -> bool:
+    """Check whether a service needs a tie. Writable directories that the settings allow keep their replicas anyway, and
+    can move. Where the user has chosen the nodes, absolute paths mean theirs."""
+    if spec.is_global or spec.standbys or spec.placement.tied_to is not None:
+        return False
+    mounts = [mount for mount in spec.volumes if mount.source in relative and not mount.anywhere]
+    if needs_permission:
+        return bool(mounts) or not spec.placement.constraints
+    return any(mount.read_only for mount in mounts)

@@ -1,4 +1,4 @@
-"""Finds what the services of a stack need on this machine beyond the server's settings, and asks for it once."""
+"""Finds what the services of a stack need on this machine beyond the server's settings."""
 
 from __future__ import annotations
 
@@ -7,10 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-import click
 from msgspec.structs import replace
-
-from raftyard.cli.errors import Failed
 
 from ..parsing.printable import printable
 from ..runtimes.containers.mount_rules import engine_sockets, explain_new_link, is_mount_allowed
@@ -19,6 +16,7 @@ from ..state.specs.containers import Mount
 from ..state.specs.directories import is_data
 from ..state.specs.privileges import privileges_of
 from ..state.specs.service import ServiceSpec, wanted_runtime
+from .errors import ProjectError
 from .server_host import ServerHost
 
 
@@ -72,8 +70,8 @@ def _danger_of(path: str, host: ServerHost) -> str:
 
 
 def missing_needs(host: ServerHost, stack: str, needs: Sequence[Need]) -> list[Need]:
-    """Select what has not been granted. Raises Failed if a symbolic link would widen a permission: `--yes` in a script
-    must not agree to a link that a replica or a checkout has brought."""
+    """Select what has not been granted. Raises ProjectError if a symbolic link would widen a permission: `--yes` in a
+    script must not agree to a link that a replica or a checkout has brought."""
     granted = host.permissions_of(stack)
     missing = [
         need for need in needs if not any(_covers(permission, need.permission) for permission in granted)
@@ -88,7 +86,7 @@ def missing_needs(host: ServerHost, stack: str, needs: Sequence[Need]) -> list[N
             or (not permission.read_only and Path(permission.name) in Path(wanted.name).parents)
         ]
         if around and not any(Path(wanted.path).is_relative_to(permission.path) for permission in around):
-            raise Failed(printable(explain_new_link(wanted, wanted.name, wanted.path)))
+            raise ProjectError(printable(explain_new_link(wanted, wanted.name, wanted.path)))
     return missing
 
 
@@ -103,10 +101,3 @@ def is_in_project(need: Need, folder: Path, host: ServerHost) -> bool:
     path = need.permission.path
     is_ordinary = is_data(Mount(type="bind", source=path, target="/")) and folder != folder.parent
     return is_ordinary and Path(path).is_relative_to(folder) and not _danger_of(path, host)
-
-
-def echo_needs(stack: str, needs: Sequence[Need]) -> None:
-    """Print what the user is asked to allow."""
-    click.echo(f"raftyard: stack {stack} needs permission on this host for:", err=True)
-    for need in needs:
-        click.echo(printable(f"  {need.text} ({', '.join(need.services)})"), err=True)

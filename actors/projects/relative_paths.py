@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import posixpath
 import shlex
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
 import msgspec
 
-from raftyard.api.client import Client
-
-from ..errors import NotFound, NotPermitted
 from .binds import Bind, bind_of, binds_in, inherited_binds, listed, target_of
 from .copies import has_copies, must_follow_stack
 from .file import WrongFile
@@ -46,8 +42,24 @@ class Replaced(NamedTuple):
     imports: Mapping[str, str] = {}
 
 
+class ServerMounts(NamedTuple):
+    """The paths that a server refuses to mount, and the volumes that it has, each with the services that use it."""
+
+    refused: Sequence[str]
+    volumes: Mapping[str, Sequence[str]]
+
+
+AskAboutMounts = Callable[[list[str], list[str]], ServerMounts | None]
+"""Takes paths and the names of volumes. If it returns None, the document stays as it is."""
+
+
+def as_on_new_server(paths: list[str], volumes: list[str]) -> ServerMounts:
+    """Answer like a server that has no volumes yet, and whose settings allow no mounts."""
+    return ServerMounts(refused=paths, volumes={})
+
+
 def replace_relative_paths(
-    client: Client | None,
+    ask_about_mounts: AskAboutMounts,
     document: dict[str, Any],
     relative: Mapping[str, str],
     stack: str,
@@ -55,7 +67,7 @@ def replace_relative_paths(
     options: PathOptions,
 ) -> Replaced:
     """Change the document, whose `relative` sources were written as these paths. `services` are the deployed ones.
-    Without a `client`, the stack is new, and the server's settings allow no mounts. Raises WrongFile."""
+    Raises WrongFile."""
     paths = _paths(document, relative)
     for source in sorted(options.send.difference(path.source for path in paths)):
         known = ", ".join(path.shown for path in paths) or "none"
@@ -63,14 +75,10 @@ def replace_relative_paths(
     if not paths:
         return Replaced()
     mountable = [path.source for path in paths if path.source.startswith("/")]  # Paths of Windows are not.
-    asked = {"paths": mountable, "volumes": [path.volume for path in paths]}
-    answer: Any = {"volumes": {}, "refused": mountable}
-    try:
-        if client is not None:
-            answer = client.ask("POST", f"stacks/{stack}/mounts", asked)
-    except (NotFound, NotPermitted):
-        return Replaced()  # The server is older, or the token is for other stacks. The deployment says what is refused.
-    complete = [name for name, users in answer["volumes"].items() if importer_of(f"{stack}_{name}") not in users]
+    mounts = ask_about_mounts(mountable, [path.volume for path in paths])
+    if mounts is None:
+        return Replaced()
+    complete = [name for name, users in mounts.volumes.items() if importer_of(f"{stack}_{name}") not in users]
     deployed = Deployed(services, frozenset(complete))
     targets = {name: [*_targets(service)] for name, service in document["services"].items()}
     binds = binds_in(document)
@@ -85,12 +93,12 @@ def replace_relative_paths(
             decision = decide_in_place(path, deployed, binds, targets, is_alone=options.is_alone)
         else:
             decision = decide_to_deliver(path, deployed, binds, targets)
-        is_allowed = path.source in mountable and path.source not in answer["refused"]
+        is_allowed = path.source in mountable and path.source not in mounts.refused
         return decision or decide(path, is_allowed, deployed, stack, targets, options)
 
     decisions = {path: decide_path(path) for path in paths}
     for path in paths:
-        if path.volume in answer["volumes"] and path.volume not in complete and decisions[path].kind == "volume":
+        if path.volume in mounts.volumes and path.volume not in complete and decisions[path].kind == "volume":
             decisions[path] = Decision("refused", _unfinished(f"{stack}_{path.volume}"))
     _check(decisions, options, with_copies=has_copies(document))
     for path, decision in decisions.items():
@@ -136,14 +144,6 @@ def _is_container(service: dict[str, Any]) -> bool:
     ours = service.get("x-raftyard")
     is_process = isinstance(ours, dict) and ours.get("runtime") == "process"
     return bool(service.get("image") or service.get("build")) and not is_process
-
-
-def deployed_services(client: Client, stack: str) -> dict[str, Any]:
-    """Fetch the services that the stack has now, by their names in the Compose file."""
-    with suppress(NotFound, NotPermitted):
-        services = client.ask("GET", f"stacks/{stack}")["services"]
-        return {service["name"].removeprefix(f"{stack}_"): service for service in services}
-    return {}
 
 
 def _targets(service: Any) -> Iterator[str]:

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
+import io
 import os
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-
-from raftyard.server.setting_values import SettingError, read_variables
 
 from ..storage.text_files import read_text
 
@@ -25,14 +24,8 @@ def is_server_folder(folder: Path, environ: Mapping[str, str]) -> bool:
 def _read_data_dir(folder: Path) -> str:
     """Only parse the file if necessary, because the parser warns of lines that Compose accepts."""
     with suppress(OSError, ValueError):
-        if (folder / ".env").is_file() and "DATA_DIR" in read_text(folder / ".env"):
-            return read_dotenv(folder).get("DATA_DIR", "")
+        if (folder / ".env").is_file() and "DATA_DIR" in (text := read_text(folder / ".env")):
+            import dotenv
+
+            return dotenv.dotenv_values(stream=io.StringIO(text), interpolate=False).get("DATA_DIR") or ""
     return ""
-
-
-def read_dotenv(folder: Path) -> dict[str, str]:
-    """Return the variables in the `.env` of a directory, or none if it cannot be read."""
-    try:
-        return read_variables(folder / ".env")
-    except (SettingError, OSError):
-        return {}

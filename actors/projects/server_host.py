@@ -9,10 +9,6 @@ from pathlib import Path
 
 import msgspec
 
-from raftyard.api.client import Client
-from raftyard.cli.errors import Failed
-
-from ..errors import NotFound, NotPermitted
 from ..runtimes.permissions import (
     Permission,
     Policy,
@@ -20,6 +16,7 @@ from ..runtimes.permissions import (
     read_permissions,
     write_permissions,
 )
+from .errors import ProjectError
 
 
 class ServerHost(msgspec.Struct, frozen=True, kw_only=True):
@@ -48,12 +45,12 @@ class ServerHost(msgspec.Struct, frozen=True, kw_only=True):
         return [permission for permission in self.permissions if permission.stack == stack]
 
     def grant_permissions(self, granted: Sequence[Permission]) -> None:
-        """Store permissions, in place of earlier ones for the same things. Raises Failed."""
+        """Store permissions, in place of earlier ones for the same things. Raises ProjectError."""
         with self._editing_permissions() as stored:
             stored[:] = {(item.cluster, item.stack, item.name): item for item in (*stored, *granted)}.values()
 
     def revoke_permissions(self, revoked: Sequence[Permission]) -> None:
-        """Delete permissions. Raises Failed."""
+        """Delete permissions. Raises ProjectError."""
         with self._editing_permissions() as stored:
             stored[:] = [permission for permission in stored if permission not in revoked]
 
@@ -68,15 +65,6 @@ class ServerHost(msgspec.Struct, frozen=True, kw_only=True):
             yield stored
             write_permissions(folder, stored)
         except (OSError, UnreadablePermissions) as error:
-            raise Failed(f"the permissions were not changed: {error}") from None
+            raise ProjectError(f"the permissions were not changed: {error}") from None
         finally:
             os.close(lock)
-
-
-def describe_host(client: Client) -> ServerHost:
-    """Ask the server about its host. Only administrators learn anything, and older servers do not say."""
-    try:
-        answer = client.ask("GET", "permissions")
-    except (NotFound, NotPermitted):
-        return ServerHost()
-    return msgspec.convert(answer["host"] | {"permissions": answer["results"]}, ServerHost)

@@ -6,20 +6,18 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from raftyard.projects.build import name_images
-from raftyard.projects.host_access import find_tied_services, read_specs
-
 from ..errors import InvalidRequest
 from ..parsing.compose.like_compose import COMPOSE_LABELS
 from .copies import has_copies
 from .file import WrongFile
-from .host_ties import spans_hosts, tie_service
+from .host_ties import find_tied_services, spans_hosts, tie_service
 from .loader import Loaded, load
 from .needs import find_needs
 from .path_decisions import PathOptions
 from .project_names import find_project_name
-from .relative_paths import replace_relative_paths
+from .relative_paths import as_on_new_server, replace_relative_paths
 from .server_host import ServerHost
+from .services import name_images, read_specs
 from .sources import Sources, project_folder, select_paths
 
 
@@ -57,6 +55,6 @@ def use_paths_in_place(loaded: Loaded, stack: str, folder: Path) -> tuple[str, l
     services = loaded.document["services"]
     elsewhere = frozenset([name for name, service in services.items() if spans_hosts(service)])
     options = PathOptions(folder=folder, is_in_place=True, elsewhere=elsewhere, import_data=has_copies(loaded.document))
-    note = replace_relative_paths(None, loaded.document, loaded.relative, stack, {}, options).note
+    note = replace_relative_paths(as_on_new_server, loaded.document, loaded.relative, stack, {}, options).note
     specs = read_specs(stack, loaded.document)
     return note, find_tied_services(specs, find_needs(ServerHost(), stack, specs, loaded.relative), loaded.relative)

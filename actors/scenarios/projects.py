@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ..errors import InvalidRequest
+from ..projects.simulation import read_for_simulation
 from .format import Project
 
 FIRST_NODE = "node_0"
@@ -21,9 +22,6 @@ class LoadedProject(NamedTuple):
 
 def load_project(project: Project, folder: Path) -> LoadedProject:
     """Read a project whose paths are relative to `folder`. Raises InvalidRequest."""
-    # A project has to mean here what it means to `raftyard up`, so this is the one use of the command line's code.
-    from ..projects.simulation import read_for_simulation
-
     paths = [folder / path for path in ([project.path] if isinstance(project.path, str) else project.path)]
     for path in paths:
         if not path.exists():

@@ -33,9 +33,9 @@ from raftyard.actors.storage.sqlite import SqliteStorage, copy_storage
 from raftyard.api.calling.http_client import NoServer
 from raftyard.build import build_version
 from raftyard.server import plain_http
+from raftyard.server.installed_settings import settings_of_installed_server
 
 from ..client.connection import connect
-from ..client.installed_server import settings_of_installed_server
 from ..errors import Failed
 from .hosts import Copy, copy_clusters, in_one_process
 from .installed_data import is_installed_data

@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from raftyard.actors.storage.installed_paths import ADDRESS, DATA, SETTINGS
+from raftyard.actors.storage.installed_paths import ADDRESS, SETTINGS
+from raftyard.server.installed_settings import settings_of_installed_server
 
 if TYPE_CHECKING:
     from raftyard.api.client import Client
@@ -30,16 +31,3 @@ def find_installed_server() -> dict[str, str]:
     from raftyard.server.tokens import find_token
 
     return {} if find_token(f"http://localhost:{PORT}") else read_variables(ADDRESS)
-
-
-def settings_of_installed_server() -> dict[str, str]:
-    """Its settings and its token. Empty if there is none, or this user may not read them."""
-    if not os.access(SETTINGS, os.R_OK):
-        return {}
-    from raftyard.actors.storage.text_files import read_text
-    from raftyard.server.setting_values import read_variables
-    from raftyard.server.tokens import FILE
-
-    found = {name: value for name, value in read_variables(SETTINGS).items() if value}
-    generated = DATA / FILE
-    return ({"TOKEN": read_text(generated).strip()} if generated.exists() else {}) | found

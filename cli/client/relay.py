@@ -15,10 +15,10 @@ import click
 from raftyard.actors.storage.installed_paths import COMMAND, UNIT
 from raftyard.api.calling.http_client import NoServer
 from raftyard.api.calling.relay import GREETING, Relay
+from raftyard.server.installed_settings import settings_of_installed_server
 
 from ..errors import Failed, failed_by
 from .connection import connect
-from .installed_server import settings_of_installed_server
 
 
 @click.command("relay", hidden=True)

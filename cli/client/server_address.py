@@ -7,15 +7,17 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from raftyard.actors.portable.ip_addresses import is_own
-from raftyard.actors.projects.server_folder import is_server_folder, read_dotenv
+from raftyard.actors.projects.server_folder import is_server_folder
 from raftyard.api.formats.addresses import in_url
 from raftyard.server.setting_values import (
     ALL_ADDRESSES,
     MAX_PORT,
     PORT,
+    SettingError,
     checked,
     header_text,
     ip_address,
+    read_variables,
     whole_number,
 )
 
@@ -36,7 +38,7 @@ def load_for_client(
         given["TOKEN"] = given["RAFTYARD_TOKEN"]  # TOKEN is that of an application.
     is_installed = False
     if is_server_folder(folder, given):
-        given = read_dotenv(folder) | given
+        given = _read_dotenv(folder) | given
     elif not any(given.get(name, "").strip() for name in ("DEFAULT_HOST", "PORT")):
         given, is_installed = dict(installed()) | {name: value for name, value in given.items() if value.strip()}, True
     checks: dict[str, Callable[[str], object]] = {
@@ -57,3 +59,11 @@ def load_for_client(
 def is_here(host: str) -> bool:
     """Whether this IP address belongs to this machine, so that nobody else can read what is sent to it."""
     return host == "localhost" or is_own(host)
+
+
+def _read_dotenv(folder: Path) -> dict[str, str]:
+    """Return the variables in the `.env` of a directory, or none if it cannot be read."""
+    try:
+        return read_variables(folder / ".env")
+    except (SettingError, OSError):
+        return {}

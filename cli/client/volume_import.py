@@ -16,12 +16,12 @@ import click
 import msgspec
 
 from raftyard.actors.projects.path_decisions import importer_of
-from raftyard.actors.projects.relative_paths import deployed_services
 from raftyard.actors.runtimes.shell_scripts import read_script
 from raftyard.actors.state.specs.kept_settings import keep_settings
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.specs.ties import tie_of
 from raftyard.api.client import Client
+from raftyard.projects.server_facts import deployed_services
 
 from ..errors import Failed
 from .replica_names import started_replica

@@ -19,7 +19,7 @@ from ..client.node_names import with_node_names
 from ..output.printing import echo_json
 from ..stacks.commands.deployment_options import with_send
 from ..stacks.commands.preview import preview_deployment
-from ..stacks.deployment import Deployment
+from ..stacks.deployment_request import Deployment
 from ..stacks.options import with_project, with_sources
 from ..stacks.plan_report import WAITS, echo_plan
 from .nodes import with_pace

@@ -17,7 +17,8 @@ from ..output.tables import SERVICES, STACKS, TASKS
 from ..stacks.commands.deployment_options import with_deployment_options
 from ..stacks.commands.preview import preview_deployment
 from ..stacks.commands.rollback import roll_back_stack
-from ..stacks.deployment import Deployment, deploy_stack
+from ..stacks.deployment import deploy_stack
+from ..stacks.deployment_request import Deployment
 from ..stacks.options import with_sources
 
 

@@ -13,9 +13,10 @@ from raftyard.actors.portable.ip_addresses import is_own, main_address
 from raftyard.actors.transport.interface import split
 from raftyard.actors.transport.routes import remote_ip, with_ip
 from raftyard.api.client import Client
+from raftyard.server.installed_settings import settings_of_installed_server
 
 from ..client.connection import connect
-from ..client.installed_server import installed_client, settings_of_installed_server
+from ..client.installed_server import installed_client
 from ..client.server_address import is_here
 from ..errors import Failed, failed_by
 from ..settings_text import with_setting

@@ -8,9 +8,10 @@ from typing import Any
 
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.parsing.printable import printable
+from raftyard.actors.projects.errors import ProjectError
+from raftyard.actors.projects.services import read_specs
 from raftyard.actors.projects.sources import Sources
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
-from raftyard.projects.host_access import read_specs
 from raftyard.projects.local_engine import LocalEngine
 from raftyard.projects.unset_variables import MAX_SHOWN, find_lost_variables
 
@@ -69,7 +70,7 @@ def _inspect_container(engine: LocalEngine, id: str) -> Inspected:
         details: Inspected = docker.inspect_container(id)
     for mount in details.get("Mounts") or ():
         if mount.get("Type") == "volume":
-            with suppress(Failed), engine.docker() as docker:
+            with suppress(ProjectError), engine.docker() as docker:
                 mount["Device"] = (docker.inspect_volume(mount["Name"]).get("Options") or {}).get("device")
     return details
 

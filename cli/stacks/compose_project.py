@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
+from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.runtimes.containers.compose_containers import (
     ADOPTS,
     OFFER,
@@ -16,14 +17,12 @@ from raftyard.api.calling.polling import wait_until
 from raftyard.projects.local_engine import LocalEngine
 from raftyard.projects.ordering import find_dependents, run_in_order
 
-from ..errors import Failed
-
 MAX_HEALTH_WAIT_S = 60.0
 _DEFAULT_GRACE_S = 10
 
 
 class ComposeProject:
-    """Remembers the containers and networks as they were before the takeover. All methods raise Failed."""
+    """Remembers the containers and networks as they were before the takeover. All methods raise ProjectError."""
 
     def __init__(self, engine: LocalEngine, name: str, containers: Sequence[ComposeContainer]) -> None:
         self._engine = engine
@@ -47,7 +46,7 @@ class ComposeProject:
         # In Podman, a removed network could not be restored. The stack also works with the networks of Compose.
         for network in () if self._engine.is_podman() else networks:
             if network["Name"] not in shared:
-                with suppress(Failed), self._engine.docker() as docker:
+                with suppress(ProjectError), self._engine.docker() as docker:
                     docker.remove_network(network["Id"])
                     self._removed_networks.append(network)
                     # Otherwise, they would count as members of the stack's network, which has the same name.

@@ -9,23 +9,18 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
-import msgspec
 from msgspec.structs import replace
 
 from raftyard.actors.errors import InvalidRequest, RaftyardError
 from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.projects.copies import has_copies
-from raftyard.actors.projects.sources import Sources
 from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.api.calling.polling import poll
 from raftyard.api.calling.rollouts import RolloutReader
 from raftyard.api.client import Client
-from raftyard.projects.document import compose_document
-from raftyard.projects.host_access import AccessOptions
 from raftyard.projects.labels import find_compose_labels
 from raftyard.projects.local_engine import LocalEngine, find_local_engine
-from raftyard.projects.service_choice import ALL_SERVICES, ServiceChoice
 
 from ..client.lookups import find_stack
 from ..client.volume_import import import_directories
@@ -35,11 +30,12 @@ from ..output.printing import Answer, echo_json, terminal_width
 from ..output.rollout import FAILED, follow
 from ..output.tables import SERVICES
 from .dangers import confirm_dangers, echo_dangers, is_attended
+from .deployment_request import Deployment
 from .file_messages import echo_warnings, naming
 from .lifecycle import can_restart
 from .notes import Notes
-from .options import IMPORT_IMAGE
 from .other_names import warn_of_other_names, warn_of_unadopted_volumes
+from .reading import read_project
 
 if TYPE_CHECKING:
     from .takeover import Takeover
@@ -52,37 +48,13 @@ MAX_LOOKUP_S = 5.0
 """For how long an unchanged `up` stays silent while hosts look for newer images."""
 
 
-class Deployment(msgspec.Struct, frozen=True, kw_only=True):
-    """What the user wants deployed, and how."""
-
-    sources: Sources
-    name: str
-    is_up: bool = False
-    """Whether the command is `up`, which follows Docker Compose where `stack deploy` follows Swarm."""
-    is_agreed: bool = False
-    """Whether `--yes` has answered all questions."""
-    version: int | None = None
-    pull: bool = False
-    build: bool = True
-    choice: ServiceChoice = ALL_SERVICES
-    force_recreate: bool = False
-    import_data: bool = False
-    send: tuple[str, ...] = ()
-    import_image: str = IMPORT_IMAGE
-    is_waiting: bool = False
-    timeout_s: float = 300.0
-    max_monitor_s: float | None = None
-    is_json: bool = False
-    has_shown_dangers: bool = False
-
-
 def deploy_stack(client: Client, deployment: Deployment) -> None:
     """Create or update a stack, and print the result. Raises Failed, or Exit if its services do not start."""
     sources, name = deployment.sources, deployment.name
     before = find_stack(client, name)
     notes = Notes(before if deployment.is_up else None)
     engine = find_local_engine(client) if before is None or deployment.is_up else None
-    document, imports = _read_project(client, deployment, notes, with_labels=engine is not None)
+    document, imports = _read_with_labels(client, deployment, notes, with_labels=engine is not None)
     if before is None:
         warn_of_other_names(client, engine, sources, name, document, is_agreed=deployment.is_agreed)
         if engine and not deployment.is_up:
@@ -112,23 +84,14 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
         _report_deployment(client, deployment, _apply_deployment(client, deployment, document, before), notes)
 
 
-def _read_project(
+def _read_with_labels(
     client: Client, deployment: Deployment, notes: Notes, *, with_labels: bool
 ) -> tuple[dict[str, Any], Mapping[str, str]]:
     """Return the document and its imports. Docker Compose calculates the labels of `up` at the same time."""
     sources, name = deployment.sources, deployment.name
-    access = AccessOptions(
-        is_up=deployment.is_up,
-        is_agreed=deployment.is_agreed,
-        import_data=deployment.import_data,
-        send=deployment.send,
-        tell=notes.tell,
-    )
     with ThreadPoolExecutor(1) as pool:
         labels = pool.submit(find_compose_labels, sources, name) if deployment.is_up and with_labels else None
-        document, imports = compose_document(
-            client, sources, name, access, build=deployment.build, choice=deployment.choice
-        )
+        document, imports = read_project(client, deployment, notes.tell)
     if deployment.is_up:
         document[COMPOSE_LABELS] = labels.result() if labels else {}
     return document, imports

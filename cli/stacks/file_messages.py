@@ -29,14 +29,14 @@ def naming(label: str, sources: Sources | None = None) -> Iterator[None]:
         raise failed_by(error, label if sources is None else located(sources, error.path)) from None
 
 
-def _echo_note(note: str) -> None:
+def echo_note(note: str) -> None:
     click.echo(f"raftyard: {note}", err=True)
 
 
-def echo_warnings(warnings: list[dict[str, str]], label: str, tell: Callable[[str], None] = _echo_note) -> None:
+def echo_warnings(warnings: list[dict[str, str]], label: str, tell: Callable[[str], None] = echo_note) -> None:
     """Print each wrong `x-raftyard` with its reason. `tell` gets one line for all other warnings, if there are any."""
     for line in describe_wrong_extensions([(one["path"], one["message"]) for one in warnings])[:_MOST_SHOWN]:
-        _echo_note(f"{label}: {printable(line)}")
+        echo_note(f"{label}: {printable(line)}")
     if others := [warning for warning in warnings if not is_wrong_extension(warning["path"])]:
         tell(_describe_warnings(others, label))
 

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import click
+
+from raftyard.actors.parsing.printable import printable
+from raftyard.actors.projects.needs import Need
 
 from ..errors import Failed
 
@@ -17,3 +22,10 @@ def require_consent(question: str, *, is_agreed: bool) -> None:
     except click.Abort:
         click.echo(err=True)
     raise Failed("nothing was changed; to allow this, run the command again with --yes")
+
+
+def echo_needs(stack: str, needs: Sequence[Need]) -> None:
+    """Print what the user is asked to allow."""
+    click.echo(f"raftyard: stack {stack} needs permission on this host for:", err=True)
+    for need in needs:
+        click.echo(printable(f"  {need.text} ({', '.join(need.services)})"), err=True)

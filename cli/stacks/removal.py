@@ -28,7 +28,7 @@ def remove_stack(
     client: Client, engine: LocalEngine | None, stack: Answer, *, is_quiet: bool = False, hands_over: bool = False
 ) -> None:
     """Stop the services in order, remove them, and wait until their containers and networks are gone. With
-    `hands_over`, placeholders keep their anonymous volumes. Raises Failed."""
+    `hands_over`, placeholders keep their anonymous volumes. Raises RaftyardError."""
     name = stack["name"]
     unconfirmed: list[str] = []
     with suppress(NotFound, Rejected):  # Older servers cannot stop services, but removing them does, too.

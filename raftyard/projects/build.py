@@ -8,35 +8,22 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from raftyard.actors.errors import NotPermitted
+from raftyard.actors.errors import InvalidRequest, NotPermitted
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.projects.docker_compose import find_compose, installation_advice
 from raftyard.actors.projects.dotenv_file import variables_of
-from raftyard.actors.projects.relative_paths import deployed_services
-from raftyard.actors.projects.sources import Sources, project_folder, project_name, readable
+from raftyard.actors.projects.services import default_image_name, name_images
+from raftyard.actors.projects.sources import Sources, project_folder, readable
 from raftyard.actors.runtimes.containers.images.names import build_mark, normalized_platform, with_tag
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
-from raftyard.cli.errors import Invalid
 from raftyard.server.user_engine import user_engine
 
 from .docker_build import build_with_docker, needs_docker_build, uses_classic_builder
 from .images.delivery import DeliveryOptions, ImageDelivery
+from .server_facts import deployed_services
 
 _REPORTED_S = 10.0
-
-
-def name_images(document: dict[str, Any], stack: str) -> tuple[str, ...]:
-    """Set the image name of each service that is built, as Compose does, and return these services."""
-    built = [
-        name
-        for name, service in document["services"].items()
-        if isinstance(service, dict) and service.get("build")
-    ]
-    for name in built:
-        service = document["services"][name]
-        service["image"] = service.get("image") or _default_name(stack, name)
-    return tuple(built)
 
 
 def prepare_images(
@@ -44,7 +31,7 @@ def prepare_images(
 ) -> None:
     """Build the images if the cluster runs containers, and upload those that it lacks; clusters that only simulate
     replicas need none. Without `build`, existing images are used. A changed image replaces the service's replicas, even
-    if its name is the same. Raises Failed."""
+    if its name is the same. Raises RaftyardError."""
     services = {name: service for name, service in active_services(document).items() if isinstance(service, dict)}
     all_built = name_images(document, stack)
     names = {with_tag(str(document["services"][name]["image"])) for name in all_built}
@@ -83,7 +70,7 @@ def _keep_uploaded_image(client: Client, stack: str, services: Mapping[str, Any]
     """Without a new build, the default name still means the last upload. In a preview, every name does."""
     for name, deployed in deployed_services(client, stack).items():
         image = deployed["spec"].get("image", "")
-        is_meant = name in services and (is_preview or services[name]["image"] == _default_name(stack, name))
+        is_meant = name in services and (is_preview or services[name]["image"] == default_image_name(stack, name))
         if is_meant and image.startswith("sha256:"):
             _pin_image(services[name], image)
 
@@ -93,15 +80,11 @@ def _pin_image(service: dict[str, Any], id: str) -> None:
     service.pop("pull_policy", None)
 
 
-def _default_name(stack: str, service: str) -> str:
-    return f"{project_name(stack)}-{service}"
-
-
 def _build(sources: Sources, document: dict[str, Any], stack: str, services: tuple[str, ...], platform: str) -> None:
     """Build for the server's `platform`, if that is known, unless a service states another."""
     compose, names = find_compose(), ", ".join(services)
     if compose is None:
-        raise Invalid(f"{sources.label}: Docker Compose is needed to build {names}; {installation_advice()}")
+        raise InvalidRequest(f"{sources.label}: Docker Compose is needed to build {names}; {installation_advice()}")
     environment, own_platform = _describe_builder(sources)
     is_foreign = platform not in ("", own_platform)
     if is_foreign:
@@ -110,7 +93,8 @@ def _build(sources: Sources, document: dict[str, Any], stack: str, services: tup
     with_buildkit = needs_docker_build(compose, environment)
     if with_buildkit or ((is_foreign or stated != {own_platform}) and uses_classic_builder(compose, environment)):
         if not shutil.which("docker", path=environment.get("PATH")):
-            raise Invalid(f"{sources.label}: the command docker is needed to build {names} for another processor")
+            why = f"the command docker is needed to build {names} for another processor"
+            raise InvalidRequest(f"{sources.label}: {why}")
         variables = variables_of(project_folder(sources), tuple(map(Path, sources.env_files)), environment)
         is_built = build_with_docker(document, services, environment, variables, with_buildkit=with_buildkit)
     else:
@@ -121,7 +105,7 @@ def _build(sources: Sources, document: dict[str, Any], stack: str, services: tup
     if not is_built:
         why = f"{sources.label}: {names} could not be built, so nothing was deployed"
         needs = f"the server runs {platform}; after an `exec format error`, install QEMU (package qemu-user-static)"
-        raise Invalid(f"{why}\n  {needs}" if is_foreign else why)
+        raise InvalidRequest(f"{why}\n  {needs}" if is_foreign else why)
 
 
 def _describe_builder(sources: Sources) -> tuple[dict[str, str], str]:
@@ -135,7 +119,7 @@ def _describe_builder(sources: Sources) -> tuple[dict[str, str], str]:
         with engine.client():
             defaults = {"DOCKER_BUILDKIT": "0"} if engine.is_podman else {}
     except (EngineAway, EngineRefused, EngineFailure) as error:
-        raise Invalid(f"there is no engine to build images with: {error}") from None
+        raise InvalidRequest(f"there is no engine to build images with: {error}") from None
     tls = {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": engine.certs} if engine.certs else {}
     # An attestation would give the same image another digest with every build.
     defaults |= {"COMPOSE_BAKE": "false", "BUILDX_NO_DEFAULT_ATTESTATIONS": "1"}

@@ -15,11 +15,11 @@ from raftyard.actors.problems.loopback import is_loopback
 from raftyard.actors.problems.visitors import checks_client_addresses
 from raftyard.actors.projects.binds import listed, target_of
 from raftyard.actors.projects.host_ties import add_fields
-from raftyard.actors.projects.relative_paths import deployed_services
+from raftyard.actors.projects.services import read_specs
 from raftyard.actors.state.specs.direct_ports import needs_load_balancing
 from raftyard.api.client import Client
 
-from .host_access import read_specs
+from .server_facts import deployed_services
 
 Service = dict[str, Any]
 

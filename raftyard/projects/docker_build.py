@@ -15,8 +15,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.projects.docker_compose import DockerCompose, ask_version
-from raftyard.cli.errors import Invalid
 
 _COMPOSE_WITHOUT_BUILDKIT, _DOCKER_WITHOUT_BUILDKIT, _OLDEST_BUILDX = (5,), (23,), (0, 17)
 _BUILDX = ("docker", "buildx", "version")
@@ -65,7 +65,7 @@ def build_with_docker(
     with_buildkit: bool = True,
 ) -> bool:
     """Build these services of a document from `docker compose config`, and return whether all builds succeeded.
-    `variables` include the values of `.env`, for secrets. Raises Invalid."""
+    `variables` include the values of `.env`, for secrets. Raises InvalidRequest."""
     environment = {**environment, "DOCKER_BUILDKIT": "1" if with_buildkit else "0"}
     for name in build_order(document["services"], names):
         with TemporaryDirectory(prefix="raftyard-") as folder:
@@ -76,7 +76,7 @@ def build_with_docker(
 
 
 def build_order(services: Mapping[str, Any], names: Sequence[str]) -> list[str]:
-    """Sort services so that each comes after the services whose images it may be based on. Raises Invalid."""
+    """Sort services so that each comes after the services whose images it may be based on. Raises InvalidRequest."""
     bases = {}
     for name in names:
         contexts = services[name]["build"].get("additional_contexts", {}).values()
@@ -84,7 +84,7 @@ def build_order(services: Mapping[str, Any], names: Sequence[str]) -> list[str]:
     try:
         return [name for name in graphlib.TopologicalSorter(bases).static_order() if name in bases]
     except graphlib.CycleError as error:
-        raise Invalid(f"these builds depend on each other: {', '.join(error.args[1][1:])}") from None
+        raise InvalidRequest(f"these builds depend on each other: {', '.join(error.args[1][1:])}") from None
 
 
 def build_arguments(

@@ -5,18 +5,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-import click
-
+from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.sources import Sources
 from raftyard.api.client import Client
-from raftyard.cli.errors import Invalid
 
 from .build import prepare_images
 from .direct_ports import publish_directly
-from .host_access import AccessOptions, prepare_access
+from .host_access import prepare_access
 from .images.delivery import DeliveryOptions
 from .older_servers import adapt_to_server
+from .options import AccessOptions
 from .project_home import load_with_project_home
 from .server_port import free_server_port
 from .service_choice import ALL_SERVICES, ServiceChoice
@@ -34,18 +33,16 @@ def compose_document(
 ) -> tuple[dict[str, Any], Mapping[str, str]]:
     """The content of the Compose files as one document for this stack, and for an import the directories that its
     volumes need, by volume. With `build`, images are built if necessary. Those that the cluster lacks are
-    uploaded. Raises Failed."""
-    if not sources.url and (context := click.get_current_context(silent=True)):  # A Yard has none.
-        sources = sources._replace(url=context.params.get("url") or "")
+    uploaded. Raises RaftyardError."""
     try:
         sources, loaded = load_with_project_home(client, sources, name, choice, access.tell)
     except WrongFile as error:
-        raise Invalid(str(error)) from None
+        raise InvalidRequest(str(error)) from None
     for warning in loaded.warnings:
         access.tell(f"{sources.label}: {warning}")
     imports = prepare_access(client, sources, name, loaded, access)
     check_unset_variables(client, sources, name, loaded, choice)
-    delivery = DeliveryOptions(is_preview=access.is_preview, tell=access.tell, has_terminal=access.may_ask)
+    delivery = DeliveryOptions(is_preview=access.is_preview, tell=access.tell, has_terminal=bool(access.terminal))
     prepare_images(client, sources, loaded.document, name, delivery, build=build)
     free_server_port(client, loaded.document, access)
     for note in publish_directly(client, name, loaded.document) if access.is_up else ():

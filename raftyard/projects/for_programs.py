@@ -8,17 +8,17 @@ from typing import Any
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
+from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.project_names import find_project_name
 from raftyard.actors.projects.sources import Sources, select_paths
 from raftyard.api.client import Client
-from raftyard.cli.errors import Failed
 from raftyard.server.notices import log_notice
 
 from .document import compose_document
-from .host_access import AccessOptions
 from .labels import find_compose_labels
 from .local_engine import LocalEngine, find_local_engine
+from .options import AccessOptions
 
 
 def read_for_program(
@@ -38,15 +38,17 @@ def read_for_program(
     try:
         sources = select_paths(sources, [Path(path) for path in paths])
         name = name or find_project_name(sources)
-        access = AccessOptions(is_up=Path(paths[0]).is_dir(), may_ask=False, tell=log_notice)
+        access = AccessOptions(is_up=Path(paths[0]).is_dir(), tell=log_notice)
         engine = find_local_engine(client) if access.is_up else None
         if engine is not None:
             _refuse_takeover(engine, name)
         document, _ = compose_document(client, sources, name, access, build=True)
         if access.is_up:
             document[COMPOSE_LABELS] = find_compose_labels(sources, name) if engine else {}
-    except (WrongFile, Failed) as error:
+    except WrongFile as error:
         raise InvalidRequest(str(error)) from None
+    except ProjectError as error:
+        raise InvalidRequest(str(error), hint=error.hint, command=error.command) from None
     return name, document
 
 

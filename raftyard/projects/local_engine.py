@@ -12,14 +12,16 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import urlencode
 
 from raftyard.actors.errors import Conflict
-from raftyard.actors.projects.server_host import ServerHost, describe_host
+from raftyard.actors.projects.errors import ProjectError
+from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.runtimes.containers.compose_containers import (
     ComposeContainer,
     project_filter,
     read_compose_containers,
 )
 from raftyard.api.client import Client
-from raftyard.cli.errors import Failed
+
+from .server_facts import describe_host
 
 if TYPE_CHECKING:
     from raftyard.actors.runtimes.containers.client.api import EngineApi
@@ -28,7 +30,7 @@ MAX_ANSWER_S = 30.0
 
 
 class LocalEngine:
-    """The engine of the host on which this command runs. All methods raise Failed."""
+    """The engine of the host on which this command runs. All methods raise ProjectError."""
 
     def __init__(self, host: ServerHost) -> None:
         self.host = host
@@ -44,7 +46,7 @@ class LocalEngine:
             with self._api.client() as docker:
                 yield docker
         except (EngineAway, EngineRefused, EngineFailure) as error:
-            raise Failed(f"the container engine reports: {error}") from None
+            raise ProjectError(f"the container engine reports: {error}") from None
 
     def is_podman(self) -> bool:
         with self.docker():
@@ -59,7 +61,7 @@ class LocalEngine:
 
     def find_image(self, image: str) -> Mapping[str, Any]:
         """Return the details of an image, or none if the engine does not have it."""
-        with suppress(Failed), self.docker() as docker:
+        with suppress(ProjectError), self.docker() as docker:
             return dict(docker.inspect_image(image))
         return {}
 
@@ -77,9 +79,9 @@ class LocalEngine:
                 response = connection.getresponse()
                 answer = json.load(response)
             except (OSError, HTTPException, ValueError) as error:
-                raise Failed(f"the container engine at {self.url} does not answer: {error}") from None
+                raise ProjectError(f"the container engine at {self.url} does not answer: {error}") from None
         if response.status != 200:
-            raise Failed(f"the container engine reports: {answer}")
+            raise ProjectError(f"the container engine reports: {answer}")
         return answer
 
     @cached_property
@@ -97,6 +99,6 @@ def find_local_engine(client: Client) -> LocalEngine | None:
         if client.cluster == "0" and engine.host.is_here and engine.host.socket:
             engine.list_compose_containers()
             return engine
-    except (Conflict, Failed):
+    except (Conflict, ProjectError):
         pass  # The server reports damaged permissions and silent engines.
     return None

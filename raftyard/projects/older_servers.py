@@ -10,14 +10,14 @@ import msgspec
 
 from raftyard.actors.errors import NotFound, NotPermitted
 from raftyard.actors.projects.host_ties import add_fields
-from raftyard.actors.projects.relative_paths import deployed_services
+from raftyard.actors.projects.services import read_specs
 from raftyard.actors.state.specs.direct_ports import DIRECT_LABEL
 from raftyard.actors.state.specs.kept_settings import in_older_notation, keep_settings
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.specs.ties import TIE_LABEL
 from raftyard.api.client import Client
 
-from .host_access import read_specs
+from .server_facts import deployed_services
 
 
 def adapt_to_server(client: Client, stack: str, document: dict[str, Any]) -> None:

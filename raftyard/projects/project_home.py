@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterator
 
 from raftyard.actors.projects.binds import Bind, binds_in
 from raftyard.actors.projects.loader import Loaded
-from raftyard.actors.projects.relative_paths import deployed_services
 from raftyard.actors.projects.sources import Sources
 from raftyard.actors.runtimes.containers.compose_containers import COMPOSE, project_filter
 from raftyard.api.client import Client
 
 from .local_engine import find_local_engine
+from .server_facts import deployed_services
 from .service_choice import ServiceChoice, load_chosen
 
 _HOME = re.compile(r"/root|/home/[^/]+")

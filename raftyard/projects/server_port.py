@@ -13,22 +13,20 @@ from raftyard.actors.parsing.compose.network import read_ports
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.problems.loopback import is_loopback
 from raftyard.actors.projects.binds import listed
-from raftyard.actors.projects.server_host import describe_host
-from raftyard.actors.storage.installed_paths import COMMAND, DATA
+from raftyard.actors.projects.errors import ProjectError
+from raftyard.actors.storage.installed_paths import DATA
 from raftyard.api.client import Client
-from raftyard.cli.client.installed_server import settings_of_installed_server
-from raftyard.cli.errors import Failed
-from raftyard.cli.stacks.questions import require_consent
-from raftyard.cli.system_command import run
+from raftyard.server.installed_settings import settings_of_installed_server
 
-from .host_access import AccessOptions
+from .options import AccessOptions
+from .server_facts import describe_host
 
 _OTHER_PORTS = range(8100, 9000, 100)
 
 
 def free_server_port(client: Client, document: Mapping[str, Any], options: AccessOptions) -> None:
     """Offer to move the API of an installed server that only this machine can reach, and continue with its new port.
-    Other servers may have clients elsewhere, so their users only get advice. Raises Failed."""
+    Other servers may have clients elsewhere, so their users only get advice. Raises ProjectError."""
     url = urlsplit(client.api_url)
     publishers = dict(_published_ports(document, url.hostname or ""))
     if url.port not in publishers or not (host := describe_host(client)).folder:
@@ -42,15 +40,14 @@ def free_server_port(client: Client, document: Mapping[str, Any], options: Acces
     # These follow PORT by default, but nodes and other hosts have to keep theirs.
     kept = {"NODE_PORT": url.port + 1, "PEER_PORT": url.port - 1}
     words = [f"--set=PORT={other}", *[f"--set={name}={port}" for name, port in kept.items() if name not in settings]]
-    may_move = options.is_up and options.may_ask and host.is_here
-    if not (may_move and is_loopback(settings.get("DEFAULT_HOST", "127.0.0.1"))):
+    is_private = host.is_here and is_loopback(settings.get("DEFAULT_HOST", "127.0.0.1"))
+    if options.terminal is None or not options.is_up or not is_private:
         options.tell(f"{conflict}; to move them, run this on each host: sudo raftyard install {' '.join(words)}")
         return
     options.tell(f"{conflict}; they can move to port {other}, while all replicas keep running")
     if options.is_preview:
         return
-    require_consent(f"Move Raftyard to port {other}?", is_agreed=options.is_agreed)
-    run(COMMAND, "install", *words)
+    options.terminal.move_server(other, words)
     client.url = f"{url.scheme}://{url.netloc.rpartition(':')[0]}:{other}"
     options.tell(f"Raftyard now answers at {client.url}")
 
@@ -70,4 +67,5 @@ def _find_free_port(taken: Collection[int]) -> int:
         with suppress(OSError), socket.socket() as probe:
             probe.bind(("", port))
             return port
-    raise Failed("the project publishes the port of Raftyard's API; publish another one, or change the setting PORT")
+    advice = "publish another one, or change the setting PORT"
+    raise ProjectError(f"the project publishes the port of Raftyard's API; {advice}")

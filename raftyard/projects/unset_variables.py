@@ -26,11 +26,10 @@ from raftyard.actors.projects.emptied_values import (
 )
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.loader import Loaded
+from raftyard.actors.projects.services import name_images
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder, variable_files
 from raftyard.api.client import Client
-from raftyard.cli.errors import Invalid
 
-from .build import name_images
 from .service_choice import ServiceChoice, load_chosen
 
 MAX_SHOWN = 20
@@ -46,7 +45,7 @@ Place = tuple[str, ...]
 
 
 def check_unset_variables(client: Client, sources: Sources, stack: str, loaded: Loaded, choice: ServiceChoice) -> None:
-    """Raise Invalid if the deployed stack has a value where an unset variable would leave none."""
+    """Raise InvalidRequest if the deployed stack has a value where an unset variable would leave none."""
     unset = sorted({*loaded.unset, *_find_silently_unset(sources, loaded.document)})
     if not unset:
         return
@@ -199,4 +198,4 @@ def _refuse_emptied(sources: Sources, emptied: Mapping[tuple[str, str], list[str
     example = next(iter(emptied.values()))[0]
     what = f"{sources.label}: variables that are not set would empty values in use, so nothing was changed"
     advice = f"Set them in .env or in the environment. To empty a value on purpose, set it to nothing: {example}="
-    raise Invalid("\n  ".join(map(printable, (what, *lines, advice))))
+    raise InvalidRequest("\n  ".join(map(printable, (what, *lines, advice))))

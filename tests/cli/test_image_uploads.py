@@ -10,14 +10,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftyard.actors.errors import NotFound
+from raftyard.actors.errors import InvalidRequest, NotFound
 from raftyard.actors.projects.docker_compose import DockerCompose
 from raftyard.actors.runtimes.containers.images.upload_archives import UploadArchive, find_stored_layers
 from raftyard.actors.runtimes.image_uploads import digest_of, read_upload
 from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.api.calling import polling
 from raftyard.api.calling.http_client import NoServer
-from raftyard.cli.errors import Failed
 from raftyard.projects import build
 from raftyard.projects.images import delivery, upload
 from raftyard.projects.images.delivery import DeliveryOptions
@@ -185,13 +184,13 @@ def test_a_build_on_the_server_keeps_its_name(prepare, server):
 
 
 def test_an_older_server_elsewhere_is_explained(prepare):
-    with pytest.raises(Failed, match="cannot receive shop-web.*upgrade the server"):
+    with pytest.raises(InvalidRequest, match="cannot receive shop-web.*upgrade the server"):
         prepare(Server())
     assert prepare(Server(), image="ghcr.io/you/shop")["web"]["image"] == "ghcr.io/you/shop"
 
 
 def test_an_image_for_another_processor_is_not_deployed(prepare):
-    with pytest.raises(Failed, match="built for linux/amd64, but web needs linux/arm64"):
+    with pytest.raises(InvalidRequest, match="built for linux/amd64, but web needs linux/arm64"):
         prepare(Server(is_present=True), "amd64")
     assert prepare(Server(is_present=True), "amd64", platform="linux/amd64")["web"]["image"] == ID
 

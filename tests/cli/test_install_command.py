@@ -20,6 +20,7 @@ from raftyard.cli.errors import Failed, Invalid
 from raftyard.cli.install import machine, removal, settings_file
 from raftyard.cli.install.service_environment import write_environment
 from raftyard.cli.install.wheel import pack_wheel
+from raftyard.server import installed_settings
 from raftyard.server.tokens import findable_token
 
 
@@ -124,7 +125,7 @@ def test_other_users_learn_the_port_of_the_installed_server_but_not_its_token(
 ) -> None:
     (tmp_path / "settings").write_text("export PORT=8100 # moved\nTOKEN=secret\n")
     write_environment(tmp_path / "settings", tmp_path / "environment", tmp_path / "address")
-    monkeypatch.setattr(installed_server, "SETTINGS", tmp_path / "unreadable")
+    monkeypatch.setattr(installed_settings, "SETTINGS", tmp_path / "unreadable")
     monkeypatch.setattr(installed_server, "ADDRESS", tmp_path / "address")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     assert load_for_client(tmp_path, {}, installed_server.find_installed_server) == ("http://localhost:8100", None)

@@ -17,14 +17,14 @@ from yard_process import until
 
 from raftyard.actors import InvalidRequest, Live, OrchestratorSettings, start_orchestrator
 from raftyard.actors.projects import loader
-from raftyard.actors.projects.host_ties import services_elsewhere
 from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.runtimes.permissions import HostAccess, read_permissions
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.api import Client, create_server
 from raftyard.cli import main
-from raftyard.cli.stacks import deployment
+from raftyard.cli.stacks import deployment, reading
 from raftyard.projects import older_servers, server_port
+from raftyard.projects.server_facts import services_elsewhere
 from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
@@ -302,7 +302,7 @@ def test_the_api_only_leaves_its_port_with_consent_and_without_remote_clients(
     project: Project, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, address: str, code: int, message: str
 ) -> None:
     monkeypatch.setattr(server_port, "DATA", tmp_path)
-    monkeypatch.setattr(server_port, "COMMAND", tmp_path / "never-run")
+    monkeypatch.setattr(reading, "COMMAND", tmp_path / "never-run")
     monkeypatch.setattr(server_port, "settings_of_installed_server", lambda: {"DEFAULT_HOST": address})
     project.write(web={"ports": [{"published": project.client.url.rpartition(":")[2], "target": 80}]})
 

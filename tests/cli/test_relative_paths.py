@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import shutil
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -18,13 +19,14 @@ from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.projects import loader
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.path_decisions import PathOptions, RelativePath, importer_of
-from raftyard.actors.projects.relative_paths import Replaced, deployed_services, replace_relative_paths
+from raftyard.actors.projects.relative_paths import Replaced, replace_relative_paths
 from raftyard.actors.projects.sources import Sources
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.system import Virtual
 from raftyard.api.app import create_app
 from raftyard.api.calling.http_client import _rejection
 from raftyard.cli.client.volume_import import _importer_spec
+from raftyard.projects.server_facts import ask_about_mounts, deployed_services
 from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
@@ -68,7 +70,8 @@ class Shop:
         loaded = loader.load(Sources(files=(str(self.folder / "compose.yaml"),)), "shop")
         options = PathOptions(self.folder, import_data=not import_command, command=import_command)
         deployed = deployed_services(self, "shop")
-        replaced = replace_relative_paths(self, loaded.document, loaded.relative, "shop", deployed, options)
+        ask_server = partial(ask_about_mounts, self, "shop")
+        replaced = replace_relative_paths(ask_server, loaded.document, loaded.relative, "shop", deployed, options)
         if not replaced.imports:
             self.ask("PUT", "stacks/shop", loaded.document)
         return replaced

@@ -17,7 +17,7 @@ LAYERS = """
     frontdoor
     host
     node  replicas  notifications  dns
-    ingress  node_parts
+    ingress  node_parts  projects
     runtimes
     leader  member
     transport
@@ -67,7 +67,11 @@ BAD = {
     "api/app.py": ("from raftyard.actors import cluster", "from ..cli import main", "import waitress"),
     "cli/server/serve.py": ("import waitress", "import raftyard.cli.rest_to_actors", "import api"),
     "raftyard/server/assembly.py": ("from ..cli import main", "import signal"),
-    "api/server.py": ("from raftyard.server import settings",),
+    "api/server.py": ("from raftyard.server import settings", "from raftyard.projects import document"),
+    "api/client.py": ("from raftyard.cli.stacks import deployment",),
+    "actors/projects/loader.py": ("import click", "from raftyard.api.client import Client"),
+    "actors/scenarios/projects.py": ("from raftyard.cli import errors", "from raftyard.projects import document"),
+    "raftyard/projects/document.py": ("import click", "from ..cli.errors import Failed"),
     "tests/test_x.py": ("from actors.raft import core", "import api.app"),
 }
 GOOD = {
@@ -117,10 +121,12 @@ def breaches(path: str, source: str) -> list[str]:
 
 def breach(path: str, module: str, relative: bool) -> str | None:
     top, *rest = Path(path).parts
-    if path == "actors/scenarios/projects.py" and is_in(module, ("raftyard.actors.projects.simulation",)):
-        return None  # Scenarios read Compose projects with the code of `raftyard up`, so that both agree.
-    if path == "api/client.py" and is_in(module, ("raftyard.projects.for_programs",)):
-        return None  # So does the client, and only when it is given a path.
+    if is_in(module, ("click",)) and top in ("actors", "api", "raftyard"):
+        return "only the command line talks to a terminal"
+    if is_in(module, ("raftyard.projects",)) and top in ("actors", "api") and path != "api/client.py":
+        return "projects are prepared by clients, not by servers"
+    if path.startswith("raftyard/projects/") and is_in(module, ("raftyard.cli", "raftyard.embedded")):
+        return "projects are also read inside other programs"
     if top in ("actors", "api") and is_in(module, ("raftyard.server", "raftyard.embedded", "raftyard.Yard")):
         return "a server is assembled from these parts, not the other way round"
     if path.startswith("raftyard/server/") and is_in(module, ("raftyard.cli", "raftyard.embedded", "click", "signal")):

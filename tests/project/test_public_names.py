@@ -88,3 +88,10 @@ def test_a_lazy_name_loads_what_it_needs_when_it_is_used() -> None:
 def test_a_name_that_is_not_there_is_an_attribute_error() -> None:
     with pytest.raises(AttributeError, match="'raftyard.actors' has no attribute 'Virtuel'"):
         raftyard.actors.Virtuel  # noqa: B018 - looking is the act
+
+
+@pytest.mark.slow
+def test_programs_and_scenarios_read_a_project_without_the_command_line() -> None:
+    statement = "import raftyard.projects.for_programs, raftyard.projects.images.upload\n"
+    statement += "import raftyard.actors.scenarios.projects"
+    assert not loaded_by(statement, ("click", "raftyard.cli"))

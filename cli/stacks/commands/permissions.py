@@ -8,13 +8,14 @@ import click
 import msgspec
 
 from raftyard.actors.problems.words import counted
-from raftyard.actors.projects.server_host import ServerHost, describe_host
+from raftyard.actors.projects.server_host import ServerHost
 from raftyard.api.client import Client
+from raftyard.projects.server_facts import describe_host
 
 from ...client.declaring import Commands, name_of, shown_as, with_client
 from ...errors import Failed
 from ...output.printing import Answer, Column, Table
-from ..questions import require_consent
+from ..questions import echo_needs, require_consent
 
 _PERMISSIONS = Table(
     Column("Permission", "name"),
@@ -50,7 +51,7 @@ def _grant(client: Client, name: str, is_agreed: bool) -> None:
 
     Lists the paths and privileges, and asks first. Run it on the host itself, as root or as the server's user.
     """
-    from raftyard.actors.projects.needs import echo_needs, find_needs, missing_needs
+    from raftyard.actors.projects.needs import find_needs, missing_needs
     from raftyard.actors.state.specs.service import ServiceSpec
 
     host = _require_this_host(client)

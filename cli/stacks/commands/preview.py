@@ -7,29 +7,29 @@ from typing import Any
 
 from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.actors.parsing.compose.profiles import active_services
-from raftyard.actors.projects.server_host import describe_host
 from raftyard.api.client import Client
-from raftyard.projects.document import compose_document
-from raftyard.projects.host_access import AccessOptions
 from raftyard.projects.local_engine import find_local_engine
+from raftyard.projects.server_facts import describe_host
 
-from ..deployment import Deployment, find_takeover
+from ..deployment import find_takeover
+from ..deployment_request import Deployment
+from ..file_messages import echo_note
 from ..plan_report import echo_plan
+from ..reading import read_project
 
 
 def preview_deployment(client: Client, deployment: Deployment) -> None:
     """Print the plan. Raises Failed if the deployment would be refused, or Exit if more replicas would wait."""
     sources, name, is_up = deployment.sources, deployment.name, deployment.is_up
-    access = AccessOptions(is_up=is_up, is_preview=True, import_data=deployment.import_data, send=deployment.send)
-    document, _ = compose_document(client, sources, name, access, choice=deployment.choice)
+    document, _ = read_project(client, deployment, echo_note, is_preview=True)
     if is_up:
         document[COMPOSE_LABELS] = {}
         engine = find_local_engine(client)
         if engine and (takeover := find_takeover(client, engine, deployment, document)):
             takeover.compare()
-            access.tell(f"Docker Compose has containers of {name}; the stack would replace them, and keep their data")
+            echo_note(f"Docker Compose has containers of {name}; the stack would replace them, and keep their data")
     if unknown := list(_list_unplanned(deployment, document)):
-        access.tell(f"this preview does not include {', or '.join(unknown)}")
+        echo_note(f"this preview does not include {', or '.join(unknown)}")
     version = {} if deployment.version is None else {"version": deployment.version}
     body = {"stack": {"name": name, "document": document} | version}
     echo_plan(client, body, deployment.is_json, sources.label, will_grant=is_up and describe_host(client).is_here)

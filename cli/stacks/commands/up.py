@@ -64,7 +64,8 @@ def up(
     """
     from raftyard.projects.service_choice import ServiceChoice
 
-    from ..deployment import UP_MONITOR_S, Deployment, deploy_stack
+    from ..deployment import UP_MONITOR_S, deploy_stack
+    from ..deployment_request import Deployment
 
     choice = ServiceChoice(services, with_dependencies=not no_deps, replicas=dict(map(_parse_scale, scale)))
     deployment = Deployment(is_up=True, max_monitor_s=UP_MONITOR_S, choice=choice, pull=pull == "always", **options)

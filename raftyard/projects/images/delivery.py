@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import urlsplit
 
-from raftyard.actors.errors import NotFound, Unavailable
+from raftyard.actors.errors import InvalidRequest, NotFound, Unavailable
 from raftyard.actors.portable.ip_addresses import is_own
 from raftyard.actors.runtimes.containers.images.names import (
     build_mark,
@@ -20,7 +20,6 @@ from raftyard.actors.runtimes.containers.images.names import (
 from raftyard.api.calling.http_client import Answer, NoServer
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
-from raftyard.cli.errors import Invalid
 from raftyard.server.user_engine import user_engine
 
 from .progress import UploadProgress
@@ -38,7 +37,7 @@ class DeliveryOptions(NamedTuple):
 
 
 class ImageDelivery:
-    """The builds for one stack. Its methods raise Failed and RaftyardError."""
+    """The builds for one stack. Its methods raise RaftyardError."""
 
     def __init__(self, client: Client, stack: str, options: DeliveryOptions) -> None:
         self._client = client
@@ -101,7 +100,7 @@ class ImageDelivery:
         if not is_for(image, platform or plan["platform"]):
             if is_official_name(name) and not self._options.is_preview:
                 why = f"{name} is built for {own_platform}, but {service} needs {platform or plan['platform']}"
-                raise Invalid(f"{why}; build it for that platform, or set `platform` in the Compose file")
+                raise InvalidRequest(f"{why}; build it for that platform, or set `platform` in the Compose file")
             return name  # Its registry may have it for other platforms.
         if plan["is_present"] or (id and self._options.is_preview):
             return id
@@ -124,13 +123,13 @@ class ImageDelivery:
             return saved.id
 
     def _check_without_upload(self, name: str) -> None:
-        """Raise Invalid if an older server has no way to get the image."""
+        """Raise InvalidRequest if an older server has no way to get the image."""
         shares_engine = self._is_server_here or self._engine.is_remote
         if self._server_platform is not None or shares_engine or self._options.is_preview:
             return
         why = f"the server's version of Raftyard cannot receive {name}, which was built on this machine"
         if is_official_name(name):
-            raise Invalid(f"{why}; upgrade the server, or deploy an image from a registry")
+            raise InvalidRequest(f"{why}; upgrade the server, or deploy an image from a registry")
         self._options.tell(f"{why}, so it has to be in its registry")
 
     def _await_plan(self, question: Answer) -> Answer:

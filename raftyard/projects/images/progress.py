@@ -5,9 +5,6 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable
-from functools import partial
-
-import click
 
 _LOG_EVERY_S = 10.0
 _ERASE_LINE = "\r\x1b[K"
@@ -18,7 +15,7 @@ class UploadProgress:
 
     def __init__(self, image: str, log: Callable[[str], None] | None = None) -> None:
         self._image = image
-        self._tell = log or partial(click.echo, err=True)
+        self._tell = log or (lambda line: _write(f"{line}\n"))
         self._is_drawn = log is None and sys.stderr.isatty()
         self._sent = 0
         self._told_s = time.monotonic()
@@ -44,7 +41,12 @@ class UploadProgress:
 
     def _draw(self, line: str) -> None:
         if self._is_drawn:
-            click.echo(_ERASE_LINE + line, err=True, nl=False)
+            _write(_ERASE_LINE + line)
+
+
+def _write(text: str) -> None:
+    sys.stderr.write(text)
+    sys.stderr.flush()
 
 
 def _megabytes(size: int) -> str:

@@ -13,12 +13,12 @@ from functools import partial
 from tempfile import TemporaryFile, gettempdir
 from typing import IO, Any
 
+from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.runtimes.containers.client.api import EngineApi, refusing
 from raftyard.actors.runtimes.containers.images.archives import saved_image
 from raftyard.actors.runtimes.containers.images.layers import layers_of
 from raftyard.actors.runtimes.image_uploads import digest_of
 from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
-from raftyard.cli.errors import Failed
 
 _BLOCK = 1 << 18
 _MAX_JSON_BYTES = 1 << 20
@@ -27,7 +27,7 @@ _FASTEST = 1
 
 
 class SavedImage:
-    """The image with these `layers` in an archive, which can also have it for other platforms. Raises Failed."""
+    """The image with these `layers` in an archive, which can also have it for other platforms. Raises ProjectError."""
 
     def __init__(self, name: str, archive: IO[bytes], layers: tuple[str, ...]) -> None:
         self.name = name
@@ -37,7 +37,7 @@ class SavedImage:
             if tuple(json.loads(self.config).get("rootfs", {}).get("diff_ids") or ()) == layers:
                 self.id, self._files = digest_of(self.config), files
                 return
-        raise Failed(f"the engine has not saved all layers of {name}; pull its base image, and build it again")
+        raise ProjectError(f"the engine has not saved all layers of {name}; pull its base image, and build it again")
 
     def measure_layers(self, first: int) -> list[int]:
         """Return the uncompressed sizes of the layers from this position on."""
@@ -62,7 +62,7 @@ class SavedImage:
         file.seek(0)
         if start == _ZSTD:
             why = f"{self.name} has a layer in zstd format, which cannot be uploaded"
-            raise Failed(f"{why}; push the image to a registry, and replace `build` with `image`")
+            raise ProjectError(f"{why}; push the image to a registry, and replace `build` with `image`")
         return start.startswith(_GZIP)
 
     def _list_manifests(self) -> Iterator[tuple[str, list[str]]]:
@@ -93,7 +93,7 @@ class SavedImage:
 
 @contextmanager
 def save_image(engine: EngineApi, name: str, inspected: dict[str, Any]) -> Iterator[SavedImage]:
-    """Save an image to a temporary file, because the list of its layers comes last. Raises Failed."""
+    """Save an image to a temporary file, because the list of its layers comes last. Raises ProjectError."""
     with TemporaryFile(prefix="raftyard-") as file:
         try:
             with refusing(engine) as client, saved_image(client, inspected["Id"]) as answer:
@@ -102,7 +102,7 @@ def save_image(engine: EngineApi, name: str, inspected: dict[str, Any]) -> Itera
             file.seek(0)
             saved = SavedImage(name, file, layers_of(inspected))
         except (EngineAway, EngineRefused, tarfile.TarError) as error:
-            raise Failed(f"{name} cannot be read from the engine: {error}") from None
+            raise ProjectError(f"{name} cannot be read from the engine: {error}") from None
         yield saved
 
 
@@ -112,7 +112,7 @@ def _write(file: IO[bytes], block: bytes, name: str) -> None:
         file.flush()
     except OSError as error:
         why = f"{name} cannot be saved in {gettempdir()}: {error.strerror}"
-        raise Failed(f"{why}; set TMPDIR to a directory with room for the image") from None
+        raise ProjectError(f"{why}; set TMPDIR to a directory with room for the image") from None
 
 
 def _blob(digest: str) -> str:

@@ -7,10 +7,10 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 
 from raftyard.actors.errors import Conflict, InvalidRequest, NotFound
+from raftyard.actors.projects.errors import ProjectError
 from raftyard.api.calling.http_client import Answer
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
-from raftyard.cli.errors import Failed, failed_by
 
 from .progress import UploadProgress
 from .saved_image import SavedImage
@@ -22,14 +22,15 @@ PART_BYTES = 1 << 20
 def upload_image(
     client: Client, stack: str, service: str, image: SavedImage, shared_layers: int, progress: UploadProgress
 ) -> None:
-    """Upload an image without so many of its lowest layers, or else with all. Raises Failed and RaftyardError."""
+    """Upload an image without so many of its lowest layers, or else with all. Raises RaftyardError."""
     try:
         for first in dict.fromkeys((shared_layers, 0)):
             if _send_layers(client, f"stacks/{stack}/uploads", service, image, first, progress):
                 return
     except (Conflict, InvalidRequest, NotFound) as error:
-        raise failed_by(error, f"{image.name} was not uploaded, so nothing was deployed") from None
-    raise Failed(f"the server does not accept {image.name}, so nothing was deployed")
+        message = f"{image.name} was not uploaded, so nothing was deployed: {error}"
+        raise ProjectError(message, hint=error.hint, command=error.command) from error
+    raise ProjectError(f"the server does not accept {image.name}, so nothing was deployed")
 
 
 def _send_layers(

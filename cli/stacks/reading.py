@@ -1,0 +1,52 @@
+"""Connects the reader of projects to the terminal: its notes are printed, and its questions are asked."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+import click
+
+from raftyard.actors.projects.needs import Need
+from raftyard.actors.storage.installed_paths import COMMAND
+from raftyard.api.client import Client
+from raftyard.projects.document import compose_document
+from raftyard.projects.options import AccessOptions
+
+from ..system_command import run
+from .deployment_request import Deployment
+from .questions import echo_needs, require_consent
+
+
+def read_project(
+    client: Client, deployment: Deployment, tell: Callable[[str], None], *, is_preview: bool = False
+) -> tuple[dict[str, Any], Mapping[str, str]]:
+    """Return the document for the server, and the directories to import, by volume. Raises Failed and RaftyardError."""
+    given = click.get_current_context().params
+    sources = deployment.sources._replace(url=deployment.sources.url or given.get("url") or "")
+    options = AccessOptions(
+        tell=tell,
+        terminal=_Questions(is_agreed=deployment.is_agreed or is_preview),
+        is_up=deployment.is_up,
+        is_preview=is_preview,
+        import_data=deployment.import_data,
+        send=deployment.send,
+        cluster=given.get("cluster") or "0",
+    )
+    build = deployment.build and not is_preview
+    return compose_document(client, sources, deployment.name, options, build=build, choice=deployment.choice)
+
+
+class _Questions:
+    """The `Terminal` of the reader."""
+
+    def __init__(self, *, is_agreed: bool) -> None:
+        self._is_agreed = is_agreed
+
+    def allow_needs(self, stack: str, needs: Sequence[Need]) -> None:
+        echo_needs(stack, needs)
+        require_consent(f"Allow this for stack {stack}?", is_agreed=self._is_agreed)
+
+    def move_server(self, port: int, install_options: Sequence[str]) -> None:
+        require_consent(f"Move Raftyard to port {port}?", is_agreed=self._is_agreed)
+        run(COMMAND, "install", *install_options)

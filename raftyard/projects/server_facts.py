@@ -1,0 +1,59 @@
+"""Asks the server about its host, and about what it already has of a stack."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+
+from raftyard.actors.errors import NotFound, NotPermitted
+from raftyard.actors.projects.host_ties import spans_hosts
+from raftyard.actors.projects.path_decisions import tied_nodes
+from raftyard.actors.projects.relative_paths import ServerMounts
+from raftyard.actors.projects.server_host import ServerHost
+from raftyard.api.client import Client
+
+
+def describe_host(client: Client) -> ServerHost:
+    """Ask the server about its host. Only administrators learn anything, and older servers do not say."""
+    try:
+        answer = client.ask("GET", "permissions")
+    except (NotFound, NotPermitted):
+        return ServerHost()
+    return msgspec.convert(answer["host"] | {"permissions": answer["results"]}, ServerHost)
+
+
+def deployed_services(client: Client, stack: str) -> dict[str, Any]:
+    """Fetch the services that the stack has now, by their names in the Compose file."""
+    with suppress(NotFound, NotPermitted):
+        services = client.ask("GET", f"stacks/{stack}")["services"]
+        return {service["name"].removeprefix(f"{stack}_"): service for service in services}
+    return {}
+
+
+def services_elsewhere(
+    client: Client, host: ServerHost, stack: str, document: Mapping[str, Any], deployed: Mapping[str, Any]
+) -> frozenset[str]:
+    """Find the services that cannot be tied to this host: they run on all hosts, or their data is on another one."""
+    if host.is_alone:
+        return frozenset()
+    places = [(name, tied_nodes(service)) for name, service in deployed.items()]
+    for volume in client.all("volumes")["results"]:
+        nodes = [node for copy in volume["copies"] if copy["data"] == "current" for node in copy["nodes"]]
+        places += [(name, nodes) for name in deployed if f"{stack}_{name}" in volume["services"]]
+    here = {*host.nodes, *[node["address"] for node in client.nodes() if node["id"] in host.nodes]}
+    away = [name for name, nodes in places if nodes and here.isdisjoint(nodes)]
+    return frozenset(
+        [*away, *[name for name, service in document["services"].items() if spans_hosts(service)]]
+    )
+
+
+def ask_about_mounts(client: Client, stack: str, paths: list[str], volumes: list[str]) -> ServerMounts | None:
+    """Ask which of these paths may be mounted, and which volumes exist. None if the server does not say."""
+    try:
+        answer = client.ask("POST", f"stacks/{stack}/mounts", {"paths": paths, "volumes": volumes})
+    except (NotFound, NotPermitted):
+        return None  # The server is older, or the token is for other stacks. The deployment says what is refused.
+    return ServerMounts(refused=answer["refused"], volumes=answer["volumes"])

@@ -1,0 +1,20 @@
+"""Reads the settings of the server that `raftyard install` has installed on this machine."""
+
+from __future__ import annotations
+
+import os
+
+from raftyard.actors.storage.installed_paths import DATA, SETTINGS
+from raftyard.actors.storage.text_files import read_text
+
+from . import tokens
+from .setting_values import read_variables
+
+
+def settings_of_installed_server() -> dict[str, str]:
+    """Return its settings and its token. Empty if there is none, or this user may not read them."""
+    if not os.access(SETTINGS, os.R_OK):
+        return {}
+    settings = {name: value for name, value in read_variables(SETTINGS).items() if value}
+    generated = DATA / tokens.FILE
+    return ({"TOKEN": read_text(generated).strip()} if generated.exists() else {}) | settings
