@@ -14,13 +14,23 @@ request or does not answer.
 
 from __future__ import annotations
 
+import warnings
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import wraps
 from typing import TYPE_CHECKING, Any, TypeVar, Unpack, cast
 from urllib.parse import quote
 
-from raftyard.actors.errors import Conflict, RolloutFailed, TimedOut, UnknownService
+from raftyard.actors.errors import (
+    Conflict,
+    InvalidRequest,
+    NotFound,
+    NotPermitted,
+    RolloutFailed,
+    TimedOut,
+    UnknownService,
+)
 from raftyard.actors.rollouts.waiting import Verdict, drain_error, poll_rollout, rollout_error, versions_in
 
 from .calling.arguments import Within as Within, listed, path_of, seconds
@@ -112,7 +122,8 @@ class Client(OutputVerbs):
 
     @_sitting_out_elections
     def update(self, specs: Mapping[str, Spec], *, within: Within = None) -> list[ServiceDetail]:
-        """Change parts of specs, and create services that do not exist."""
+        """Change parts of specs, and create services that do not exist. Creating `web` beside a stack's `shop_web`
+        causes a warning."""
         return self._until_there("update", [self._patch(name, spec) for name, spec in specs.items()], within)
 
     @_sitting_out_elections
@@ -329,7 +340,19 @@ class Client(OutputVerbs):
         try:
             return self._ask("PATCH", path_of("services", name), spec)
         except UnknownService:
+            self._warn_of_namesakes(name)
             return self._ask("PUT", path_of("services", name), spec, version=0)
+
+    def _warn_of_namesakes(self, name: str) -> None:
+        from raftyard.actors.messages.stack_bodies import describe_namesakes
+
+        similar = []
+        with suppress(NotPermitted):  # A token for single stacks may not list them.
+            for stack in self.all("stacks")["results"]:
+                with suppress(NotFound, InvalidRequest):
+                    similar.append(self.service(f"{stack['name']}_{name}"))
+        if warning := describe_namesakes("update", name, similar):
+            warnings.warn(warning, stacklevel=2)
 
     def _connect(self, links: str | Iterable[str], state: int) -> None:
         matrix: dict[str, dict[str, int]] = {}

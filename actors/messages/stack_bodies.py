@@ -1,9 +1,9 @@
-"""Reads the arguments of `deploy`, which are the same for clients and simulations."""
+"""Reads the arguments of `deploy` and `update`, which are the same for clients and simulations."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ..errors import InvalidRequest
@@ -59,3 +59,11 @@ def _escape_dollars(value: Any) -> Any:
     if isinstance(value, list | tuple):
         return [_escape_dollars(item) for item in value]
     return value.replace("$", "$$") if isinstance(value, str) else value
+
+
+def describe_namesakes(verb: str, name: str, services: Iterable[Mapping[str, Any]]) -> str | None:
+    """Warn that a new service has the name that one of these has in its Compose file. None if it does not."""
+    meant = [one["name"] for one in services if "stack" in one and one["name"] == f"{one['stack']}_{name}"]
+    if not meant:
+        return None
+    return f"{verb} creates the new service {name}; to change the service of a stack, write {' or '.join(meant)}"

@@ -30,9 +30,10 @@ from ..raft.events import ForgetLeader
 from ..system import Promise, Terminated
 from ..transport import Transport
 from .change_reports import ChangeReports
-from .group_door import GroupDoor
+from .group_door import ApplyCommand, GroupDoor, ReadState
 from .group_hosts import GroupHosts, PeerLost
 from .group_members import GroupMembers
+from .machine_checks import Samples
 from .machine_member import MembersAgreed
 
 LINK_S = 2.0
@@ -41,6 +42,11 @@ LINK_S = 2.0
 
 class WhoFailed(Message, frozen=True, kw_only=True, gc=False):
     """To a Group: which members do not take part because their storage failed. The answer is a dict with the reasons.
+    """
+
+
+class ShowSamples(Message, frozen=True, kw_only=True, gc=False):
+    """To a Group: some of the commands, and some of the queries, that it has received. The answer is a pair of tuples.
     """
 
 
@@ -76,6 +82,7 @@ class Group(GroupDoor):
         self._home = home
         self._claims = Claims(name)
         self._members = GroupMembers(self, home, self._claims, make, config, link_policy, observe, names, changes)
+        self._commands, self._queries = Samples(), Samples()
         self._hosts: GroupHosts | None = None
         if transport is not None:
             tell = self._members.start, self._claimed, self._follow
@@ -86,6 +93,7 @@ class Group(GroupDoor):
             LeaderResigned: self._member_resigned,
             Terminated: self._terminated,
             WhoFailed: lambda _: self._members.absent(),
+            ShowSamples: lambda _: (tuple(self._commands.values), tuple(self._queries.values)),
             ControlLink: self._control_link,
             LinkStatus: self._link_told,
             PeerLost: self._peer_lost,
@@ -108,6 +116,16 @@ class Group(GroupDoor):
         if self._hosts is not None:
             self._hosts.transport.close()
         self._home.close()
+
+    def _take_command(self, message: ApplyCommand, promise: Promise) -> None:
+        super()._take_command(message, promise)
+        if self._hosts is None:
+            self._commands.add(message.command)
+
+    def _take_query(self, message: ReadState, promise: Promise) -> None:
+        super()._take_query(message, promise)
+        if self._hosts is None and message.query and message.query not in self._queries.values:
+            self._queries.add(message.query)
 
     def _leader(self) -> str | None:
         return self._claims.leader

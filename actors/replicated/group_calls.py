@@ -43,8 +43,8 @@ class GroupCalls:
     def call(self, command: Any, timeout_s: float = 5.0, *, version: int = 1) -> Any:
         """Apply a command once on every member, and return the result.
 
-        If members run in several processes, which are upgraded one by one, the command waits until all have this
-        `version` of the state machine.
+        The command waits until all members have this `version` of the state machine, because processes are upgraded
+        one by one.
 
         Raises MachineRaised (raised by `apply`), NoLeader and QueueFull (the command was not accepted), Conflict (the
         same, because of its `version`), TimedOut (it may have been applied; with a `session`, you can find out), and

@@ -35,9 +35,12 @@ from ..messages import (
 from ..messages.groups import MachineAnswer, QueryMachine
 from ..raft.sessions import MAX_RESULTS
 from ..system import Actor, Answered, Promise, Timer
+from ..transport.codec import MAX_FRAME
 
 MAX_COMMAND = 16 << 20
-"""The maximum size of a command in bytes, if members run in several processes."""
+"""The maximum size of a command in bytes. Limits also apply in one process, where programs are tested."""
+MAX_ANSWER = MAX_FRAME - 4096
+"""The maximum size in bytes of a result, a query or an answer, which is what a message to another process can hold."""
 RETRY_S = 0.25
 """The interval at which commands without a result are repeated. A new leader receives them immediately."""
 MAX_RETRY_S = 2.0
@@ -58,8 +61,8 @@ class ApplyCommand(Message, frozen=True, kw_only=True, gc=False):
     """To a Group: apply a command once. Created by `ApplyCommand.of`.
 
     `ask` returns the result of the state machine. Actors specify their name in `reply_to` and receive an `Answered`.
-    With a `session` of the caller and a `sequence` starting at 1, the same command can safely be sent again. Members in
-    several processes only receive the command once they have agreed on this `version` of the state machine.
+    With a `session` of the caller and a `sequence` starting at 1, the same command can safely be sent again. The
+    members only receive the command once they have agreed on this `version` of the state machine.
     """
 
     command: bytes
@@ -189,7 +192,7 @@ class GroupDoor(Actor):
         self._readings: dict[int, _Reading] = {}
         self._next = 0
         self._version = 1
-        """The version of the state machine that members in several processes have agreed on, as far as known here."""
+        """The version of the state machine that the members have agreed on, as far as known here."""
         self._own: _Line
         self._handlers: dict[type, Callable[[Any], Any]] = {
             ApplyCommand: lambda message: self._accept(message, self._take_command),
@@ -292,11 +295,7 @@ class GroupDoor(Actor):
         return line
 
     def _take_command(self, message: ApplyCommand, promise: Promise) -> None:
-        if self._is_spread and len(message.command) > MAX_COMMAND:
-            raise InvalidRequest(
-                f"a command of {len(message.command)} bytes is too long for members in several processes; "
-                f"the maximum is {MAX_COMMAND}"
-            )
+        _check_size("command", message.command, MAX_COMMAND)
         if self._entries >= QUEUE_LIMIT:
             raise QueueFull(f"{QUEUE_LIMIT} commands are waiting for a leader of {self.id}, which is the maximum")
         if not message.session:
@@ -375,7 +374,7 @@ class GroupDoor(Actor):
             self._send_to(leader, line, line.sequence, entry)
 
     def _is_too_new(self, entry: _Entry) -> bool:
-        return self._is_spread and entry.version > self._version
+        return entry.version > self._version
 
     def _send_all(self, due_s: float | None = None) -> None:
         """Repeat commands without a result. If a time is given, only those that are due by then."""
@@ -467,6 +466,7 @@ class GroupDoor(Actor):
     # -- reads -----------------------------------------------------------------------------------------------
 
     def _take_query(self, message: ReadState, promise: Promise) -> None:
+        _check_size("query", message.query, MAX_ANSWER)
         if message.member is not None and message.member not in self._member_names():
             names = ", ".join(self._member_names())
             raise InvalidRequest(f"{self.id} has no member {message.member}; it has {names}")
@@ -496,7 +496,8 @@ class GroupDoor(Actor):
         reading = self._readings.get(message.ref)
         if reading is None:
             return
-        if message.too_long and self._is_spread:
+        is_from_another = reading.member not in (None, self._own_member)
+        if message.too_long or (is_from_another and len(message.answer) > MAX_ANSWER):
             self._read_here(message, reading)
             return
         if message.refused is not None:
@@ -513,7 +514,13 @@ class GroupDoor(Actor):
             return
         del self._readings[message.ref]
         error = InvalidRequest(
-            f"the answer has {message.too_long} bytes, which is too long for another process",
+            f"the answer has {message.too_long or len(message.answer)} bytes, which is too long for another process",
             hint="ask for less, or read in the process of a member, and omit `member`",
         )
         self._settle(reading.caller, error)
+
+
+def _check_size(what: str, value: bytes, max_bytes: int) -> None:
+    if len(value) > max_bytes:
+        hint = "split it, or store the data elsewhere and send its name"
+        raise InvalidRequest(f"a {what} of {len(value)} bytes is too long; the maximum is {max_bytes}", hint=hint)

@@ -38,9 +38,10 @@ from ..raft.membership import Membership, name_of
 from ..raft.sessions import Machine, Sessions, encode, encode_time
 from ..storage.base import MEND_MEMBER, Storage
 from ..system import Promise, Timer
-from ..transport.codec import MAX_FRAME
 from ..units import NS_PER_MS
 from .change_reports import ChangeReports
+from .group_door import MAX_ANSWER
+from .machine_checks import MemberState
 from .machine_runner import MemberWithRunner
 from .shared_state import SharedState
 from .watched_queries import WatchedQueries
@@ -68,8 +69,10 @@ class SaveState(Message, frozen=True, kw_only=True, gc=False):
 
 
 class ShowState(Message, frozen=True, kw_only=True, gc=False):
-    """To a member: return everything committed before, as the index of the last entry and a snapshot. Answered with
-    None if the member is still reading its storage."""
+    """To a member: return its MemberState after everything committed before. Answered with None if the member is still
+    reading its storage."""
+
+    queries: tuple[bytes, ...] = ()
 
 
 class _SaveNow(Message, frozen=True, kw_only=True, gc=False):
@@ -97,18 +100,12 @@ TIME_TOLD_MS = 10_000
 """The minimum interval at which the leader records the time. This only happens together with commands."""
 PRECISE_TIME_TOLD_MS = 100
 """The minimum interval at which the leader records the time for state machines that need it."""
-MAX_ANSWER = MAX_FRAME - 4096
-"""The maximum size of an answer in bytes that can be sent to another process."""
 PLACES_LIMIT = 100
 """The maximum number of lines in the user's code for which exceptions are logged."""
 
 
-def _is_too_long(reply_to: str, answer: Any) -> bool:
-    return "@" in reply_to and isinstance(answer, bytes) and len(answer) > MAX_ANSWER
-
-
 def _answer_to(question: QueryMachine, answer: bytes) -> MachineAnswer:
-    if _is_too_long(question.reply_to, answer):
+    if "@" in question.reply_to and len(answer) > MAX_ANSWER:
         return MachineAnswer(ref=question.ref, too_long=len(answer), refused="the answer is too long to be sent")
     return MachineAnswer(ref=question.ref, answer=answer)
 
@@ -185,6 +182,8 @@ class MachineMember(MemberWithRunner):
 
     def on_running(self) -> None:
         send_reliably(self.context, self._front, Running(member=self.node, id=self.raft.member))
+        if not self._tells_leader and (version := self._code.code_version) > 1:  # All members have this program.
+            send_reliably(self.context, self._front, MembersAgreed(members=(), present=(), version=version))
 
     def on_storage_failed(self, reason: str, is_damaged: bool) -> None:
         """Stop. The group restarts this member, or reports what is damaged."""
@@ -365,11 +364,14 @@ class MachineMember(MemberWithRunner):
         self._when_up_to_date(promise, save)
         return promise
 
-    def _show_state(self, _: ShowState) -> Promise:
+    def _show_state(self, question: ShowState) -> Promise:
+        def read_state() -> MemberState:
+            snapshot = self._code.snapshot()
+            answers = {query: answer_of(self.machine.read, query) for query in question.queries}
+            return MemberState(self.machine_index, snapshot, answers)
+
         promise = self.context.promise()
-        self._when_up_to_date(
-            promise, lambda: self.run_machine(lambda: (self.machine_index, self._code.snapshot()), promise.keep)
-        )
+        self._when_up_to_date(promise, lambda: self.run_machine(read_state, promise.keep))
         return promise
 
     def _when_up_to_date(self, promise: Promise, act: Callable[[], object]) -> None:
@@ -462,8 +464,9 @@ class MachineMember(MemberWithRunner):
         return progress is not None and progress.last_heard_ns >= since_ns
 
     def send_after_slice(self, to: str, message: Message) -> None:
-        """A result that is too long for another process would otherwise be requested again and again."""
-        if isinstance(message, Outcome) and _is_too_long(to, message.result):
+        """A result that is too long for another process would otherwise be requested again and again. It is refused
+        in this process, too, so that it does not matter who leads."""
+        if isinstance(message, Outcome) and isinstance(message.result, bytes) and len(message.result) > MAX_ANSWER:
             message = msgspec.structs.replace(message, result=too_long(len(message.result), MAX_ANSWER))
         super().send_after_slice(to, message)
 

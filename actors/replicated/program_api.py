@@ -44,13 +44,14 @@ from ..system import (
 from ..transport import Transport, connect, split
 from ..units import ns_from_s, s_from_ns
 from .change_reports import Change, ChangeReports
-from .group import Group, WhoFailed
+from .group import Group, ShowSamples, WhoFailed
 from .group_calls import SLACK_S, check_timeout, leases_actor
 from .group_door import ApplyCommand, ReadState
 from .group_end import end_actors
 from .group_faults import GroupFaults
 from .group_hosts import MemberLocations, PeerLost
 from .group_members import AwaitRemoval, ReplaceMember
+from .machine_checks import check_snapshots, compare_members
 from .machine_member import SaveState, ShowState
 
 FOR_WORKERS = "to share a group between workers, run it in a process of its own, and give them a ReplicatedClient"
@@ -309,32 +310,26 @@ class Replicated(GroupFaults):
         self._ask_members(SaveState(), timeout_s)
 
     def check_members(self, timeout_s: float = 30.0) -> None:
-        """For tests: compare the states of all members that take part, by their snapshots.
+        """For tests: check that all members that take part agree, and that snapshots contain the whole state.
 
-        Raises AssertionError if they differ although the same commands were applied. In this case, `apply` or
-        `snapshot` depends on something else, such as a clock, random numbers or the order of a set, or `read`
-        changes the state. Do not send commands in the meantime. All members must run in this process.
+        Raises AssertionError if members have different snapshots or answers, or if an instance behaves differently
+        after a restore. To find that out, the commands and queries of this group are repeated on new instances. Do not
+        send commands in the meantime. All members must run in this process.
         """
         if self.here != self.members:
             raise InvalidRequest(
                 "members in other processes cannot be compared here", hint="compare the results of read(member=…)"
             )
+        commands, queries = self.system.ask(self.actor, ShowSamples())
         for _ in range(COMPARISONS):
-            states = self._ask_members(ShowState(), timeout_s)
-            if len({index for index, _ in states.values()}) == 1:
+            states = self._ask_members(ShowState(queries=queries), timeout_s)
+            if len({state.entry for state in states.values()}) == 1:
                 break
         else:
             raise TimedOut(f"the members of {self.name} have changed", hint="send no commands while they are compared")
-        (first, (index, expected)), *others = states.items()
-        for member, (_, found) in others:
-            if found != expected:
-                at = next((at for at, (a, b) in enumerate(zip(expected, found, strict=False)) if a != b), None)
-                shown = slice(max(0, (min(len(expected), len(found)) if at is None else at) - 20), None)
-                raise AssertionError(
-                    f"{first} and {member} applied the same {index} entries of the log and have different states: "
-                    f"…{expected[shown][:60]!r} and …{found[shown][:60]!r}; `apply` is not deterministic, or `read` "
-                    "changes the state"
-                )
+        compare_members(states)
+        assert self.machine is not None
+        check_snapshots(self.machine, commands, queries)
 
     def _ask_members(self, question: SaveState | ShowState, timeout_s: float) -> dict[str, Any]:
         """The answers of the members that take part, by name."""

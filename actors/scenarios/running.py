@@ -150,10 +150,10 @@ class _Run:
 
     def play(self) -> Outcome:
         began = time.process_time()
-        always = tuple(name for name in self.scenario.always if name != "converges")
-        sim = Simulation(
-            seed=self.seed, clock=self.clock, always=always, cluster=self.scenario.cluster, door=self.door
-        )
+        always, shape = tuple(self.scenario.always), self.scenario.cluster
+        sim = Simulation(seed=self.seed, clock=self.clock, always=always, cluster=shape, door=self.door)
+        noticed: list[str] = []
+        sim.warn = noticed.append
         messages = Messages(sim.system) if self.with_messages else None
         failure = None
         try:
@@ -185,7 +185,7 @@ class _Run:
             url=self.url,
             not_mended=tuple(sim.not_mended()),
             outages=tuple(sim.list_outages()),
-            warnings=() if failure else self.warnings,
+            warnings=(*(() if failure else self.warnings), *dict.fromkeys(noticed)),
         )
 
     def _list_notes(self, sim: Simulation) -> Iterator[str]:
@@ -217,11 +217,8 @@ class _Run:
         self.step = None
         if self.scenario.chaos is not None:
             play_chaos(sim, self.scenario.chaos)
-        while sim._agenda:
-            sim.pass_until(sim._agenda[0][0])
+        sim.finish_timed_faults()
         self.warnings = (*self.scenario.warnings, *early.list_warnings(sim.now_ns))
-        if "converges" in self.scenario.always:
-            sim.settle()
         sim.end()
         sim.emit("scenario-ended", passed=True)
 

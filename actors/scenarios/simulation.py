@@ -13,13 +13,16 @@ At the end of the block, all properties are checked for the last time. With `clo
 from __future__ import annotations
 
 from .checkers.base import PromiseBroken
-from .checkers.converges import why_unsettled, why_unsettled_from_outside
+from .checkers.converges import why_not_converged, why_unsettled
 from .quantities import ns_of
 from .stage import CLUSTER
 from .verbs.conditions import ConditionVerbs
 from .verbs.drills import DrillVerbs
 from .verbs.services import ServiceVerbs
 from .verbs.volumes import VolumeVerbs
+
+PLACEMENT_NS = 1_000_000_000
+"""Replicas that still wait after this time are not just about to be placed."""
 
 
 class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
@@ -38,12 +41,30 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
                 self.mend()
                 self.heal("all")
 
+    def end(self) -> None:
+        """See Stage.end. With the property `converges`, the cluster has to settle first."""
+        if self.watch.is_watching("converges"):
+            self.finish_timed_faults()
+            self.settle()
+        super().end()
+
     def settle(self, within: str | float = "60s") -> None:
         """End all faults, and wait until the cluster has reached its desired state. Raises ScenarioFailed
-        ("converges")."""
+        ("converges"). Replicas that no node can take cause a warning."""
         self.calm()
         within_ns = ns_of(within)
         end_ns = self.now_ns + within_ns
+        self._wait_until_settled(end_ns, within_ns)
+        if self._list_waiting():
+            self.pass_until(min(end_ns, self.now_ns + PLACEMENT_NS))
+            self._wait_until_settled(end_ns, within_ns)
+            for cluster, name in self._list_waiting():
+                with self.acting_in(cluster):
+                    reason = (self._describe_service(name) or {}).get("reason", "they wait for a node")
+                where = "" if cluster == CLUSTER else f" in {cluster}"
+                self.warn(f"converges: not all replicas of {name}{where} run: {reason}")
+
+    def _wait_until_settled(self, end_ns: int, within_ns: int) -> None:
         while (why := self.why_unsettled()) is not None:
             if self.now_ns >= end_ns:
                 reason = self._why_not_judged(why) or (
@@ -52,6 +73,11 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
                 self.watch.note(PromiseBroken("converges", reason))
                 self.check()
             self.wait(0.1)
+
+    def _list_waiting(self) -> list[tuple[str, str]]:
+        """List the services with pending replicas, each after its cluster."""
+        views = {cluster: self.environment.view(cluster) for cluster in self.clusters()}
+        return [(cluster, one.name) for cluster, view in views.items() for one in view.services if one.pending]
 
     def _why_not_judged(self, why: str) -> str | None:
         """Faults that others have caused in an existing cluster, which may be the reason why it does not converge."""
@@ -69,8 +95,8 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
         self.look_after()
         for cluster in self.clusters():
             with self.acting_in(cluster):
-                why = why_unsettled_from_outside(self.view) if self.is_live else why_unsettled(self.inside)
-                why = why or self.why_drained()
+                why = None if self.is_live else why_unsettled(self.inside)
+                why = why or why_not_converged(self.view, self._describe_service) or self.why_drained()
             if why is not None:
                 return why if cluster == CLUSTER else f"{cluster}: {why}"
         return None

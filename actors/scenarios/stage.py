@@ -3,8 +3,10 @@ verbs are in verbs/, and `Simulation` (simulation.py) combines them."""
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from heapq import heappop, heappush
 from types import TracebackType
 from typing import Any, Self, TypeVar
@@ -126,6 +128,8 @@ class Stage(Targets):
         self.orchestrator_settings = make_settings(shape, nodes, capacity, self.watch.observe, seed)
         self._agenda: list[tuple[int, int, Callable[[], None]]] = []
         self._count = 0
+        self.warn: Callable[[str], object] = partial(warnings.warn, stacklevel=2)
+        """Is told why a check may have passed by accident."""
         self._faults: list[Fault] = []
         """On an existing cluster: all faults that were started."""
 
@@ -197,10 +201,14 @@ class Stage(Targets):
 
     def end(self) -> None:
         """Wait until all timed faults have ended, and check all properties for the last time. Raises ScenarioFailed."""
-        while self._agenda:
-            self.pass_until(self._agenda[0][0])
+        self.finish_timed_faults()
         self.watch.end()
         self.check()
+
+    def finish_timed_faults(self) -> None:
+        """Let time pass until everything that has a `for` has ended."""
+        while self._agenda:
+            self.pass_until(self._agenda[0][0])
 
     def check(self) -> None:
         """Raises ScenarioFailed if a property was violated."""

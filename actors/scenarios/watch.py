@@ -144,6 +144,10 @@ class Watch:
         """The cluster and those nested in it that currently exist."""
         return list(self._insides)
 
+    def is_watching(self, name: str) -> bool:
+        """Check whether a property was asked for, and its verdict is still open."""
+        return name in self._names and self.broken is None and not self._has_ended
+
     # -- observations
 
     def observe(self, core: Raft, event: Any, ready: Ready) -> None:

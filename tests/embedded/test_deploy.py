@@ -94,3 +94,14 @@ def test_a_project_that_docker_compose_runs_is_left_to_up(yard, tmp_path: Path, 
     with pytest.raises(InvalidRequest, match="Docker Compose is running the project shop"):
         yard.deploy(tmp_path, name="shop")
     assert yard.ask("GET", "stacks")["results"] == []
+
+
+def test_an_update_that_creates_a_service_beside_that_of_a_stack_warns() -> None:
+    with Yard(nodes=1, clock="virtual") as yard:
+        yard.deploy({"services": {"web": {"image": "shop:1"}}}, name="shop", within="10s")
+
+        with pytest.warns(UserWarning, match="update creates the new service web; .* write shop_web") as caught:
+            yard.update({"web": {"image": "shop:2"}, "other": {"image": "other"}})
+
+        assert len(caught) == 1
+        assert sorted(service["name"] for service in yard.services()) == ["other", "shop_web", "web"]

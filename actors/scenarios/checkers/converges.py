@@ -2,35 +2,33 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
+from typing import Any
+
 import numpy as np
 
-from ...causes.delays import Restarting, WaitsForServices
 from ...node import Node
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain, is_held_up, why_update_waits
-from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
 from ..inside import Inside
-from ..views import View
+from ..views import ServiceView, View
 from .base import Checker
 
 
 class Converges(Checker):
-    """At the end, all faults are removed, and the cluster has a minute to reach its desired state."""
+    """At the end, all faults are removed, and the cluster has a minute to reach its desired state. Time has to pass
+    for that, so `Simulation.settle` does the work."""
 
     name = "converges"
     promise = "once all faults have ended, the cluster reaches its desired state"
-
-    def ended(self) -> None:
-        why = why_unsettled(self.inside)
-        self.demand(why is None, f"the cluster has not converged a minute after all faults ended: {why}")
-
-    def gone(self) -> None:
-        """No more changes will follow."""
+    for_live_too = True
+    from_outside_too = True
 
 
-def why_unsettled_from_outside(view: View) -> str | None:
-    """Like `why_unsettled`, as far as the answers of the front door show it."""
+def why_not_converged(view: View, describe: Callable[[str], Mapping[str, Any] | None]) -> str | None:
+    """Say why a cluster is not in its desired state, on any clock. Replicas may wait for a node that can take them, but
+    for nothing else. `describe` asks the front door about a service."""
     if view.leader is None:
         return "there is no leader"
     # A candidate still names the leader that it no longer hears from.
@@ -38,25 +36,35 @@ def why_unsettled_from_outside(view: View) -> str | None:
     astray = [node.name for node in view.nodes if node.role in lost or node.leader != view.leader]
     if astray:
         return f"{astray} do not follow {view.leader}"
-    short = [service.name for service in view.services if service.pending]
-    if short:
-        return f"replicas are missing: {short}"
-    idle = [one.name for one in view.services if one.running < one.placed or (one.given_up and _is_lasting(one.mode))]
-    if idle:
-        return f"replicas do not run: {idle}"
+    for service in view.services:
+        if why := _why_service(service) or (service.pending and _why_pending(service.name, describe(service.name))):
+            return why
+    return None
+
+
+def _why_service(service: ServiceView) -> str | None:
+    if service.running < service.placed:
+        return f"{service.name} does not run: {service.running} of {service.placed} placed replicas have started"
+    if service.given_up and service.mode in ("replicated", "global"):
+        return f"{service.name} does not run: {service.given_up} of {service.replicas} replicas were given up"
+    if service.update in ("updating", "rollback_started") and not service.pending:
+        return f"the update of {service.name} is in progress"
     # Replicas that have ended permanently do not run, and those of a job beyond `max_concurrent` wait for their turn.
-    many = [one.name for one in view.services if one.placed > max(0, one.replicas - one.completed - one.given_up)]
-    return f"too many replicas of {many}" if many else None
+    # A global service keeps its replicas on nodes that are no longer suitable if there is no other.
+    if service.mode != "global" and service.placed > max(0, service.replicas - service.completed - service.given_up):
+        return f"too many replicas of {service.name}"
+    return None
 
 
-def _is_lasting(mode: str) -> bool:
-    """Check whether replicas are meant to keep running."""
-    return mode in ("replicated", "global")
+def _why_pending(name: str, detail: Mapping[str, Any] | None) -> str | None:
+    if detail is None:
+        return f"replicas of {name} are missing"
+    is_held_back = "next_attempt_s" in detail or detail.get("depends_on_unmet")
+    return f"{name} does not run: {detail.get('reason')}" if is_held_back else None
 
 
-def why_unsettled(inside: Inside, *, allows_failures: bool = False) -> str | None:
-    """Why a cluster has not reached its desired state yet. None if it has. `allows_failures`: it is enough that the
-    cluster has nothing left to do for services that cannot run."""
+def why_unsettled(inside: Inside) -> str | None:
+    """Say what the actors of a cluster still have to do, or disagree about. Only the virtual clock can look."""
     front = inside.front
     reading = [name for name in inside.names() if inside.member(name) is None]
     if reading:
@@ -66,11 +74,7 @@ def why_unsettled(inside: Inside, *, allows_failures: bool = False) -> str | Non
         return f"{leading} lead, the front door follows {front and front.leader}"
     leader = inside.member(leading[0])
     assert leader is not None
-    why = _why_members(leader, inside) or _why_replicas(leader.state) or _why_tasks(leader.state, inside)
-    if why or allows_failures:
-        return why
-    failures = ((service.name, _find_failure(leader.state, service)) for service in leader.state.services())
-    return next((f"{name} does not run: {failure}" for name, failure in failures if failure), None)
+    return _why_members(leader, inside) or _why_replicas(leader.state) or _why_tasks(leader.state, inside)
 
 
 def _why_members(leader: Node, inside: Inside) -> str | None:
@@ -131,13 +135,3 @@ def _why_replicas(state: ClusterState) -> str | None:
         if is_updating and told is None and not why_update_waits(state, service.name, later_ms):
             return f"the update of {service} is in progress"
     return None
-
-
-def _find_failure(state: ClusterState, service: ServiceRecord) -> str:
-    """Say why replicas that should keep running do not, unless they only lack a suitable node."""
-    if not _is_lasting(service.spec.mode):
-        return ""
-    if service.done > service.completed:
-        return f"{service.done - service.completed} of {service.replicas} replicas were given up"
-    held_back = state.why_held_back(service.name) if service.pending else None
-    return str(held_back) if isinstance(held_back, Restarting | WaitsForServices) else ""

@@ -10,7 +10,7 @@ from typing import Any
 from ...messages import HOST, LinkPolicy
 from ...programs.fence.knocking import Knock
 from ...system import Virtual
-from ...transport.codec import decode, encode
+from ...transport.codec import MAX_FRAME, decode, encode
 from ...transport.host_table import HostLost
 from ...units import ns_from_s
 from .machine import SimulatedHost
@@ -80,8 +80,8 @@ class HostNetwork:
         if place == sender.id or sender.table.hosts.find(place) is None:
             return False
         path = sender.id, place
-        if path not in self._closed and self._is_connected(path):
-            self._carry(path, partial(self._receive, path, encode(to, message)))
+        if path not in self._closed and self._is_connected(path) and len(frame := encode(to, message)) <= MAX_FRAME:
+            self._carry(path, partial(self._receive, path, frame))
         return True
 
     def _carry(self, path: Path, receive: Callable[[], None]) -> None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from inspect import iscode
 from typing import Any, get_args
 
 from ..document import nearest
@@ -20,6 +21,8 @@ Wanted = str | Test
 EVENTUALLY = "10s"
 MAX_REPORT_NS = 1_000_000_000
 """How long `expect` gives nodes to report that replicas run which have just been placed."""
+_OF_NODES = ("term", "leader", "commit", "applied", "last", "load", "capacity")
+_OF_SERVICES = ("placed", "pending", "mode", "version", "update", "on", "usage")
 _EVALUATION_ERRORS = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError, NameError)
 
 
@@ -27,11 +30,31 @@ class _CannotBeTold(Exception):
     """At least not now, for example because there is no leader, and the condition compares its name with a number."""
 
 
-def summary(view: View) -> str:
-    """The state of the cluster in one line: the role and term of each node, and the running replicas."""
-    nodes = [f"{node.name} {node.role}" + (f" {node.term}" if node.term else "") for node in view.nodes[:9]]
-    services = [f"{one.name} {one.running}/{one.replicas}{_ended(one)}" for one in view.services[:9]]
+def summary(view: View, fields: Collection[str] = ()) -> str:
+    """The state of the cluster in one line: the role of each node, the running replicas, and those other `fields` of
+    nodes and services that a condition reads."""
+    of_nodes = [field for field in _OF_NODES if field in fields] or ["term"]
+    of_services = [field for field in _OF_SERVICES if field in fields]
+    nodes = [f"{node.name} {node.role}{_show_fields(node, of_nodes if node.term else [])}" for node in view.nodes[:9]]
+    services = [
+        f"{one.name} {one.running}/{one.replicas}{_ended(one)}{_show_fields(one, of_services)}"
+        for one in view.services[:9]
+    ]
     return f"now: {', '.join(nodes)}" + (f"; {', '.join(services)}" if services else "")
+
+
+def _show_fields(subject: object, fields: list[str]) -> str:
+    return "".join([f" {field}={getattr(subject, field)}" for field in fields])
+
+
+def _list_fields(test: Test) -> Collection[str]:
+    """List the attributes that a condition mentions."""
+    if isinstance(test, Expression):
+        return re.findall(r"\.(\w+)", test.text)
+    codes = [test.__code__] if hasattr(test, "__code__") else []
+    for code in codes:  # Comprehensions have code of their own.
+        codes += filter(iscode, code.co_consts)
+    return [name for code in codes for name in code.co_names]
 
 
 def _ended(service: ServiceView) -> str:
@@ -46,12 +69,16 @@ class _Check:
 
     def __init__(self, test: Test) -> None:
         self.test = test
+        self.fields = _list_fields(test)
         self.subjects: dict[Subject, None] = dict.fromkeys(test.subjects if isinstance(test, Expression) else ())
         if isinstance(test, Expectation):
             self.subjects = {("node", name): None for name in (test.leader, *(test.roles or ())) if name}
 
     def __str__(self) -> str:
         return _shown(self.test)
+
+    def summarize(self, view: View) -> str:
+        return summary(view, self.fields)
 
 
 class ConditionVerbs(Stage):
@@ -199,7 +226,7 @@ class ConditionVerbs(Stage):
 
     def _why_not(self, check: _Check) -> str | None:
         try:
-            return self._why(check)
+            return self._why(check, check.summarize)
         except _CannotBeTold as error:
             return str(error)
 
@@ -207,7 +234,7 @@ class ConditionVerbs(Stage):
         # Most conditions are evaluated many times before they hold, and a summary would take longer than they do.
         return self._why(check, lambda _: "") is None
 
-    def _why(self, check: _Check, summarize: Callable[[View], str] = summary) -> str | None:
+    def _why(self, check: _Check, summarize: Callable[[View], str]) -> str | None:
         view: Any = OperatorView(self, self._read_status, check.subjects)
         if isinstance(check.test, Expectation):
             return _unmet(check.test, view, summarize)

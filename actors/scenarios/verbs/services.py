@@ -3,7 +3,7 @@ linearizable."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +11,14 @@ import msgspec
 
 from ...errors import InvalidRequest, RaftyardError, Unavailable, UnknownService
 from ...messages import cluster_actor
-from ...messages.stack_bodies import StrPath, format_variables, list_paths, make_stack_body, name_stack
+from ...messages.stack_bodies import (
+    StrPath,
+    describe_namesakes,
+    format_variables,
+    list_paths,
+    make_stack_body,
+    name_stack,
+)
 from ...requests import (
     ChangeService,
     ChangeSettings,
@@ -19,6 +26,7 @@ from ...requests import (
     DescribeRebalance,
     DescribeRemoval,
     DescribeRollout,
+    DescribeService,
     DescribeStack,
     PauseUpdate,
     RebalanceRequest,
@@ -57,6 +65,7 @@ class ServiceVerbs(Stage):
 
     def submit(self, body: dict[str, Any], *, within: str | float | None = None) -> str:
         """Submit a service call, and return its ID. With `within`, wait until it is executed, or raise StepFailed."""
+        self._warn_of_namesakes("submit", _list_submitted(body))
         answer = self.answer(
             self._post(body, None if within is None else ns_of(within) / 1e9),
             "submit",
@@ -159,8 +168,21 @@ class ServiceVerbs(Stage):
         except StepFailed as error:
             if verb != "update" or not isinstance(error.__cause__, UnknownService):
                 raise
-            made: dict[str, Any] = self.ask(ChangeService(service=name, body=body), what)
-            return made
+        self._warn_of_namesakes(verb, [name])
+        made: dict[str, Any] = self.ask(ChangeService(service=name, body=body), what)
+        return made
+
+    def _warn_of_namesakes(self, verb: str, names: Iterable[str]) -> None:
+        """Warn of new services whose names are the short names of services in a stack."""
+        self.need_cluster()
+        known = dict.fromkeys([service.name for service in self.view.services])
+        for name in [name for name in names if name not in known]:
+            similar = [self._describe_service(other) for other in known if other.endswith(f"_{name}")]
+            if warning := describe_namesakes(verb, name, filter(None, similar)):
+                self.warn(warning)
+
+    def _describe_service(self, name: str) -> dict[str, Any] | None:
+        return self.look_up(DescribeService(service=name), self.now_ns + ns_of(READ_S))
 
     # -- stacks
 
@@ -253,7 +275,7 @@ class ServiceVerbs(Stage):
         unknown outcome is not a failure: it may still happen, and the history contains this. Raises StepFailed if it
         is rejected."""
         _need("write", values)
-        self.need_cluster()
+        self._warn_of_namesakes("write", values)
         limit_s = WRITE_S if within is None else ns_of(within) / 1e9
         refused: list[str] = []
         done = self.begin_write(values, "script", limit_s, refused.append)
@@ -370,6 +392,16 @@ class ServiceVerbs(Stage):
 
         promise.on_settled(answered)
         return promise
+
+
+def _list_submitted(body: object) -> list[str]:
+    """List the names of the services in a call. The cluster refuses whatever has another shape."""
+    match body:
+        case {"container": {"name": str(name)}}:
+            return [name]
+        case {"containers": [*containers]}:
+            return [name for one in containers for name in _list_submitted({"container": one})]
+    return []
 
 
 def _is_cron_run(service: ServiceView) -> bool:

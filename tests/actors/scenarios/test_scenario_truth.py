@@ -173,3 +173,57 @@ def test_a_check_that_passes_before_its_fault_has_an_effect_is_named(steps: str,
 
     assert outcome.passed, told(outcome)
     assert warning in told(outcome) if warning else not outcome.warnings
+
+
+@pytest.mark.parametrize(
+    "step", ["update: {db: {replicas: 1}}", "submit: {container: {name: db, replicas: 1}}", "write: {db: 1}"]
+)
+def test_a_step_that_creates_a_service_with_the_short_name_of_another_warns(step: str) -> None:
+    outcome = played(f"{LED}{DATABASE}- {step}\n- update: {{s_db: {{replicas: 1}}}}")
+
+    assert outcome.passed, told(outcome)
+    [warning] = outcome.warnings
+    assert re.search("creates the new service db; .* write s_db$", warning)
+
+
+def test_services_that_only_have_similar_names_cause_no_warning() -> None:
+    outcome = played(f"{LED}- {{update: {{my_db: {{replicas: 1}}}}, within: 2s}}\n- update: {{db: {{replicas: 1}}}}")
+
+    assert outcome.passed and not outcome.warnings, told(outcome)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("clock", ["virtual", "live"])
+@pytest.mark.parametrize(
+    ("spec", "reason"),
+    [({"replicas": 3}, "no room: 1 of 3"), ({"placement": {"constraints": ["node.labels.a==b"]}}, "no suitable node")],
+)
+def test_converges_names_the_replicas_that_no_node_takes_on_both_clocks(clock: str, spec: dict, reason: str) -> None:
+    with Simulation(nodes=1, capacity=2, clock=clock, always=("converges",)) as sim:
+        sim.eventually("leader is not None")
+        sim.update({"web": spec})
+        sim.eventually("service('web').pending == 1")
+
+        with pytest.warns(UserWarning, match=f"converges: not all replicas of web run: {reason}"):
+            sim.end()
+
+
+@pytest.mark.slow
+def test_an_update_that_has_no_room_to_continue_has_not_converged() -> None:
+    steps = "- {update: {web: {image: a, replicas: 2, update: {order: start-first}}}, within: 5s}\n"
+
+    outcome = played(
+        f"{LED}{steps}- update: {{web: {{image: b}}}}", "cluster: {nodes: 1, capacity: 2}\nalways: [converges]"
+    )
+
+    assert "the update of web is in progress" in read_failure(outcome)
+
+
+@pytest.mark.parametrize("condition", ["all(n.load == 0 for n in nodes)", lambda v: all(n.load == 0 for n in v.nodes)])
+def test_a_failed_condition_shows_the_values_that_it_is_about(condition: str) -> None:
+    with Simulation(nodes=1) as sim:
+        sim.eventually("leader is not None")
+        sim.update({"web": {"replicas": 3}}, within="2s")
+
+        with pytest.raises(ScenarioFailed, match="now: node_0 leader load=3; web 3/3"):
+            sim.expect(condition)
