@@ -1719,7 +1719,7 @@ class ReplicaMetrics(TypedDict):
     service: str
     slot: int
     cpu_milli: float
-    memory_mib: float
+    memory_mib: float | None
 
 
 class PortMetrics(TypedDict):

@@ -44,16 +44,10 @@ def used_by_service(
     for wanted, id in replicas:
         if id in used:
             by_service.setdefault(wanted.service, []).append(used[id])
-    return tuple(
-        [
-            ServiceUsage(
-                service=service,
-                replicas=len(usages),
-                totals=(
-                    ("cpu_milli", round(sum(usage.cpu_milli for usage in usages), 3)),
-                    ("memory_mib", round(sum(usage.memory_mib for usage in usages), 3)),
-                ),
-            )
-            for service, usages in by_service.items()
-        ]
-    )
+    return tuple([_add_up(service, usages) for service, usages in by_service.items()])
+
+
+def _add_up(service: str, usages: list[ReplicaUsage]) -> ServiceUsage:
+    measured = [usage.by_metric() for usage in usages]
+    totals = [(metric, round(sum(values.get(metric, 0.0) for values in measured), 3)) for metric in measured[0]]
+    return ServiceUsage(service=service, replicas=len(usages), totals=tuple(totals))

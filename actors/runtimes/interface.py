@@ -274,7 +274,12 @@ class ReplicaUsage(msgspec.Struct, frozen=True, kw_only=True):
     """The current usage of a replica."""
 
     cpu_milli: float
-    memory_mib: float
+    memory_mib: float | None
+    """None if the machine cannot measure it."""
+
+    def by_metric(self) -> dict[str, float]:
+        """Return the metrics that were measured."""
+        return {"cpu_milli": self.cpu_milli} | ({} if self.memory_mib is None else {"memory_mib": self.memory_mib})
 
 
 class EngineAway(Exception):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from prometheus_client import core, generate_latest  # type: ignore[import-not-found, unused-ignore]
 
@@ -21,9 +21,9 @@ MEMBER, STACK = (*REPLICA, "node"), ("cluster", "stack")
 BYTES_PER_MIB = 1 << 20
 ROLES = ("leader", "follower", "candidate", "learner", "worker")
 OF_SERVICES = {"wanted": "Replicas that should run.", "running": "Replicas that are running."}
-OF_REPLICAS = {
-    "cpu_cores": "CPU usage of a container or process.",
-    "memory_bytes": "Memory usage of a container or process.",
+OF_REPLICAS: dict[str, tuple[str, Literal["cpu_milli", "memory_mib"], float]] = {
+    "cpu_cores": ("CPU usage of a container or process.", "cpu_milli", 0.001),
+    "memory_bytes": ("Memory usage of a container or process.", "memory_mib", BYTES_PER_MIB),
 }
 OF_PORTS = {
     "connections": "Clients of a published TCP port.",
@@ -114,17 +114,15 @@ class _Collector:
         yield _gauge("copy_age_seconds", "The age of the data in a copy of a stack's volumes.", (*STACK, "node"), ages)
 
     def _replicas(self) -> Iterator[core.Metric]:
-        used: dict[tuple[str, str, str], list[float]] = {}
-        for cluster in self._host.clusters:
-            for one in cluster["replicas"]:
-                # While a replica is replaced, there can be two.
-                both = used.setdefault((cluster["id"], one["service"], str(one["slot"])), [0.0, 0.0])
-                both[0] += one["cpu_milli"] / 1_000
-                both[1] += one["memory_mib"] * BYTES_PER_MIB
-        for i, (name, text) in enumerate(OF_REPLICAS.items()):
-            yield _gauge(
-                f"replica_{name}", text, REPLICA, [(labels, both[i]) for labels, both in used.items()]
-            )
+        for name, (text, metric, factor) in OF_REPLICAS.items():
+            used: dict[tuple[str, str, str], float] = {}
+            for cluster in self._host.clusters:
+                for replica in cluster["replicas"]:
+                    if (amount := replica[metric]) is not None:
+                        # While a replica is replaced, there can be two.
+                        labels = cluster["id"], replica["service"], str(replica["slot"])
+                        used[labels] = used.get(labels, 0.0) + amount * factor
+            yield _gauge(f"replica_{name}", text, REPLICA, list(used.items()))
 
     def _ports(self) -> Iterator[core.Metric]:
         ports = [

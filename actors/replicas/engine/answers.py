@@ -204,7 +204,7 @@ def replica_view(
         if problem := checks.problem(seen.id):
             view["health_problem"] = problem
     if used is not None and seen.state == "running":
-        view["usage"] = {"cpu_milli": round(used.cpu_milli, 1), "memory_mib": round(used.memory_mib, 1)}
+        view["usage"] = {metric: round(amount, 1) for metric, amount in used.by_metric().items()}
     if seen.exit_code is not None:
         view["exit_code"] = seen.exit_code
     return view

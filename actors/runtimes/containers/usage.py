@@ -18,10 +18,11 @@ _MIB = 1024 * 1024
 
 
 class _Sample(msgspec.Struct, frozen=True):
-    """The CPU time so far, and the memory without what the system could release at any time."""
+    """The CPU time so far, and the memory without what the system could release at any time. The memory is unknown
+    if the kernel lacks its controller, as on a Raspberry Pi."""
 
     cpu_ns: int
-    memory_bytes: int
+    memory_bytes: int | None
 
 
 class ContainerUsage:
@@ -37,7 +38,7 @@ class ContainerUsage:
         self._before.pop(id, None)
 
     def read(self, ids: tuple[str, ...]) -> dict[str, ReplicaUsage]:
-        found = {}
+        usages = {}
         for id in ids:
             sample = self._sample(id)
             if sample is None:
@@ -47,8 +48,9 @@ class ContainerUsage:
             then_ns, cpu_ns = self._before.get(id, (now_ns, sample.cpu_ns))
             self._before[id] = now_ns, sample.cpu_ns
             share = (sample.cpu_ns - cpu_ns) / (now_ns - then_ns) if now_ns > then_ns else 0.0
-            found[id] = ReplicaUsage(cpu_milli=1000 * max(share, 0.0), memory_mib=sample.memory_bytes / _MIB)
-        return found
+            memory_mib = None if sample.memory_bytes is None else sample.memory_bytes / _MIB
+            usages[id] = ReplicaUsage(cpu_milli=1000 * max(share, 0.0), memory_mib=memory_mib)
+        return usages
 
     def _sample(self, id: str) -> _Sample | None:
         try:
@@ -69,9 +71,9 @@ def _groups_of(id: str, pid: int) -> dict[str, Path]:
         lines = Path(f"/proc/{pid}/cgroup").read_text(encoding="utf-8").splitlines()
     except OSError:
         return {}
-    found = {controller: _CGROUPS / controller / group for controller, group in _names_of(id, lines).items()}
-    wanted = ("cpuacct", "memory") if "memory" in found else ("",)
-    return found if all(name in found and found[name].is_dir() for name in wanted) else {}
+    groups = {controller: _CGROUPS / controller / group for controller, group in _names_of(id, lines).items()}
+    of_cpu = groups.get("cpuacct") or groups.get("")
+    return groups if of_cpu and of_cpu.is_dir() else {}
 
 
 def _names_of(id: str, lines: list[str]) -> dict[str, str]:
@@ -88,13 +90,20 @@ def _names_of(id: str, lines: list[str]) -> dict[str, str]:
 
 
 def _measured(groups: dict[str, Path]) -> _Sample:
-    if "memory" in groups:
+    if "cpuacct" in groups:
         cpu_ns = int(_read_file(groups["cpuacct"], "cpuacct.usage"))
-        used = int(_read_file(groups["memory"], "memory.usage_in_bytes"))
-        return _Sample(cpu_ns, used - _read_entry(groups["memory"], "memory.stat", b"total_inactive_file"))
+        return _Sample(cpu_ns, _read_memory(groups.get("memory"), "memory.usage_in_bytes", b"total_inactive_file"))
     cpu_us = _read_entry(groups[""], "cpu.stat", b"usage_usec")
-    used = int(_read_file(groups[""], "memory.current"))
-    return _Sample(cpu_us * 1000, used - _read_entry(groups[""], "memory.stat", b"inactive_file"))
+    return _Sample(cpu_us * 1000, _read_memory(groups[""], "memory.current", b"inactive_file"))
+
+
+def _read_memory(group: Path | None, file: str, releasable: bytes) -> int | None:
+    if group is None:
+        return None
+    try:
+        return int(_read_file(group, file)) - _read_entry(group, "memory.stat", releasable)
+    except FileNotFoundError:
+        return None
 
 
 def _read_file(group: Path, file: str) -> bytes:
@@ -111,8 +120,11 @@ def _read_entry(group: Path, file: str, name: bytes) -> int:
     return int(text.partition(b"\n%s " % name)[2].partition(b"\n")[0])
 
 
-def _sample_of(stats: dict[str, Any]) -> _Sample:
-    memory = stats["memory_stats"]
+def _sample_of(stats: dict[str, Any]) -> _Sample | None:
+    memory = stats.get("memory_stats") or {}
     details = memory.get("stats") or {}
     inactive = details.get("total_inactive_file", details.get("inactive_file", 0))
-    return _Sample(stats["cpu_stats"]["cpu_usage"]["total_usage"], memory["usage"] - inactive)
+    cpu_ns = stats["cpu_stats"]["cpu_usage"]["total_usage"]
+    if not cpu_ns and "usage" not in memory:  # The container has ended.
+        return None
+    return _Sample(cpu_ns, memory["usage"] - inactive if "usage" in memory else None)
