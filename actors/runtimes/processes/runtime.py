@@ -240,7 +240,7 @@ class ProcessRuntime:
             if one.state == "running" and (limit := self._replicas[one.id].memory_mib)
         }
         for id, used in self.usage(tuple(limited)).items() if limited else ():
-            if used.memory_mib > limited[id]:
+            if (used.memory_mib or 0) > limited[id]:
                 with suppress(OSError):  # Without it, only the reason is lost.
                     (self._folder / id / "oom").touch()
                 self.kill(id)
