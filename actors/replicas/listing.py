@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 import msgspec
 
-from ..runtimes.interface import ObservedReplica
+from ..runtimes.interface import ComposeRival, ObservedReplica
 
 
 class Listing(msgspec.Struct, frozen=True, kw_only=True):
@@ -16,3 +18,7 @@ class Listing(msgspec.Struct, frozen=True, kw_only=True):
     """The same, with each kept container as the replica of its next task, or hidden until that task arrives."""
     known: list[ObservedReplica]
     """The reassigned replicas of nodes whose assignments are known. Only these may be started, stopped or renamed."""
+    compose_stacks: frozenset[str]
+    rivals: Mapping[str, ComposeRival]
+    foreign_changes: int
+    """For these three, see `Observation`."""

@@ -67,6 +67,8 @@ class ReplicaTable:
         """The current replicas that are running according to the last list, by the engine's ID."""
         self.states: dict[Place, dict[int, TaskState]] = {}
         """By task. A node is missing until the first list after its assignments."""
+        self.member_ranks: dict[str, str] = {}
+        """What the members of databases with standbys have reported, see `Routing.ranks`."""
         self.away = ""
         """Why the engine does not respond. Empty while it does."""
         self.answers: dict[str, bool] = {}

@@ -19,12 +19,14 @@ from ..state.specs.service import ServiceSpec
 from .engine_messages import CallResult, CallRuntime, PullReport
 
 Lane = Literal[
-    "kill", "fence", "list", "save", "call", "check", "ports", "read", "search", "image", "restore", "prepare", "data"
+    "kill", "fence", "logins", "list", "save", "call", "check", "ports", "read", "search", "image", "restore",
+    "prepare", "data",
 ]
 
 LIMITS: dict[Lane, int] = {
     "kill": 1_000,
     "fence": 3,
+    "logins": 1,
     "list": 1,
     "save": 2,
     "call": 1_000,

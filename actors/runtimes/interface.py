@@ -169,6 +169,35 @@ class ComposeRival(msgspec.Struct, frozen=True, kw_only=True):
     """Its TCP ports."""
 
 
+class Routing(msgspec.Struct, frozen=True, kw_only=True):
+    """Which replicas the names of services should lead to. Calls overtake each other, so a runtime follows the routing
+    with the latest `decided_ns`."""
+
+    decided_ns: int = 0
+    health: Mapping[str, bool | None] = {}
+    """The replicas by ID that no name should lead to because they are unhealthy or about to end (False), or only if
+    there is no other, because no check has passed yet (None)."""
+    ranks: Mapping[str, str] = {}
+    """The members of services with standbys by ID. A member that does not serve has "", and a later primary has a text
+    that sorts higher. A member that is missing keeps its previous rank, if it had one."""
+    service_ranks: Mapping[str, Mapping[str, str]] = {}
+    """By cluster and service: the rank of its other replicas here, below which no replica on any host gets traffic
+    (`state/volumes/ranks.py`). A cluster that is missing keeps its previous ranks."""
+
+
+class Observation(msgspec.Struct, frozen=True, kw_only=True):
+    """What an engine has at one moment."""
+
+    replicas: tuple[ObservedReplica, ...]
+    """See `Runtime.list_replicas`."""
+    compose_stacks: frozenset[str] = frozenset()
+    """The stacks in which the runtime has looked for rivals."""
+    rivals: Mapping[str, ComposeRival] = {}
+    """What Docker Compose has of these stacks, by the full name of the service."""
+    foreign_changes: int = 0
+    """A number that changes whenever other programs may have started containers."""
+
+
 class PortCheck(msgspec.Struct, frozen=True, kw_only=True):
     """`closed` are the ports in a replica that accept no connections. `sockets` are then the addresses and ports on
     which it listens, as far as they are known. `instead` is the port that takes the place of the default one."""
@@ -409,33 +438,15 @@ class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
 
 class Runtime(Protocol):
     """An engine. All methods block, can be called by several threads at once, and raise EngineAway, EngineRefused or
-    EngineConflict."""
+    EngineConflict. Callers only pass values and get values back; they never set an attribute."""
 
     address: str
     """The location of the engine: `ssh://user@host`. Empty if it has none."""
-    health: Mapping[str, bool | None]
-    """Set by the caller: the replicas by ID that no name should lead to because they are unhealthy or about to end
-    (False), or only if there is no other, because no check has passed yet (None)."""
-    ranks: Mapping[str, str]
-    """Set by the caller: the members of services with standbys by ID. A member that does not serve has "", and a later
-    primary has a text that sorts higher. A member that is missing keeps its previous rank, if it had one."""
-    service_ranks: Mapping[str, Mapping[str, str]]
-    """Set by the caller, by cluster and service: the rank of its other replicas here, below which no replica on any
-    host gets traffic (`state/volumes/ranks.py`). A cluster that is missing keeps its previous ranks."""
-
-    compose_stacks: frozenset[str]
-    """Set by the caller: the stacks whose containers are like those of Docker Compose."""
-    rivals: Mapping[str, ComposeRival]
-    """What Docker Compose had of these stacks at the last list, by the full name of the service."""
 
     @property
     def answered_s(self) -> float:
-        """When the engine last answered any request about replicas, on a clock of the runtime. Does not block."""
-        ...
-
-    @property
-    def foreign_changes(self) -> int:
-        """A number that changes with the next list if other programs may have started containers. Does not block."""
+        """When the engine last answered any request about replicas, on a clock of the runtime. This does not block, so
+        the caller can tell a busy engine from a frozen one while its calls are still waiting."""
         ...
 
     @property
@@ -450,18 +461,23 @@ class Runtime(Protocol):
         ...
 
     def describe(self) -> str:
-        """The name and location of the engine, to follow `containers`: ` on Docker 20.10.24 at
+        """Return the name and location of the engine, to follow `containers`: ` on Docker 20.10.24 at
         unix:///run/docker.sock`."""
         ...
 
+    def observe(self, routing: Routing | None, compose_stacks: frozenset[str]) -> Observation:
+        """Follow the routing, unless it is not known yet, and list the replicas together with the containers that
+        Docker Compose has of these stacks."""
+        ...
+
     def list_replicas(self) -> tuple[ObservedReplica, ...]:
-        """All replicas of this home. The same object as last time, unless it is empty, means that no volume has been
-        created or removed either."""
+        """List all replicas of this home. The same object as last time, unless it is empty, means that no volume has
+        been created or removed either."""
         ...
 
     def events(self) -> Iterator[bool | None]:
-        """Yields whenever something may have changed, until the engine ends. This is only a hint; `list_replicas`
-        returns the actual state.
+        """Yield whenever something may have changed, until the engine ends. This is only a hint; `observe` returns the
+        actual state.
 
         It yields at least once per second, so that the caller can stop: False if it is sure that nothing has changed.
         """
@@ -478,7 +494,8 @@ class Runtime(Protocol):
     def refusals(
         self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str = "0", stack: str = ""
     ) -> tuple[tuple[str, str], ...]:
-        """(name, reason) of services that `create` will refuse because of a setting. Needs no answer of the engine."""
+        """List the (name, reason) of services that `create` will refuse because of a setting. Needs no answer of the
+        engine."""
         ...
 
     def create(self, wanted: DesiredReplica) -> str:
@@ -502,8 +519,9 @@ class Runtime(Protocol):
         """Set the result of the engine's next health checks, for a container that `shows_health`."""
         ...
 
-    def stop(self, id: str, signal: str) -> None:
-        """Send the signal (empty: that of the image, or SIGTERM) without waiting for the replica to end.
+    def stop(self, id: str, signal: str, routing: Routing | None = None) -> None:
+        """Send the signal (empty: that of the image, or SIGTERM) without waiting for the replica to end. A `routing`
+        takes effect first, so that the replica gets no new connections.
 
         The caller waits for the grace period and then calls `kill`. A replica that has ended is listed until it is
         removed.
@@ -519,20 +537,20 @@ class Runtime(Protocol):
         ...
 
     def why_ended(self, id: str) -> str:
-        """Why it has ended, in readable form: `out of memory`, and the last lines of its output."""
+        """Say why a replica has ended: `out of memory`, and the last lines of its output."""
         ...
 
     def was_interrupted(self, id: str) -> bool:
-        """Whether it has ended because the engine or its machine stopped, and not by itself. Such a replica has not
-        finished, even if its exit code is 0."""
+        """Check whether a replica has ended because the engine or its machine stopped, and not by itself. Such a
+        replica has not finished, even if its exit code is 0."""
         ...
 
     def was_stopped(self, id: str) -> bool:
-        """Whether it has ended because a client of the engine stopped it."""
+        """Check whether a replica has ended because a client of the engine stopped it."""
         ...
 
     def is_stopping(self, id: str) -> bool:
-        """Whether a client of the engine has paused it, or has recently begun to stop it."""
+        """Check whether a client of the engine has paused a replica, or has recently begun to stop it."""
         ...
 
     def is_healthy(self, seen: ObservedReplica, check: Healthcheck) -> str:
@@ -543,8 +561,8 @@ class Runtime(Protocol):
         ...
 
     def check_ports(self, seen: ObservedReplica, ports: tuple[int, ...], default: int) -> PortCheck:
-        """Whether the replica listens on these TCP ports. It is sent no data. If the one that is only a `default` is
-        closed, and its image names exactly one port, which is open, that one is used instead."""
+        """Check whether the replica listens on these TCP ports, without sending it data. If the port that is only a
+        `default` is closed, and the image names exactly one port, which is open, that port is used instead."""
         ...
 
     def probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> Mapping[str, bool]:
@@ -558,7 +576,7 @@ class Runtime(Protocol):
         ...
 
     def logs(self, id: str, since_ns: int, tail: int | None) -> tuple[OutputLine, ...]:
-        """The last `tail` lines of its output after that time."""
+        """Read the last `tail` lines of a replica's output after that time."""
         ...
 
     def keep_output(self, seen: ObservedReplica) -> tuple[OutputLine, ...]:
@@ -566,20 +584,20 @@ class Runtime(Protocol):
         ...
 
     def ended_output(self, asked: ReadOutput, there: frozenset[int]) -> EndedOutput:
-        """The stored output that matches, without that of the tasks `there`, whose replicas still exist."""
+        """Read the stored output that matches, without that of the tasks `there`, whose replicas still exist."""
         ...
 
     def usage(self, ids: tuple[str, ...]) -> dict[str, ReplicaUsage]:
-        """The usage of these replicas by ID. Those that no longer exist are omitted."""
+        """Measure the usage of these replicas by ID. Those that no longer exist are omitted."""
         ...
 
     def disks(self, with_uses: bool) -> tuple[FullDisk, ...]:
-        """The disks of this machine that are nearly full, and on which replicas or Raftyard's data are stored.
+        """List the disks of this machine that are nearly full, and on which replicas or Raftyard's data are stored.
         Finding out what uses them can take seconds."""
         ...
 
     def machine_usage(self) -> MachineUsage | None:
-        """That of this machine. None if replicas run on another one."""
+        """Measure what everything on this machine uses. None if replicas run on another one."""
         ...
 
     def prune(self, images: frozenset[str]) -> None:
@@ -590,8 +608,10 @@ class Runtime(Protocol):
 class RuntimeImages(Protocol):
     """The images of an engine. Its methods behave like those of `Runtime`."""
 
-    logins: Mapping[str, RegistryLogin]
-    """Set by the caller: by registry, those with which it pulls images. They take precedence over the machine's own."""
+    def use_logins(self, logins: Mapping[str, RegistryLogin]) -> bool:
+        """Pull images with these logins, by registry, which take precedence over the machine's own. Returns whether
+        they have changed."""
+        ...
 
     def pin(
         self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = ""
@@ -601,8 +621,8 @@ class RuntimeImages(Protocol):
         ...
 
     def newest(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], pinned: str) -> str:
-        """The image that the name in the spec means now. This is `pinned`, with which the service runs, unless there
-        is a newer one."""
+        """Return the image that the name in the spec means now. This is `pinned`, with which the service runs, unless
+        there is a newer one."""
         ...
 
     @property
@@ -611,11 +631,11 @@ class RuntimeImages(Protocol):
         ...
 
     def find(self, image: str, platform: str) -> ImageHere | None:
-        """The image with this name, digest or ID, if it is here and for this platform."""
+        """Return the image with this name, digest or ID, if it is here and for this platform."""
         ...
 
     def shared_layers(self, layers: tuple[str, ...]) -> int:
-        """How many of these lowest layers of an image are here, so that a copy can leave them out."""
+        """Count how many of these lowest layers of an image are here, so that a copy can leave them out."""
         ...
 
     def send(self, id: str, shared_layers: int = 0) -> CopyProgram:
@@ -640,8 +660,8 @@ class RuntimeImages(Protocol):
         ...
 
     def has_volumes(self, wanted: DesiredReplica, image: str) -> bool:
-        """Whether this image, which is here, declares volumes where the spec mounts nothing, so that each replica has
-        data of its own."""
+        """Check whether this image, which is here, declares volumes where the spec mounts nothing, so that each replica
+        has data of its own."""
         ...
 
 
@@ -650,11 +670,11 @@ class RuntimeVolumes(Protocol):
     name can also be the path of a directory of the host."""
 
     def list_named(self) -> tuple[NamedVolume, ...]:
-        """The names of all named volumes, whoever created them, in order."""
+        """List the names of all named volumes, whoever created them, in order."""
         ...
 
     def measured(self) -> tuple[NamedVolume, ...]:
-        """All named volumes with everything that is known of them, followed by the anonymous ones (`sum_by_slot`).
+        """List all named volumes with everything that is known of them, followed by the anonymous ones (`sum_by_slot`).
         Measuring their sizes can take seconds."""
         ...
 
@@ -690,19 +710,20 @@ class RuntimeVolumes(Protocol):
         ...
 
     def fingerprint(self, path: str) -> str:
-        """Empty if the host has no data at this path. Hosts with the same fingerprint have the same data."""
+        """Return the fingerprint of a directory, which is empty if the host has no data there. Hosts with the same
+        fingerprint have the same data."""
         ...
 
     def directory(self, path: str) -> DirectoryState | None:
-        """What Raftyard's own user can see of a directory of the host. None if it does not exist."""
+        """Return what Raftyard's own user can see of a directory of the host. None if it does not exist."""
         ...
 
     def of_slot(self, cluster: str, service: str, slot: int) -> tuple[str, ...]:
-        """The names of the anonymous volumes of a slot, whether or not a replica has them."""
+        """List the names of the anonymous volumes of a slot, whether or not a replica has them."""
         ...
 
     def unused(self) -> tuple[SlotData, ...]:
-        """The anonymous volumes of this home that no replica has at the moment."""
+        """List the anonymous volumes of this home that no replica has at the moment."""
         ...
 
     def remove_unused(self, names: tuple[str, ...]) -> None:

@@ -292,8 +292,8 @@ def test_many_replicas_are_listed_as_rarely_as_few_in_proportion() -> None:
 
         def watched(method: str, arguments: tuple[Any, ...]) -> Any:
             result = yield from steps(method, arguments)
-            if method == "list_replicas":
-                listed.append(len(result))
+            if method == "observe":
+                listed.append(len(result.replicas))
             return result
 
         yard.engine.steps = watched

@@ -49,7 +49,7 @@ def test_no_other_host_forwards_clients_to_replaced_data_even_while_nothing_else
         restored = ClusterState()
         restored.restore(shop.state.snapshot())
         assert restored.assignments(others[0]).ranks == shop.state.assignments(others[0]).ranks
-        assert all(shop.engine(node).service_ranks["0"]["shop_db"] == "-000000001" for node in others)
+        assert all(shop.engine(node).routing.service_ranks["0"]["shop_db"] == "-000000001" for node in others)
 
 
 # -- jobs

@@ -78,7 +78,7 @@ def test_an_engine_at_rest_is_listed_rarely_and_a_crash_still_ends_the_rest(monk
         calls, steps = [], yard.engine.steps
         monkeypatch.setattr(yard.engine, "steps", lambda method, *rest: calls.append(method) or steps(method, *rest))
         yard.run(12)
-        assert 1 <= calls.count("list_replicas") <= 2
+        assert 1 <= calls.count("observe") <= 2
         before = yard.running_ids()
         yard.engine.restart(yard.system.now_ns, 0, loses_replicas=True, exit_code=1)
         yard.until(lambda: yard.running_ids() not in ([], before), 2)

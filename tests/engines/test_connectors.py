@@ -23,6 +23,7 @@ from raftyard.actors.runtimes.containers.networks import (
 from raftyard.actors.runtimes.containers.networks.engine_firewall import is_masqueraded
 from raftyard.actors.runtimes.containers.networks.shared_addresses import Mode, NetworkPlace
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
+from raftyard.actors.runtimes.interface import Routing
 from raftyard.actors.state.specs.containers import Network, Subnet
 
 pytestmark = pytest.mark.engines
@@ -111,7 +112,7 @@ def test_a_name_in_an_internal_network_leads_to_healthy_replicas_only(runtime: D
     serves = ("sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp")
     inside = {"image": "busybox:1", "kind": "container", "networks": {"back": Network(internal=True)}}
     ill, well = [runtime.create(wanted(task, *serves, **inside)) for task in (1, 2)]
-    runtime.networks.health = {ill: False}
+    runtime.observe(Routing(health={ill: False}), frozenset())
 
     def answers() -> set[str]:
         runtime.list_replicas()
@@ -153,7 +154,8 @@ def test_the_next_connector_knows_the_primary_before_raftyard_does(
     monkeypatch.setattr(local_replicas, "MEMBER", local_replicas.NAMES)  # All replicas are members.
     serves = ("sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp")
     standby, primary = [runtime.create(wanted(task, *serves, image="busybox:1", kind="container")) for task in (1, 2)]
-    for runtime.ranks in ({standby: "", primary: "1"}, {}):
+    for ranks in ({standby: "", primary: "1"}, {}):
+        runtime.observe(Routing(ranks=ranks), frozenset())
         until(lambda: printed(runtime, standby, "wget -q -T 1 -O - http://web") == primary[:12])
         monkeypatch.setattr(connector_container, "program_of", lambda _: "the next version")
 

@@ -83,7 +83,7 @@ def test_an_image_is_pulled_with_the_users_credentials_pinned_and_pruned(
     registry.images.check_login(login)
     with pytest.raises(EngineRefused, match=f"image {IMAGE} cannot be pulled"):
         registry.images.pin(ServiceSpec(image=IMAGE), told.append)
-    registry.images.logins = {REGISTRY: login}
+    assert registry.images.use_logins({REGISTRY: login})
     assert registry.images.pin(ServiceSpec(image=IMAGE), told.append) == pinned
 
     registry.images.pin(ServiceSpec(image=SAME), told.append)

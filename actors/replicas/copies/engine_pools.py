@@ -353,7 +353,7 @@ class EnginePools:
             self._refresh()
 
         if not is_kill:
-            self._calls.run(Runtime.stop, id, "", lane="fence", then=done)
+            self._calls.run(Runtime.stop, id, "", None, lane="fence", then=done)
         elif id not in self._signalled:
             self._signalled[id] = None
             self._calls.run(Runtime.kill, id, lane="kill", then=done)

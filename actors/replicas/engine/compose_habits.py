@@ -2,38 +2,44 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 from ...ingress.ports.proxy_interface import PortKey, PublishedPort, ServiceRanks, port_key
 from ...ingress.ports.rival_ports import forward_to_rival
 from ...runtimes.interface import ComposeRival, DesiredReplica, ObservedReplica, Runtime
 from ...runtimes.resource_names import compose_name
-from ...runtimes.simulated.runtime import SimulatedEngine
 from ..engine_messages import CallResult
+from ..listing import Listing
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 
 
 class Held:
-    """The verdict that a replica stays stopped because of what a user has done. No fault is reported for it."""
+    """The verdict that a replica stays stopped because of what a user has done, or may have. No fault is reported."""
 
 
 class ComposeHabits:
     """Part of an Engine. It only concerns stacks whose containers are like Compose's."""
 
-    def __init__(self, runtime: Runtime | SimulatedEngine, table: ReplicaTable, calls: RuntimeCalls) -> None:
-        self._runtime = runtime
+    def __init__(self, table: ReplicaTable, calls: RuntimeCalls) -> None:
         self._table = table
         self._calls = calls
+        self.stacks: frozenset[str] = frozenset()
+        """The stacks in which the runtime has to look for containers of Compose."""
+        self._searched_stacks: frozenset[str] = frozenset()
+        """The stacks in which it did so for the last list."""
+        self._rivals: Mapping[str, ComposeRival] = {}
 
     def assigned(self) -> None:
-        """Tell the runtime for which stacks it has to look for containers of Compose."""
-        wanted = self._table.wanted.values()
-        self._runtime.compose_stacks = frozenset([replica.stack for replica in wanted if compose_name(replica)])
+        self.stacks = frozenset([wanted.stack for wanted in self._table.wanted.values() if compose_name(wanted)])
+
+    def listed(self, listing: Listing) -> None:
+        self._searched_stacks = listing.compose_stacks
+        self._rivals = listing.rivals
 
     def find_rival(self, wanted: DesiredReplica) -> ComposeRival | None:
         """Return the container with which Docker Compose runs the service of a replica, if it does."""
-        return self._runtime.rivals.get(wanted.service) if compose_name(wanted) else None
+        return self._rivals.get(wanted.service) if compose_name(wanted) else None
 
     def check_start(
         self, wanted: DesiredReplica, kept: ObservedReplica | None, then: Callable[[Held | None], None]
@@ -46,6 +52,8 @@ class ComposeHabits:
 
         if kept is not None and kept.state == "running":
             then(None)
+        elif compose_name(wanted) and wanted.stack not in self._searched_stacks:
+            then(Held())  # The list was requested before the stack was assigned. The next one has its rivals.
         elif self.find_rival(wanted) is not None:
             then(Held())
         elif not wanted.is_stopped:
@@ -65,6 +73,8 @@ class ComposeHabits:
 
     def list_rival_ports(self, wanted: Iterable[DesiredReplica], ranks: ServiceRanks) -> tuple[PublishedPort, ...]:
         """List the ports through which the domains of these replicas reach the containers of Compose."""
+        if not self._rivals:
+            return ()
         ports: dict[PortKey, PublishedPort] = {}
         for replica in wanted:
             if (rival := self.find_rival(replica)) is not None and self.yields_ports(replica):

@@ -30,9 +30,11 @@ from ...runtimes.interface import (
     DesiredReplica,
     EngineCall,
     Kind,
+    Observation,
     ObservedReplica,
     OutputLine,
     ReplicaKey,
+    Routing,
     Runtime,
 )
 from ...runtimes.last_output import LastOutput
@@ -155,13 +157,13 @@ class Engine(Actor):
         self._pools = EnginePools(context, runtime, table, calls, refresh, self._hosts, self._volumes.storage)
         self._predecessors = Predecessors()
         self._writers = WriterChecks(table, calls)
-        self._second_writers = SecondWriters(context, runtime, table, calls, report)
+        self._second_writers = SecondWriters(context, table, calls, report)
         self._cleanup = Cleanup(context, table, self._images, self._volumes.storage, is_busy=lambda: bool(self._busy))
 
         # What users of Docker Compose rely on
-        self._kept = KeptContainers(runtime, table, refresh, self._pools.has_stopped, self._store_output)
-        self._habits = ComposeHabits(runtime, table, calls)
-        self._names = ContainerNames(context, runtime, table, calls, refresh)
+        self._kept = KeptContainers(table, refresh, self._pools.has_stopped, self._store_output)
+        self._habits = ComposeHabits(table, calls)
+        self._names = ContainerNames(context, table, calls, refresh)
 
         # Health and traffic
         self._members = EngineMembers(context, runtime, table, refresh)
@@ -169,7 +171,6 @@ class Engine(Actor):
         self._monitor = ReplicaMonitor(
             context,
             kind,
-            runtime,
             table,
             calls,
             refresh,
@@ -179,7 +180,7 @@ class Engine(Actor):
             listening=self._listening,
         )
         checks = self._monitor.checks
-        self._ports = EnginePorts(context, runtime, table, refresh, self._habits, self._listening)
+        self._ports = EnginePorts(context, table, refresh, self._habits, self._listening)
         self._traefik = TraefikHealth(context, table, calls, refresh)
         self._outage = Outage(context, kind, runtime, table, checks, self._lost_after_s, self._follow_outage)
 
@@ -212,6 +213,7 @@ class Engine(Actor):
             # Learn what the decisions need.
             self._pools.listed,  # First, because a handover waits to hear that its replicas have ended.
             self._predecessors.listed,  # Starts wait for the replicas that still write.
+            self._habits.listed,  # Nothing starts beside a container of Docker Compose.
             self._members.listed,  # The drivers of databases take the place of health checks.
             self._monitor.listed,  # Health decides the states, and who gets traffic before a replica is stopped.
             self._names.listed,  # A replica that is passing on its name is not stopped yet.
@@ -332,11 +334,21 @@ class Engine(Actor):
         self._requested_ns = self.context.now_ns()
         self._touched = dict(self._busy)
         self._outage.expect_list()
-        self.calls.run(Runtime.list_replicas, lane="list", then=self._receive_list)
+        routing = self._decide_routing() if self._is_known else None
+        self.calls.run(Runtime.observe, routing, self._habits.stacks, lane="list", then=self._receive_list)
 
-    def _receive_list(self, result: CallResult[tuple[ObservedReplica, ...]]) -> None:
+    def _decide_routing(self) -> Routing:
+        """Collect what decides where the names of services lead. The parts replace these mappings, and never change
+        them, so workers can read them."""
+        return Routing(
+            decided_ns=self.context.now_ns(),
+            health=self._monitor.health,
+            ranks=self.table.member_ranks,
+            service_ranks=self._monitor.service_ranks,
+        )
+
+    def _receive_list(self, result: CallResult[Observation]) -> None:
         """Follow the list, or note that the engine does not respond. Then schedule the next list."""
-        self._is_listing = False
         if not isinstance(self.runtime, SimulatedEngine):
             self._volumes.storage.check_disks()
         if result.problem:
@@ -345,9 +357,11 @@ class Engine(Actor):
         else:
             self._outage.note_list()
             self._is_known = True
-            interval_ms = max(LIST_INTERVAL_MS, LIST_INTERVAL_PER_REPLICA_MS * len(result.value))
+            interval_ms = max(LIST_INTERVAL_MS, LIST_INTERVAL_PER_REPLICA_MS * len(result.value.replicas))
             self._interval_ns = round(interval_ms * NS_PER_MS)
             self._follow_list(result.value)
+        # Only now, because a new request would reset `_touched`, which belongs to this list.
+        self._is_listing = False
         if self._lists_again:
             self._request_list()
         elif self._timer is None:
@@ -371,13 +385,21 @@ class Engine(Actor):
             self._ports.publish()
         self.report()
 
-    def _follow_list(self, replicas: tuple[ObservedReplica, ...]) -> None:
+    def _follow_list(self, observation: Observation) -> None:
         """Find out which task each replica belongs to, and take the steps of `_order_steps`."""
+        replicas = observation.replicas
         self._pools.note_fenced(replicas)  # A container that the fence has stopped must not be kept.
-        reassigned = self._kept.reassign(replicas, self._touched)
+        reassigned = self._kept.reassign(replicas, self._touched, has_compose_stacks=bool(self._habits.stacks))
         known = self._listening.redirect_default_ports(filter(self.table.knows_node_of, reassigned))
         self.table.observe(known)
-        listing = Listing(replicas=replicas, reassigned=reassigned, known=known)
+        listing = Listing(
+            replicas=replicas,
+            reassigned=reassigned,
+            known=known,
+            compose_stacks=observation.compose_stacks,
+            rivals=observation.rivals,
+            foreign_changes=observation.foreign_changes,
+        )
         for step in self._steps:
             step(listing)
         if not self._is_settled or self._listening.has_closed_ports or self._members.has_drivers:
@@ -530,7 +552,8 @@ class Engine(Actor):
             self._deadlines[replica.id] = now_ns + ns_from_s(replica.grace_s)
             self.context.after(replica.grace_s, _Look())
             self._cleanup.replica_stopped(replica)
-            self.calls.run(Runtime.stop, replica.id, "", lane="call", then=self._when_done(replica, "stop"))
+            routing = self._decide_routing()
+            self.calls.run(Runtime.stop, replica.id, "", routing, lane="call", then=self._when_done(replica, "stop"))
         else:
             self.calls.run(Runtime.kill, replica.id, lane="call", then=self._when_done(replica, "kill"))
 

@@ -10,8 +10,7 @@ from collections.abc import Callable, Collection, Iterable
 
 from msgspec.structs import replace
 
-from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey, Runtime
-from ...runtimes.simulated.runtime import SimulatedEngine
+from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
 from ..replica_table import ReplicaTable
 
 _Slot = tuple[str, str, int, int]
@@ -23,13 +22,11 @@ class KeptContainers:
 
     def __init__(
         self,
-        runtime: Runtime | SimulatedEngine,
         table: ReplicaTable,
         refresh: Callable[[], None],
         is_fenced: Callable[[ReplicaKey], bool],
         store_output: Callable[[ObservedReplica, Callable[[], None]], None],
     ) -> None:
-        self._runtime = runtime
         self._table = table
         self._refresh = refresh
         self._is_fenced = is_fenced
@@ -44,11 +41,13 @@ class KeptContainers:
         self._is_stored: dict[tuple[str, ReplicaKey], bool] = {}
         """Whether the output of the last task of each kept container has been stored."""
 
-    def reassign(self, replicas: tuple[ObservedReplica, ...], busy: Collection[ReplicaKey]) -> list[ObservedReplica]:
+    def reassign(
+        self, replicas: tuple[ObservedReplica, ...], busy: Collection[ReplicaKey], *, has_compose_stacks: bool
+    ) -> list[ObservedReplica]:
         """Return the engine's list with kept containers as those of their next tasks, or without them. `busy`: the
         tasks that had a call in progress while the list was read."""
         wanted, kept_slots = self._table.wanted, self._list_kept_slots()
-        if not (kept_slots or self._kept or self._resuming or self._runtime.compose_stacks):
+        if not (kept_slots or self._kept or self._resuming or has_compose_stacks):
             self._dismissed.clear()
             return list(replicas)
         self._forget_others(replicas, busy)

@@ -137,7 +137,7 @@ class EngineMembers:
             self._drivers[id].replica = member
             self._drivers[id].stay_connected()
         if gone:
-            self._tell_ranks()
+            self._store_ranks()
 
     def stop(self) -> None:
         """Close the connections to the drivers. The databases continue."""
@@ -168,15 +168,14 @@ class EngineMembers:
             return
         if before is None or before.said != driver.report.said or before.streams != driver.report.streams:
             self._report(_place_of(driver.replica))
-        if self._tell_ranks() or driver.has_served != had_served:
+        if self._store_ranks() or driver.has_served != had_served:
             self._refresh()
 
-    def _tell_ranks(self) -> bool:
-        """Returns whether they have changed."""
-        runtime = self._runtime
-        before = runtime.ranks
-        runtime.ranks = {id: driver.report.rank for id, driver in self._drivers.items() if driver.report is not None}
-        return runtime.ranks != before
+    def _store_ranks(self) -> bool:
+        """Store the ranks that the drivers have reported. Returns whether they have changed."""
+        ranks = {id: driver.report.rank for id, driver in self._drivers.items() if driver.report is not None}
+        before, self._table.member_ranks = self._table.member_ranks, ranks
+        return ranks != before
 
     def _report(self, place: Place) -> None:
         """Report the members of a node, unless the engine is away. They are presumed to run until the first list,

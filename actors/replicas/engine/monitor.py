@@ -6,7 +6,6 @@ from collections.abc import Callable
 
 from ...messages import Message
 from ...runtimes.interface import Kind, ObservedReplica, Pauses, ReplicaKey, Runtime
-from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.specs.containers import Healthcheck
 from ...state.values.commands import Ended
 from ...state.values.task_states import TaskState
@@ -38,7 +37,6 @@ class ReplicaMonitor:
         self,
         context: Context,
         kind: Kind,
-        runtime: Runtime | SimulatedEngine,
         table: ReplicaTable,
         calls: RuntimeCalls,
         refresh: Callable[[], None],
@@ -52,7 +50,6 @@ class ReplicaMonitor:
         self._has_served = has_served
         self._context = context
         self._kind = kind
-        self._runtime = runtime
         self._table = table
         self._calls = calls
         self._refresh = refresh
@@ -62,6 +59,9 @@ class ReplicaMonitor:
         self._timer: Timer | None = None
         self._asking: set[str] = set()
         self.checks = HealthChecks()
+        self.health: dict[str, bool | None] = {}
+        self.service_ranks: dict[str, dict[str, str]] = {}
+        """Both as of the last list, see `Routing`."""
 
     def receive(self, message: object) -> bool:
         """Handle its own timer, and the answers of the disk's probe. Returns False for all other messages."""
@@ -77,7 +77,7 @@ class ReplicaMonitor:
         self._run_due_checks()
 
     def _watch_health(self, replicas: list[ObservedReplica]) -> None:
-        """Schedule the checks of running replicas, and tell the runtime which of these replicas are not healthy."""
+        """Schedule the checks of running replicas, and note which of these replicas are not healthy."""
         running = self._table.running
         checks = []
         for id, replica in running.items():
@@ -96,10 +96,10 @@ class ReplicaMonitor:
             for id, replica in running.items()
             if not self.checks.has_working_check(id) and self._listening.find_awaited_port(replica)
         }
-        self._runtime.health = {id: is_healthy for id, is_healthy in health.items() if not is_healthy}
+        self.health = {id: is_healthy for id, is_healthy in health.items() if not is_healthy}
         # Only now, or a replica on replaced data would have the new rank before it is out of service.
-        runtime, ranks = self._runtime, self._table.service_ranks()
-        before, runtime.service_ranks = runtime.service_ranks, ranks
+        ranks = self._table.service_ranks()
+        before, self.service_ranks = self.service_ranks, ranks
         if ranks != before and any([*ranks.values(), *before.values()]):
             self._refresh()
 

@@ -6,7 +6,6 @@ from collections.abc import Callable
 
 from ...runtimes.interface import ObservedReplica, Runtime
 from ...runtimes.resource_names import compose_name
-from ...runtimes.simulated.runtime import SimulatedEngine
 from ...system import Context
 from ...units import ns_from_s
 from ..engine_messages import CallResult
@@ -24,13 +23,11 @@ class ContainerNames:
     def __init__(
         self,
         context: Context,
-        runtime: Runtime | SimulatedEngine,
         table: ReplicaTable,
         calls: RuntimeCalls,
         refresh: Callable[[], None],
     ) -> None:
         self._context = context
-        self._runtime = runtime
         self._table = table
         self._calls = calls
         self._refresh = refresh
@@ -41,8 +38,6 @@ class ContainerNames:
 
     def listed(self, listing: Listing) -> None:
         """Give the names that are free, and those of leaving replicas, which must be among the `known` ones."""
-        if not self._runtime.compose_stacks:
-            return
         now_ns = self._context.now_ns()
         self._failed_ns = {key: at for key, at in self._failed_ns.items() if now_ns - at < ns_from_s(RETRY_S)}
         holders = {one.name: one.id for one in listing.replicas}

@@ -7,8 +7,7 @@ from collections.abc import Callable
 from ...ingress.ports.failing_ports import FailingPort
 from ...ingress.ports.publisher import PORT_PUBLISHER, PortsServed, PortStatus, ServePorts
 from ...ingress.ports.serving_replicas import ServingReplicas, published_ports
-from ...runtimes.interface import DesiredReplica, ObservedReplica, Runtime
-from ...runtimes.simulated.runtime import SimulatedEngine
+from ...runtimes.interface import DesiredReplica, ObservedReplica
 from ...system import Context
 from ...units import ns_from_s
 from ..listing import Listing
@@ -28,7 +27,6 @@ class EnginePorts:
     def __init__(
         self,
         context: Context,
-        runtime: Runtime | SimulatedEngine,
         table: ReplicaTable,
         refresh: Callable[[], None],
         habits: ComposeHabits,
@@ -36,7 +34,6 @@ class EnginePorts:
     ) -> None:
         self._habits = habits
         self._context = context
-        self._runtime = runtime
         self._table = table
         self._refresh = refresh
         self._serving = ServingReplicas(context.now_ns())
@@ -68,7 +65,7 @@ class EnginePorts:
         of_rivals = self._habits.list_rival_ports(wanted, ranks)
         wanted = [replica for replica in wanted if not self._habits.yields_ports(replica)]
         servers = [(replica, self._find_server(replica)) for replica in wanted]
-        ports = published_ports(servers, self._runtime.ranks, ranks)
+        ports = published_ports(servers, self._table.member_ranks, ranks)
         ports += of_rivals
         # Nothing is known until the first cluster has reported which of its nodes run here.
         is_complete = bool(self._table.here) and not unknown
@@ -96,7 +93,7 @@ class EnginePorts:
         """Return the replica of this task, if it is ready for clients."""
         tracked, is_ready = self._table.tracked[wanted.key], self._table.is_ready(wanted.key)
         if tracked.current is not None and tracked.current.is_member:
-            is_ready = bool(self._runtime.ranks.get(tracked.current.id))
+            is_ready = bool(self._table.member_ranks.get(tracked.current.id))
         current = tracked.current
         is_running = current is not None and current.state == "running" and self._table.answers.get(current.id, True)
         return current if is_ready and is_running and not self._table.is_lost else None

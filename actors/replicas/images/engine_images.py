@@ -39,7 +39,6 @@ class EngineImages:
         report: Callable[[], None],
     ) -> None:
         self._context = context
-        self._runtime = runtime
         self._table = table
         self._calls = calls
         self._refresh = refresh
@@ -69,11 +68,13 @@ class EngineImages:
 
     def _set_logins(self, logins: dict[str, RegistryLogin]) -> None:
         """Use these logins, and try refused images again if they have changed."""
-        images = self._runtime.images
-        if logins != images.logins:
-            images.logins = logins
-            self.keeper.end_pauses()
-            self._refresh()
+
+        def done(has_changed: CallResult[bool]) -> None:
+            if has_changed.value:
+                self.keeper.end_pauses()
+                self._refresh()
+
+        self._calls.run(RuntimeImages.use_logins, logins, lane="logins", then=done)
 
     def assigned(self) -> None:
         """Forget the images of versions that will no longer run here."""

@@ -7,8 +7,7 @@ from contextlib import suppress
 
 from ...causes.kinds import SecondWriter
 from ...messages import Message
-from ...runtimes.interface import DataMount, EngineRefused, ReplicaKey, Runtime, RuntimeVolumes, VolumeWriter
-from ...runtimes.simulated.runtime import SimulatedEngine
+from ...runtimes.interface import DataMount, EngineRefused, ReplicaKey, RuntimeVolumes, VolumeWriter
 from ...runtimes.volume_writers import data_mounts
 from ...system import Context
 from ...units import ns_from_s
@@ -33,13 +32,11 @@ class SecondWriters:
     def __init__(
         self,
         context: Context,
-        runtime: Runtime | SimulatedEngine,
         table: ReplicaTable,
         calls: RuntimeCalls,
         report: Callable[[], None],
     ) -> None:
         self._context = context
-        self._runtime = runtime
         self._table = table
         self._calls = calls
         self._send_reports = report
@@ -50,9 +47,8 @@ class SecondWriters:
 
     def listed(self, listing: Listing) -> None:
         """Look soon if the engine may have new containers."""
-        changes = self._runtime.foreign_changes
-        if changes != self._changes and self._table.running:
-            self._changes = changes
+        if listing.foreign_changes != self._changes and self._table.running:
+            self._changes = listing.foreign_changes
             self._look_soon()
 
     def receive(self, message: object) -> bool:

@@ -40,7 +40,7 @@ class ComposeRivals:
         return self._with_replicas
 
     def by_service(self, address_of: Callable[[Row], str]) -> dict[str, ComposeRival]:
-        """See `Runtime.rivals`."""
+        """See `Observation.rivals`."""
         since_s = time.time() - STARTS_WITHIN_S
         rivals: dict[str, ComposeRival] = {}
         for one, row in self._found:

@@ -31,17 +31,18 @@ from ..channels.port_end import connect
 from ..channels.transfer import Transfer
 from ..full_disks import full_disks
 from ..interface import (
-    ComposeRival,
     DesiredReplica,
     EndedOutput,
     EngineConflict,
     EngineRefused,
     FullDisk,
     MachineUsage,
+    Observation,
     ObservedReplica,
     OutputLine,
     PortCheck,
     ReplicaUsage,
+    Routing,
 )
 from ..machine_usage import MachineMeter
 from ..output_store import LINES, OUTPUT, OutputStore
@@ -132,8 +133,8 @@ class DockerRuntime:
         self._later = LaterTasks(self._folder / images.replace("images", "tasks"))
         permit = self._access.permit_spec
         self.volumes = ContainerVolumes(self._api, home, self._folder, permit, self._pools, self._later)
-        self.compose_stacks: frozenset[str] = frozenset()
-        self.rivals: Mapping[str, ComposeRival] = {}
+        self._compose_stacks: frozenset[str] = frozenset()
+        """The stacks of the last `observe`. Every list tells the connector about their rivals."""
         self._rivals = ComposeRivals()
         self._checks = ContainerChecks(self._api)
         self._usage = ContainerUsage(self._api)
@@ -149,41 +150,9 @@ class DockerRuntime:
         self._seen_later = self._later.known
 
     @property
-    def health(self) -> Mapping[str, bool | None]:
-        """See `Runtime`."""
-        return self.networks.health
-
-    @health.setter
-    def health(self, health: Mapping[str, bool | None]) -> None:
-        self.networks.health = health
-
-    @property
-    def ranks(self) -> Mapping[str, str]:
-        """See `Runtime`."""
-        return self.networks.ranks
-
-    @ranks.setter
-    def ranks(self, ranks: Mapping[str, str]) -> None:
-        self.networks.ranks = ranks
-
-    @property
-    def service_ranks(self) -> Mapping[str, Mapping[str, str]]:
-        """See `Runtime`."""
-        return self.networks.service_ranks
-
-    @service_ranks.setter
-    def service_ranks(self, ranks: Mapping[str, Mapping[str, str]]) -> None:
-        self.networks.service_ranks = ranks
-
-    @property
     def answered_s(self) -> float:
         """See `Runtime`."""
         return self._api.answered_s
-
-    @property
-    def foreign_changes(self) -> int:
-        """See `Runtime`."""
-        return self._list.reads
 
     def describe(self) -> str:
         with refusing(self._api):
@@ -210,6 +179,18 @@ class DockerRuntime:
                     return str(pool.get("Gateway") or ip_network(pool["Subnet"], strict=False)[1])
         return ""
 
+    def observe(self, routing: Routing | None, compose_stacks: frozenset[str]) -> Observation:
+        if routing is not None:
+            self.networks.follow(routing)
+        self._compose_stacks = compose_stacks
+        replicas = self.list_replicas()
+        return Observation(
+            replicas=replicas,
+            compose_stacks=compose_stacks,
+            rivals=self._rivals.by_service(self._observer.address_of),
+            foreign_changes=self._list.reads,
+        )
+
     def list_replicas(self) -> tuple[ObservedReplica, ...]:
         with refusing(self._api) as client:
             is_first = self._gateway is None
@@ -217,10 +198,9 @@ class DockerRuntime:
                 self._gateway = self._gateway_of(client)
                 self.volumes.backups.clear()
             rows = self._list.rows(client)
-            with_rivals = self._rivals.look(client, rows, self.compose_stacks)
+            with_rivals = self._rivals.look(client, rows, self._compose_stacks)
         if is_first:
             self.images.hold_images_of(rows)
-        self.rivals = self._rivals.by_service(self._observer.address_of)
         if not self.networks.tell(with_rivals) and self._is_unchanged(rows):
             return self._seen[1]
         self._seen_later = self._later.known
@@ -470,7 +450,9 @@ class DockerRuntime:
         else:
             self._hooks.begin(id, commands)
 
-    def stop(self, id: str, signal: str) -> None:
+    def stop(self, id: str, signal: str, routing: Routing | None = None) -> None:
+        if routing is not None:
+            self.networks.follow(routing)
         with refusing(self._api) as client:
             config = client.inspect_container(id)["Config"]
         self.networks.withdraw()

@@ -23,8 +23,8 @@ class NoImages:
 
     platform = ""
 
-    def __init__(self) -> None:
-        self.logins: Mapping[str, RegistryLogin] = {}
+    def use_logins(self, logins: Mapping[str, RegistryLogin]) -> bool:
+        return False
 
     def pin(
         self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = ""

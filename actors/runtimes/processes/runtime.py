@@ -33,7 +33,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Literal
@@ -54,7 +54,6 @@ from ..channels.port_end import connect
 from ..channels.transfer import Transfer
 from ..full_disks import full_disks
 from ..interface import (
-    ComposeRival,
     DesiredReplica,
     EndedOutput,
     EngineAway,
@@ -62,11 +61,13 @@ from ..interface import (
     EngineRefused,
     FullDisk,
     MachineUsage,
+    Observation,
     ObservedReplica,
     OutputLine,
     PortCheck,
     ReplicaKey,
     ReplicaUsage,
+    Routing,
 )
 from ..listening import check_process
 from ..machine_usage import MachineMeter
@@ -119,12 +120,6 @@ class ProcessRuntime:
     def __init__(
         self, folder: Path, home: str, host: str = "127.0.0.1", output: OutputStore | None = None
     ) -> None:
-        self.health: Mapping[str, bool | None] = {}
-        self.ranks: Mapping[str, str] = {}
-        self.service_ranks: Mapping[str, Mapping[str, str]] = {}
-        self.compose_stacks: frozenset[str] = frozenset()
-        self.rivals: Mapping[str, ComposeRival] = {}
-        self.foreign_changes = 0
         self.images = NoImages()
         self._home = home
         self._host = host
@@ -149,6 +144,9 @@ class ProcessRuntime:
 
     def describe(self) -> str:
         return ""
+
+    def observe(self, routing: Routing | None, compose_stacks: frozenset[str]) -> Observation:
+        return Observation(replicas=self.list_replicas(), compose_stacks=compose_stacks)
 
     def list_replicas(self) -> tuple[ObservedReplica, ...]:
         self._reap()
@@ -342,7 +340,7 @@ class ProcessRuntime:
             0  # The process outlives this object on purpose, so the warning is suppressed. `_reap` waits for it.
         )
 
-    def stop(self, id: str, signal: str) -> None:
+    def stop(self, id: str, signal: str, routing: Routing | None = None) -> None:
         self._send(id, signal_number(signal or self._known(id).stop_signal or "SIGTERM"))
 
     def kill(self, id: str) -> None:

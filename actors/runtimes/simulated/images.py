@@ -82,6 +82,11 @@ class SimulatedImages:
         self._meanings: dict[tuple[str, str], str] = {}
         """What the name of a service's image meant when the pinned image was pulled."""
 
+    def use_logins(self, logins: Mapping[str, RegistryLogin]) -> Steps[bool]:
+        yield from ()
+        before, self.logins = self.logins, logins
+        return logins != before
+
     def pin(self, spec: ServiceSpec, name: str = "", pinned: str = "") -> Steps[str]:
         is_here = spec.image in self.present
         found: str = yield Step(kind="pull", image=spec.image, asks_registry=spec.pull_policy == "always")

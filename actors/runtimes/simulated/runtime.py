@@ -37,12 +37,14 @@ from ..interface import (
     EngineRefused,
     ImageHere,
     MachineUsage,
+    Observation,
     ObservedReplica,
     OpenEnd,
     OutputLine,
     PortCheck,
     ReplicaKey,
     ReplicaUsage,
+    Routing,
 )
 from ..last_output import LINES
 from ..permissions import HostAccess
@@ -119,11 +121,10 @@ class SimulatedEngine:
     def __init__(self, random: RandomStream, faults: EngineFaults = EngineFaults()) -> None:  # noqa: B008 (frozen)
         self.address = ""
         self.answered_s = 0.0
-        self.health: Mapping[str, bool | None] = {}
-        self.ranks: Mapping[str, str] = {}
-        self.service_ranks: Mapping[str, Mapping[str, str]] = {}
-        self.compose_stacks: frozenset[str] = frozenset()
+        self.routing = Routing()
+        """The last one that its client has sent."""
         self.rivals: Mapping[str, ComposeRival] = {}
+        """What Docker Compose runs, by the full name of the service."""
         self.faults = faults
         self.good = faults
         """The behaviour without faults."""
@@ -175,11 +176,6 @@ class SimulatedEngine:
         self._sequence = 0
         self._now_ns = 0
 
-    @property
-    def foreign_changes(self) -> int:
-        """See `Runtime`."""
-        return len(self.volumes.outsiders)
-
     # -- the client: each call as a sequence of requests ----------------------------------------------------------
 
     def steps(self, method: Any, arguments: tuple[Any, ...]) -> Steps[Any]:
@@ -193,7 +189,7 @@ class SimulatedEngine:
                 return of_part
             case (
                 "create" | "logs" | "usage" | "prune" | "refusals" | "host_access" | "check_ports" | "probe_replicas"
-                | "block_traffic"
+                | "block_traffic" | "observe" | "stop"
             ):
                 own: Steps[Any] = getattr(self, f"_{method}")(*arguments)
                 return own
@@ -203,8 +199,6 @@ class SimulatedEngine:
                 return self._machine_usage()
             case "ended_output":
                 return self._ended_output()
-            case "list_replicas":
-                return _single(Step(kind="list"))
             case "is_healthy":
                 return _single(Step(kind="test", id=arguments[0].id))
             case "why_ended":
@@ -220,6 +214,21 @@ class SimulatedEngine:
             case "was_interrupted":
                 return _single(Step(kind="interrupted", id=arguments[0]))
         return _single(Step(kind=method, id=arguments[0]))
+
+    def _observe(self, routing: Routing | None, compose_stacks: frozenset[str]) -> Steps[Observation]:
+        self.routing = routing or self.routing
+        replicas = yield Step(kind="list")
+        prefixes = tuple([f"{stack}_" for stack in sorted(compose_stacks)])
+        return Observation(
+            replicas=replicas,
+            compose_stacks=compose_stacks,
+            rivals={service: rival for service, rival in self.rivals.items() if service.startswith(prefixes)},
+            foreign_changes=len(self.volumes.outsiders),
+        )
+
+    def _stop(self, id: str, signal: str, routing: Routing | None = None) -> Steps[None]:
+        self.routing = routing or self.routing
+        yield Step(kind="stop", id=id)
 
     def _create(self, wanted: DesiredReplica) -> Steps[str]:
         """Create a replica and start it. It gets its unique name, which means that all files are complete, before the

@@ -33,8 +33,9 @@ class EngineWithNames(SimulatedEngine):
         if method == "stop":
             self.holders_at_stops.append(self.find_holder())
         result = yield from super().steps(method, arguments)
-        if method == "list_replicas":
-            return tuple(replace(one, name=self.names.get(one.id, one.id)) for one in result)
+        if method == "observe":
+            named = [replace(one, name=self.names.get(one.id, one.id)) for one in result.replicas]
+            return replace(result, replicas=named)
         return result
 
     def find_holder(self):

@@ -6,14 +6,23 @@ from typing import Any
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from raftyard.actors.messages import DescribeReplicas, NodeAnswer
 from raftyard.actors.replicas.engine.engine import Engine, NodesHere, ReplicaStates, RunReplicas
+from raftyard.actors.replicas.engine.worker import MayHaveChanged
 from raftyard.actors.replicas.engine_messages import PullReport
-from raftyard.actors.runtimes.interface import DesiredReplica, ObservedReplica, PullProgress, ReplicaKey
+from raftyard.actors.runtimes.interface import (
+    ComposeRival,
+    DesiredReplica,
+    ObservedReplica,
+    PullProgress,
+    ReplicaKey,
+)
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine
 from raftyard.actors.state.specs.containers import Healthcheck
 from raftyard.actors.state.specs.service import ServiceSpec, Simulated
+from raftyard.actors.state.values.like_compose import LikeCompose
 from raftyard.actors.state.values.task_states import TaskState
 from raftyard.actors.system import Virtual
 from raftyard.actors.system.testkit import Probe
@@ -103,13 +112,25 @@ def test_replicas_start_and_stop_as_they_are_wanted(bench: Bench) -> None:
     assert bench.there() == {2: "running"}
 
 
+def test_nothing_starts_beside_compose_if_its_stack_is_assigned_while_the_list_is_being_read(bench: Bench) -> None:
+    bench.want(1)
+    bench.until({1: "RUNNING"})
+    bench.system.run(0.3)
+    bench.engine.rivals = {"shop_web": ComposeRival(name="shop-web-1")}
+    bench.system.send("engine", MayHaveChanged())
+    bench.wanted[2] = replace(replica(2), stack="shop", service="shop_web", like_compose=LikeCompose())
+    bench.want(1, 2)
+    bench.system.run(3)
+    assert bench.there() == {1: "running"}
+
+
 def test_names_do_not_lead_to_a_replica_that_is_about_to_end(bench: Bench) -> None:
     bench.want(1, 2)
     bench.until({1: "RUNNING", 2: "RUNNING"})
-    assert bench.engine.health == {}
+    assert bench.system.run_until(lambda: bench.engine.routing.health == {}, 2)
     ending = next(one.id for one in bench.engine.seen() if one.key.task == 1)
     bench.want(2)
-    assert bench.system.run_until(lambda: bench.engine.health == {ending: False}, 1)
+    assert bench.system.run_until(lambda: bench.engine.routing.health == {ending: False}, 1)
 
 
 def test_a_replica_that_ended_stays_until_it_is_no_longer_wanted(bench: Bench) -> None:

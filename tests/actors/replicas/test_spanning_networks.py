@@ -37,7 +37,7 @@ from raftyard.actors.runtimes.containers.networks.shared_addresses import (
 )
 from raftyard.actors.runtimes.containers.networks.spanning_networks import SpanningNetworks
 from raftyard.actors.runtimes.containers.request_body import labels_of
-from raftyard.actors.runtimes.interface import EngineConflict
+from raftyard.actors.runtimes.interface import EngineConflict, Routing
 from raftyard.actors.state.specs.containers import Network, Subnet
 
 
@@ -270,7 +270,8 @@ def test_a_replica_only_gets_traffic_between_its_first_judgement_and_its_stop(
     networks.addresses = ThreeHosts()
     for rows in ([], [WEB], [WEB], [WEB | {"State": "paused"}]):
         networks.tell(rows)
-    networks.health = {"a": False}
+    networks.follow(Routing(decided_ns=2, health={"a": False}))
+    networks.follow(Routing(decided_ns=1))  # Its call has been overtaken.
     networks.withdraw()
     states = [(one["healthy"], one["silent"]) for wanted in told for one in wanted["replicas"]]
     assert states == [(None, False), (True, False), (True, True), (False, True)]
@@ -280,14 +281,15 @@ def test_a_replica_only_gets_traffic_between_its_first_judgement_and_its_stop(
 def test_the_connector_is_told_the_ranks_of_members_and_which_are_unknown(told: list[Any]) -> None:
     networks = SpanningNetworks(Engine(), "home")  # type: ignore[arg-type]
     networks.addresses = ThreeHosts()
-    for networks.ranks in ({}, {"a": "1"}, {"a": ""}):
+    for ranks in ({}, {"a": "1"}, {"a": ""}):
+        networks.follow(Routing(ranks=ranks))
         networks.tell([WEB | {"Labels": WEB["Labels"] | {MEMBER: "1"}}])
     assert [(one["id"], one["rank"]) for wanted in told for one in wanted["replicas"]] == [
         ("a", rank) for rank in (None, "1", "")
     ]
     networks.tell([WEB])
     assert "rank" not in told[-1]["replicas"][0] and not told[-1]["ranks"]
-    networks.service_ranks = {"0": {"shop_web": "-1"}, "1": {"shop_web": "-2"}}
+    networks.follow(Routing(service_ranks={"0": {"shop_web": "-1"}, "1": {"shop_web": "-2"}}))
     networks.tell([WEB])
     assert [*told[-1]["ranks"].values()] == [{"shop_web": "-1"}]
 

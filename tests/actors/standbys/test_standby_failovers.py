@@ -10,6 +10,7 @@ from database_hosts import VOLUME, DatabaseHosts, in_full, variants
 
 from raftyard.actors.errors import Conflict
 from raftyard.actors.requests import RemoveHost, UseVolume
+from raftyard.actors.runtimes.interface import Routing
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 
 pytestmark = pytest.mark.slow
@@ -197,10 +198,10 @@ def test_without_a_leader_the_name_leads_to_the_primary_again() -> None:
         primary, group = hosts.protect(), hosts.database().id
         for name in "abc":
             hosts.kill(name)
-        hosts.engine(primary).ranks = {}
+        hosts.engine(primary).routing = Routing()
         hosts.start(primary)
         assert hosts.takes_writes(2) and hosts.leading_host() is None
-        assert list(hosts.engine(primary).ranks.values()) == [f"{group}:{1:012d}"]
+        assert list(hosts.engine(primary).routing.ranks.values()) == [f"{group}:{1:012d}"]
 
 
 def test_the_next_leader_completes_an_election() -> None:

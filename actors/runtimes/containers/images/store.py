@@ -78,6 +78,10 @@ class Images:
     def platform(self) -> str:
         return self._api.platform
 
+    def use_logins(self, logins: Mapping[str, RegistryLogin]) -> bool:
+        before, self.logins = self.logins, logins
+        return logins != before
+
     def check_login(self, login: RegistryLogin) -> None:
         with refusing(self._api) as client:
             check_login(client, login)

@@ -22,7 +22,7 @@ from ....causes.kinds import NoFreeAddresses, PacketsBlocked
 from ....causes.stored import decode, encode
 from ....programs.connector.wireguard import VXLAN_BYTES, VXLAN_PORT
 from ....state.specs.containers import Network
-from ...interface import DesiredReplica, EngineAway, EngineConflict, EngineRefused
+from ...interface import DesiredReplica, EngineAway, EngineConflict, EngineRefused, Routing
 from ..client.api import EngineApi, EngineFailure, version_numbers
 from ..endpoints import links_of, names_of, networks_of
 from ..network_names import original_name
@@ -55,12 +55,8 @@ class SpanningNetworks:
 
     def __init__(self, api: EngineApi, home: str, folder: Path = Path()) -> None:
         self.addresses: SharedAddresses | None = None
-        self.health: Mapping[str, bool | None] = {}
-        """See `Runtime.health`."""
-        self.ranks: Mapping[str, str] = {}
-        """See `Runtime.ranks`."""
-        self.service_ranks: Mapping[str, Mapping[str, str]] = {}
-        """See `Runtime.service_ranks`."""
+        self._routing = Routing()
+        self._routing_lock = Lock()
         self.is_second = False
         """Whether another engine on its machine has the addresses of this host."""
         self.api = api
@@ -298,15 +294,22 @@ class SpanningNetworks:
 
     def _set_replicas(self, replicas: Mapping[str, dict[str, Any]]) -> None:
         """With their current health and ranks."""
-        known = self.service_ranks  # Another thread sets them after the health, so they are read first.
+        routing = self._routing
+        known = routing.service_ranks
         self._network_ranks = {number: known[cluster] for number, cluster in self._clusters.items() if cluster in known}
-        before, health, ranks = self._replicas, self.health, self.ranks
+        before, health, ranks = self._replicas, routing.health, routing.ranks
         self._replicas = {
             id: one | {"healthy": health.get(id, one["healthy"])} | ({"rank": ranks.get(id)} if "id" in one else {})
             for id, one in replicas.items()
         }
         if any(one["healthy"] and health.get(id) is False for id, one in before.items()):
             self._withdrawn_s = time.monotonic()
+
+    def follow(self, routing: Routing) -> None:
+        """Use this routing from the next `tell` or `withdraw` on, unless a later one has overtaken it."""
+        with self._routing_lock:
+            if routing.decided_ns >= self._routing.decided_ns:
+                self._routing = routing
 
     def withdraw(self) -> None:
         """Return when the replicas that are about to be stopped get no new connections any more."""
