@@ -8,7 +8,7 @@ change: with two voters left, that cannot be distinguished from a lost majority.
 
 Unlike the steps of a scenario, these do not wait for their answers, so changes overlap with each other and with faults.
 
-`python tests/actors/story.py SEED` plays one story.
+`python tests/support/clusters/story.py SEED` plays one story.
 """
 
 from __future__ import annotations
@@ -451,7 +451,7 @@ def play(seed: int, **options: Any) -> Yard:
         return story.play()
     except BaseException as error:
         error.add_note("\n".join(story.told))
-        error.add_note(f"replay with: python tests/actors/story.py {seed}")
+        error.add_note(f"replay with: python tests/support/clusters/story.py {seed}")
         raise
 
 

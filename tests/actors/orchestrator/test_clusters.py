@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 import pytest
-from test_actors_nodes import PortsOfOthers
+from test_nodes import PortsOfOthers
 from yard import Yard
 
 from raftyard.actors.errors import Conflict, InvalidRequest, PortInUse, UnknownCluster
