@@ -20,7 +20,7 @@ def run(options: Options) -> dict[str, Any]:
     Bugs that a test detects have no seeds, and only count as detected. Those that no longer apply are left out.
     """
     # The bugs are tests' own: nothing installed can reach them.
-    sys.path[:0] = [str(TESTS / "mutants"), str(TESTS / "support")]
+    sys.path[:0] = [str(folder) for folder in (TESTS / "mutants", *TESTS.glob("support/**/"))]
     checks, planting = importlib.import_module("noticing"), importlib.import_module("planting")
     mutants = importlib.import_module("raft_mutants").MUTANTS
     seeds = number(options, "seeds", 500)

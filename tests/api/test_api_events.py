@@ -11,6 +11,7 @@ from urllib.parse import urlencode
 
 import pytest
 from fake_clusters import FakeClusters
+from waiting import until
 
 from raftyard.actors.system import EventLog
 from raftyard.api import create_server
@@ -41,13 +42,6 @@ def server(clusters):
 def elect(clusters: FakeClusters, count: int = 1, cluster: str = "0", kind: str = "leader-elected") -> None:
     for _ in range(count):
         clusters.log.emit(kind, cluster=cluster, node="node_1", term=3)
-
-
-def until(holds) -> None:
-    end = time.monotonic() + 20
-    while not holds():
-        assert time.monotonic() < end
-        time.sleep(0.002)
 
 
 @contextmanager

@@ -30,13 +30,13 @@ def client() -> Iterator[Client]:
         start_orchestrator(system, OrchestratorSettings(nodes=3))
         server.start()
         client = Client(f"http://localhost:{server.open(0)}")
-        until(
+        until_answered(
             lambda: (
                 [node["stats"]["availability"] for node in client.all("nodes")["results"]] == ["active"] * 3
             )
         )
         client.ask("PUT", "services/web", {"replicas": 6})
-        until(lambda: client.ask("GET", "services/web")["running"] == 6)
+        until_answered(lambda: client.ask("GET", "services/web")["running"] == 6)
         yield client
         server.stop()
 
@@ -47,7 +47,7 @@ def run(client: Client, monkeypatch: pytest.MonkeyPatch) -> Run:
     return lambda *arguments: click.testing.CliRunner().invoke(main, arguments)
 
 
-def until(holds: Callable[[], Any]) -> None:
+def until_answered(holds: Callable[[], Any]) -> None:
     end = time.monotonic() + 30
     while True:
         try:
@@ -71,17 +71,17 @@ def test_the_status_says_that_all_is_well_or_what_is_wrong(run: Run) -> None:
     assert len(well.splitlines()) == 1
 
     assert run("node", "pause", "node_1").stdout == "node_1 is paused\n"
-    until(
+    until_answered(
         lambda: rows(run("status"))["node_1"][3] == "pause"
     )  # The node itself says so, and learns it a little later.
     run("node", "activate", "node_1")
-    until(lambda: run("status").stdout == well)
+    until_answered(lambda: run("status").stdout == well)
 
 
 def test_a_node_is_drained_and_activated(run: Run, client: Client) -> None:
     assert run("node", "drain", "node_2", "--max-parallel", "1").stdout == "node_2 is being drained\n"
-    until(lambda: client.ask("GET", "nodes/node_2")["load"] == 0)
-    until(lambda: rows(run("node", "list"))["node_2"][3] == "drain")
+    until_answered(lambda: client.ask("GET", "nodes/node_2")["load"] == 0)
+    until_answered(lambda: rows(run("node", "list"))["node_2"][3] == "drain")
     assert "Availability:" in run("node", "inspect", "node_2").stdout
     assert len(run("task", "list", "--node", "node_2").stdout.splitlines()) == 1
     assert len(run("task", "list", "--service", "web").stdout.splitlines()) == 7
@@ -158,7 +158,7 @@ def test_a_connection_is_made_slow_in_both_directions(run: Run, client: Client) 
 
 def test_a_cluster_is_created_used_and_removed(run: Run, client: Client) -> None:
     assert run("cluster", "create", "other", "--nodes", "1").stdout == "cluster other created with 1 node\n"
-    until(lambda: Client(client.url, cluster="other").ask("GET", "stats")["leader"])
+    until_answered(lambda: Client(client.url, cluster="other").ask("GET", "stats")["leader"])
     assert rows(run("cluster", "list"))["other"][1:] == ["1", "0", "0", "0", "0"]
     other = f"{client.url}/clusters/other"
     for where in (["--cluster", "other"], ["--url", other], ["--api", other]):
@@ -249,11 +249,11 @@ def test_the_shell_completes_names(run: Run, client: Client, monkeypatch: pytest
 def test_replicas_return_to_a_node_on_request(run: Run, client: Client) -> None:
     client.drain("node_1", within=30)
     client.activate("node_1")
-    until(lambda: client.rebalance(dry_run=True)["moves"])  # Once the replicas run where they went.
+    until_answered(lambda: client.rebalance(dry_run=True)["moves"])  # Once the replicas run where they went.
     planned = run("cluster", "rebalance", "--dry-run", "--max-moves", "1").stdout
     assert (planned.startswith("1 replica would move\n"), planned.endswith("  node_1\n")) == (True, True)
     assert run("cluster", "rebalance", "--max-moves", "1").stdout.startswith("1 replica moving\n")
-    until(lambda: client.ask("GET", "rebalance")["state"] == "ended")
+    until_answered(lambda: client.ask("GET", "rebalance")["state"] == "ended")
     assert client.node("node_1")["load"] == 1
 
 
@@ -265,7 +265,7 @@ def test_a_setting_of_the_cluster_is_changed(run: Run, client: Client) -> None:
 
 def test_nodes_without_a_vote_say_whether_they_accept_replicas(run: Run, client: Client) -> None:
     names = [client.add(f"more_{number}") for number in range(5)]
-    until(lambda: sum(node["votes"] for node in client.nodes()) == 5)  # More do not get a vote.
+    until_answered(lambda: sum(node["votes"] for node in client.nodes()) == 5)  # More do not get a vote.
     listed = rows(run("node", "list"))
     worker = next(name for name, cells in listed.items() if "worker" in cells)
     assert listed[worker][1:4] == ["ready", "worker", "active"]

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import sys
 from base64 import b64encode
 from pathlib import Path
 from typing import Any
 
 import pytest
-
-sys.path.append(str(Path(__file__).parents[1] / "actors"))
 from cluster_hosts import SECRET, ClusterHosts, identity, record
 
 from raftyard.actors.errors import UnknownCluster

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import sys
 from pathlib import Path
 
 import pytest
-
-sys.path.append(str(Path(__file__).parents[1] / "actors"))
 from cluster_hosts import ClusterHosts, identity, record
 
 from raftyard.actors.requests import ChangeService, DescribeHosts, DescribeServices, SubmitServiceCall

@@ -16,7 +16,8 @@ from typing import Any
 import pytest
 from campaign_slices import slice_of
 from click.testing import CliRunner, Result
-from yard_process import PATIENCE_S, Yard, free_base, until
+from waiting import until
+from yard_process import PATIENCE_S, YardProcess, free_base
 
 from raftyard.actors.scenarios import play, read_scenario_file, stories
 from raftyard.cli import main
@@ -28,8 +29,8 @@ HEAD = "scenario: remote\nversion: 1\nalways: [at-most-one-leader-per-term, line
 
 
 @pytest.fixture(scope="module")
-def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Yard]:
-    made = Yard(tmp_path_factory.mktemp("yard"), DATA_DIR="data")
+def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[YardProcess]:
+    made = YardProcess(tmp_path_factory.mktemp("yard"), DATA_DIR="data")
     try:
         made.wait_for_line("leads cluster 0")
         yield made
@@ -38,7 +39,7 @@ def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Yard]:
 
 
 @pytest.fixture
-def yard(running: Yard) -> Iterator[Yard]:
+def yard(running: YardProcess) -> Iterator[YardProcess]:
     """The one cluster of this file, which each test gives back as it got it, but for its services."""
     yield running
     until(lambda: running.get("/clusters/0/stats").body["leader"])
@@ -54,7 +55,7 @@ AS_STARTED = {
 }
 
 
-def how_it_is(yard: Yard) -> dict[str, object]:
+def how_it_is(yard: YardProcess) -> dict[str, object]:
     nodes = [row["stats"]["id"] for row in yard.get("/clusters/0/nodes").body["results"]]
     link = yard.get("/clusters/0/links/node_1/node_3").body
     return {
@@ -70,23 +71,23 @@ def run(*words: object) -> Result:
     return CliRunner().invoke(main, ["scenario", *map(str, words)])
 
 
-def played(folder: Path, yard: Yard, steps: str, *words: object) -> Result:
+def played(folder: Path, yard: YardProcess, steps: str, *words: object) -> Result:
     file = folder / "remote.scenario.yaml"
     file.write_text(HEAD + "\n".join(f"  {line}" for line in steps.strip().splitlines()))
     return run("run", file, "--url", f"localhost:{yard.base}", *words)
 
 
-def cables(yard: Yard) -> set[int]:
+def cables(yard: YardProcess) -> set[int]:
     return {up for row in yard.get("/clusters/0/connections").body.values() for up in row.values()}
 
 
-def all_take_load(yard: Yard) -> bool:
+def all_take_load(yard: YardProcess) -> bool:
     """Nobody is taken for lost: what is placed next is spread over every node."""
     nodes = [row["stats"]["id"] for row in yard.get("/clusters/0/nodes").body["results"]]
     return all(yard.get(f"/clusters/0/nodes/{node}").body["status"] == "ready" for node in nodes)
 
 
-def test_the_verbs_reach_a_cluster_that_runs_already(yard: Yard, tmp_path: Path):
+def test_the_verbs_reach_a_cluster_that_runs_already(yard: YardProcess, tmp_path: Path):
     log = tmp_path / "events.jsonl"
     shown = played(
         tmp_path,
@@ -132,7 +133,7 @@ def test_the_verbs_reach_a_cluster_that_runs_already(yard: Yard, tmp_path: Path)
     assert yard.get("/clusters/0/links/node_0/node_1").body["delay"] == "0ms"
 
 
-def test_rebalances_stacks_labels_and_settings_reach_a_cluster_that_runs_already(yard: Yard, tmp_path: Path):
+def test_rebalances_stacks_labels_and_settings_reach_a_cluster_that_runs_already(yard: YardProcess, tmp_path: Path):
     steps = """
 - deploy: {stack: shop, services: {web: {image: 'a:1', deploy: {replicas: 60}}}}
   within: 60s
@@ -164,7 +165,7 @@ def test_rebalances_stacks_labels_and_settings_reach_a_cluster_that_runs_already
         assert yard.call("DELETE", "/clusters/0/nodes/late").status == 200
 
 
-def test_a_story_that_fails_there_leaves_nothing_broken_behind(yard: Yard, tmp_path: Path):
+def test_a_story_that_fails_there_leaves_nothing_broken_behind(yard: YardProcess, tmp_path: Path):
     shown = played(tmp_path, yard, "- isolate: follower\n- loss: 10%\n- expect: {leaders: 9}")
     assert shown.exit_code == 1 and "expected 9 leaders, found 1" in shown.output
     assert shown.output.rstrip().endswith(f"--url http://localhost:{yard.base}/clusters/0")
@@ -172,7 +173,7 @@ def test_a_story_that_fails_there_leaves_nothing_broken_behind(yard: Yard, tmp_p
     assert yard.get("/clusters/0/links/node_0/node_1").body["loss"] == 0
 
 
-def test_faults_that_existed_before_a_scenario_exist_afterwards(yard: Yard, tmp_path: Path):
+def test_faults_that_existed_before_a_scenario_exist_afterwards(yard: YardProcess, tmp_path: Path):
     assert yard.call("PUT", "/clusters/0/connections", {"node_1": {"node_2": 0}}).status == 200
     assert yard.call("PUT", "/clusters/0/links/node_1/node_3", {"delay": "30ms", "loss": 0.125}).status == 200
     until(lambda: yard.call("PATCH", "/clusters/0/nodes/node_2", {"availability": "pause"}).status == 200)
@@ -203,7 +204,7 @@ def test_faults_that_existed_before_a_scenario_exist_afterwards(yard: Yard, tmp_
 
 
 @pytest.mark.parametrize(("code", "name"), [(130, "Ctrl-C"), (143, "SIGTERM"), (129, "SIGHUP")])
-def test_a_run_that_is_stopped_mends_what_it_broke_and_says_so(yard: Yard, tmp_path: Path, code: int, name: str):
+def test_a_run_that_is_stopped_mends_what_it_broke_and_says_so(yard: YardProcess, tmp_path: Path, code: int, name: str):
     file = tmp_path / "long.scenario.yaml"
     file.write_text(f"{HEAD}  - loss: 10%\n  - drain: node_1\n  - isolate: node_2\n  - wait: 10m\n")
     where = f"http://localhost:{yard.base}/clusters/0"
@@ -227,7 +228,7 @@ def test_a_run_that_is_stopped_mends_what_it_broke_and_says_so(yard: Yard, tmp_p
     assert yard.get("/clusters/0/links/node_0/node_1").body["loss"] == 0
 
 
-def test_the_server_undoes_the_faults_of_a_run_that_is_killed(yard: Yard, tmp_path: Path):
+def test_the_server_undoes_the_faults_of_a_run_that_is_killed(yard: YardProcess, tmp_path: Path):
     file = tmp_path / "killed.scenario.yaml"
     steps = "".join(f"  - {{{fault}, for: 3s}}\n" for fault in ("loss: 10%", "drain: node_1", "cut: all"))
     file.write_text(f"{HEAD}{steps}  - wait: 10m\n")
@@ -242,7 +243,9 @@ def test_the_server_undoes_the_faults_of_a_run_that_is_killed(yard: Yard, tmp_pa
     until(lambda: how_it_is(yard) == AS_STARTED or None)
 
 
-def test_real_replicas_are_only_put_at_risk_with_consent(yard: Yard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+def test_real_replicas_are_only_put_at_risk_with_consent(
+    yard: YardProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+):
     monkeypatch.setattr(Api, "has_real_replicas", lambda _: True)
 
     refused = run("run", "membership-under-fire", "--url", f"localhost:{yard.base}")
@@ -254,7 +257,7 @@ def test_real_replicas_are_only_put_at_risk_with_consent(yard: Yard, tmp_path: P
     assert "passed" in played(tmp_path, yard, "- {cut: node_0->node_1, for: 10ms}").output
 
 
-def availability(yard: Yard) -> str:
+def availability(yard: YardProcess) -> str:
     return str(yard.get("/clusters/0/nodes/node_1").body["availability"])
 
 
@@ -275,7 +278,7 @@ def test_a_story_passes_on_a_cluster_that_has_run_for_a_while(name: str, tmp_pat
     """Those of more than half a minute in full campaigns only. They promise times, and need an idle machine."""
     if not IS_FULL and play(read_scenario_file(stories()[name]), seed=1).t_ns > 35e9:
         pytest.skip("takes minutes of real time")
-    fresh = Yard(tmp_path, DATA_DIR="data")
+    fresh = YardProcess(tmp_path, DATA_DIR="data")
     try:
         fresh.wait_for_line("leads cluster 0")
         result = run("run", name, "--url", f"localhost:{fresh.base}")
@@ -284,7 +287,7 @@ def test_a_story_passes_on_a_cluster_that_has_run_for_a_while(name: str, tmp_pat
     assert result.exit_code == 0, result.output
 
 
-def test_the_first_leader_of_a_story_may_have_been_elected_before_it(yard: Yard, tmp_path: Path):
+def test_the_first_leader_of_a_story_may_have_been_elected_before_it(yard: YardProcess, tmp_path: Path):
     steps = """
 - expect: happened('leader-elected') == 1
 - isolate: leader
@@ -296,7 +299,7 @@ def test_the_first_leader_of_a_story_may_have_been_elected_before_it(yard: Yard,
     assert shown.exit_code == 0, shown.output
 
 
-def test_the_leadership_is_handed_over_there_and_a_node_that_cannot_lead_is_told(yard: Yard, tmp_path: Path):
+def test_the_leadership_is_handed_over_there_and_a_node_that_cannot_lead_is_told(yard: YardProcess, tmp_path: Path):
     shown = played(tmp_path, yard, "- transfer: node_1\n- expect: leader == 'node_1'\n- transfer: node_2")
     assert shown.exit_code == 0, shown.output
     assert yard.get("/clusters/0/nodes/node_2/stats").body["state"] == "LEADER"
@@ -305,7 +308,7 @@ def test_the_leadership_is_handed_over_there_and_a_node_that_cannot_lead_is_told
     assert "did not take over in time" in shown.output
 
 
-def test_unsupported_steps_are_reported_for_all_files(yard: Yard, tmp_path: Path):
+def test_unsupported_steps_are_reported_for_all_files(yard: YardProcess, tmp_path: Path):
     for verb in ("crash", "pause"):
         (tmp_path / f"{verb}.yaml").write_text(f"scenario: t\nversion: 1\nsteps: [{{{verb}: leader}}]\n")
     shown = run("run", tmp_path / "crash.yaml", tmp_path / "pause.yaml", "--url", f"localhost:{yard.base}")
@@ -313,7 +316,7 @@ def test_unsupported_steps_are_reported_for_all_files(yard: Yard, tmp_path: Path
     assert "crash is not supported" in shown.output and "pause is not supported" in shown.output
 
 
-def test_the_nodes_of_a_story_are_those_that_run_there(yard: Yard, tmp_path: Path):
+def test_the_nodes_of_a_story_are_those_that_run_there(yard: YardProcess, tmp_path: Path):
     until(lambda: yard.call("POST", "/clusters/0/nodes", {"id": "custom0", "spawn": True}).status in (201, 409))
     try:
         shown = played(tmp_path, yard, "- isolate: custom0\n  for: 100ms\n- expect: node('custom0').role != 'leader'")
@@ -328,7 +331,7 @@ def test_the_nodes_of_a_story_are_those_that_run_there(yard: Yard, tmp_path: Pat
         assert yard.call("DELETE", "/clusters/0/nodes/custom0").status == 200
 
 
-def test_a_cluster_that_runs_is_not_what_the_file_would_start_and_that_is_said(yard: Yard, tmp_path: Path):
+def test_a_cluster_that_runs_is_not_what_the_file_would_start_and_that_is_said(yard: YardProcess, tmp_path: Path):
     file = tmp_path / "shaped.scenario.yaml"
     shape = "cluster: {nodes: 3, links: {delay: 20ms}}"
     file.write_text(f"scenario: shaped\nversion: 1\n{shape}\nsteps:\n  - isolate: node_4\n    for: 10ms\n")
@@ -338,7 +341,7 @@ def test_a_cluster_that_runs_is_not_what_the_file_would_start_and_that_is_said(y
     assert shown.output.splitlines()[0].endswith(f" is an existing cluster: {said}")
 
 
-def test_unsupported_steps_are_reported_before_the_scenario_starts(yard: Yard, tmp_path: Path):
+def test_unsupported_steps_are_reported_before_the_scenario_starts(yard: YardProcess, tmp_path: Path):
     def cuts() -> list[object]:
         return yard.get("/events?kinds=link-cut&limit=1000").body["results"]
 
@@ -354,7 +357,7 @@ def test_unsupported_steps_are_reported_before_the_scenario_starts(yard: Yard, t
     assert refused.exit_code in (1, 2), refused.output
 
 
-def test_an_address_at_which_nobody_answers_ends_with_3_and_one_that_is_none_with_2(yard: Yard, tmp_path: Path):
+def test_an_address_at_which_nobody_answers_ends_with_3_and_one_that_is_none_with_2(yard: YardProcess, tmp_path: Path):
     file = tmp_path / "short.scenario.yaml"
     file.write_text(HEAD + "  - wait: 1ms\n")
     nobody = run("run", file, "--url", f"localhost:{free_base()}")
@@ -367,7 +370,7 @@ def test_an_address_at_which_nobody_answers_ends_with_3_and_one_that_is_none_wit
     assert "--url cannot be used with --seeds" in run("run", file, "--url", "x:1", "--seeds", "2").output
 
 
-def test_events_of_a_running_cluster_are_recorded_and_shown_as_a_timeline(yard: Yard, tmp_path: Path):
+def test_events_of_a_running_cluster_are_recorded_and_shown_as_a_timeline(yard: YardProcess, tmp_path: Path):
     log, page = tmp_path / "log.jsonl", tmp_path / "page.html"
     copied = run("record", log, "--url", f"http://localhost:{yard.base}")
     assert copied.exit_code == 0, copied.output

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
-from test_paths_in_place import project  # noqa: F401
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.runtimes.simulated import runtime as simulated
@@ -23,7 +22,7 @@ HUB = "hub.example:5000"
 
 
 @pytest.fixture
-def shop(project):  # noqa: F811
+def shop(project):
     return project
 
 

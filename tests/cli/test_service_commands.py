@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 import re
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import click.testing
 import pytest
+from waiting import until
 
 from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
 from raftyard.actors.runtimes import output_store
@@ -49,14 +49,6 @@ def client(port: int) -> Client:
 def run(port: int, monkeypatch: pytest.MonkeyPatch) -> Run:
     monkeypatch.setenv("RAFTYARD_API", f"localhost:{port}")
     return lambda *arguments: click.testing.CliRunner().invoke(main, ["service", *arguments])
-
-
-def until(holds: Callable[[], Any]) -> Any:
-    end = time.monotonic() + 30
-    while not (value := holds()):
-        assert time.monotonic() < end
-        time.sleep(0.02)
-    return value
 
 
 def make(client: Client, name: str, replicas: int = 1, **spec: Any) -> None:

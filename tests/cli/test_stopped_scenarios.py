@@ -10,7 +10,8 @@ import time
 from pathlib import Path
 
 import pytest
-from yard_process import PATIENCE_S, until
+from waiting import until
+from yard_process import PATIENCE_S
 
 pytestmark = pytest.mark.slow
 

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from random import Random
-from typing import Any
 from urllib.request import urlopen
 
 import click.testing
 import pytest
+from waiting import until
 
 from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
 from raftyard.actors.requests import DescribeVolume, DescribeVolumeChoice, UseVolume
@@ -48,13 +47,6 @@ def client(engines: list[SimulatedEngine], monkeypatch: pytest.MonkeyPatch) -> I
         until(lambda: len(rows()) == 2)
         yield Client(f"http://localhost:{port}")
         server.stop()
-
-
-def until(holds: Callable[[], Any]) -> None:
-    end = time.monotonic() + 30
-    while not holds():
-        assert time.monotonic() < end
-        time.sleep(0.02)
 
 
 def volume(words: str) -> click.testing.Result:

@@ -11,7 +11,7 @@ from pathlib import Path
 import click.testing
 import pytest
 from reader import masked
-from test_run import LINES
+from readme_calls import LINES
 
 from raftyard.cli import main
 

@@ -15,38 +15,17 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from yard_process import PATIENCE_S, ROOT, Reply, Yard, free_base, is_free, refuses, send, until
+from readme_calls import JSON, LINES
+from waiting import until
+from yard_process import PATIENCE_S, ROOT, Reply, YardProcess, free_base, is_free, refuses, send
 
-JSON = 'curl -X POST -H "Content-Type: application/json" -d '
-# The command lines of the documentation, in their order. tests/docs/test_readme.py compares.
-LINES = (
-    "curl localhost:8000/clusters",
-    "curl localhost:8000/clusters/0/stats",
-    JSON + """'{"container": {"id": 5, "replicas": 25}}' localhost:8000/clusters/0/service""",
-    JSON
-    + """'{"containers": [{"description": "container 0", "replicas": 10}, """
-    + """{"description": "container 1", "replicas": 10}]}' localhost:8000/clusters/0/service""",
-    JSON
-    + """'{"container": {"uniq_id": 0, "label": "description"}, "replicas": 99}' """
-    + "localhost:8000/clusters/0/service",
-    "curl localhost:8000/clusters/0/state",
-    JSON + """'{"localhost:8002": 0}' localhost:8004/connections/""",
-    "curl localhost:8004/connections",
-    "curl localhost:8001/",
-    "curl localhost:8001/stats",
-    JSON
-    + """'{"id": "custom0", "host":"localhost", "port":8099, "capacity":100, "spawn":true}' """
-    + "localhost:8000/clusters/0/nodes",
-    'curl -X DELETE -H "Content-Type: application/json" '
-    + """-d '{"host": "localhost", "port": "8001"}' localhost:8000/clusters/0/nodes""",
-)
 MISTYPED = JSON + """'{"container": {"id": 5, "replcas": 25}}' localhost:8000/clusters/0/service"""
 
 
 @pytest.fixture(scope="module")
-def yard(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Yard]:
+def yard(tmp_path_factory: pytest.TempPathFactory) -> Iterator[YardProcess]:
     """One run for the tests of this file; each that breaks something makes a cluster of its own in it."""
-    running = Yard(tmp_path_factory.mktemp("yard"))
+    running = YardProcess(tmp_path_factory.mktemp("yard"))
     try:
         running.wait_for_line("leads cluster 0")
         yield running
@@ -59,7 +38,7 @@ def yard(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Yard]:
 class OwnCluster:
     """A further cluster of a yard, for one test."""
 
-    def __init__(self, yard: Yard, nodes: int) -> None:
+    def __init__(self, yard: YardProcess, nodes: int) -> None:
         self.yard = yard
         made = yard.call("POST", "/clusters", {"nodes": nodes})
         assert made.status == 201, made
@@ -107,7 +86,7 @@ def test_before_the_install_run_py_says_how_to_install_in_one_line() -> None:
 
 
 @pytest.mark.slow
-def test_the_program_prints_where_it_listens_and_which_node_leads(yard: Yard) -> None:
+def test_the_program_prints_where_it_listens_and_which_node_leads(yard: YardProcess) -> None:
     took_s = time.monotonic() - yard.began
     base = yard.base
     assert yard.lines[:3] == [
@@ -119,7 +98,7 @@ def test_the_program_prints_where_it_listens_and_which_node_leads(yard: Yard) ->
     print(f"printed within {took_s:.2f} s of the start")
 
 
-def test_every_documented_line_works_in_its_order(yard: Yard) -> None:
+def test_every_documented_line_works_in_its_order(yard: YardProcess) -> None:
     address = [f"localhost:{yard.base + 1 + number}" for number in range(5)]
     until(lambda: all(node["accessible"] for node in yard.get("/clusters/0/stats").body["nodes"]))
     listed, stats, *calls = (yard.curl(line) for line in LINES[:5])
@@ -222,7 +201,7 @@ def check_cluster(body: Any, addresses: list[str]) -> None:
 
 
 @pytest.mark.slow
-def test_a_leader_cut_off_on_its_own_port_is_replaced_and_no_replica_is_lost_or_doubled(yard: Yard) -> None:
+def test_a_leader_cut_off_on_its_own_port_is_replaced_and_no_replica_is_lost_or_doubled(yard: YardProcess) -> None:
     cluster = OwnCluster(yard, 5)
     cluster.submit({"container": {"name": "web", "replicas": 25}})
     old = until(lambda: cluster.leader)
@@ -262,7 +241,7 @@ def spread_of(cluster: OwnCluster) -> dict[str, int]:
 
 
 @pytest.mark.slow
-def test_clusters_come_and_go_with_their_ports(yard: Yard) -> None:
+def test_clusters_come_and_go_with_their_ports(yard: YardProcess) -> None:
     made = yard.call("POST", "/clusters", {"nodes": 3})
     assert made.status == 201
     path, ports = f"/clusters/{made.body['id']}", [port_of(node["address"]) for node in made.body["nodes"]]
@@ -286,7 +265,7 @@ def test_clusters_come_and_go_with_their_ports(yard: Yard) -> None:
 
 
 @pytest.mark.slow
-def test_the_example_response_of_the_documentation_has_the_fields_of_a_real_one(yard: Yard) -> None:
+def test_the_example_response_of_the_documentation_has_the_fields_of_a_real_one(yard: YardProcess) -> None:
     cluster = OwnCluster(yard, nodes=5)
     cluster.submit({"container": {"id": 5, "replicas": 25}})
     page = (ROOT / "docs/rest.md").read_text().partition("## The state of a cluster")[2]
@@ -310,7 +289,7 @@ def names_of(value: Any, path: str = "$") -> set[str]:
 
 
 @pytest.mark.slow
-def test_any_node_takes_a_service_call(yard: Yard) -> None:
+def test_any_node_takes_a_service_call(yard: YardProcess) -> None:
     cluster = OwnCluster(yard, 3)
     follower = next(address for address in cluster.addresses if address != cluster.leader)
     call = yard.call("POST", "/service", {"container": {"id": 1, "replicas": 3}}, port_of(follower))
@@ -321,7 +300,7 @@ def test_any_node_takes_a_service_call(yard: Yard) -> None:
 
 
 @pytest.mark.slow
-def test_a_burst_of_calls_is_carried_out_each_once(yard: Yard) -> None:
+def test_a_burst_of_calls_is_carried_out_each_once(yard: YardProcess) -> None:
     # The original executed 10 of 200.
     cluster = OwnCluster(yard, 3)
     calls = [
@@ -339,7 +318,7 @@ def test_a_burst_of_calls_is_carried_out_each_once(yard: Yard) -> None:
 
 
 @pytest.mark.slow
-def test_a_follower_that_was_cut_off_takes_nothing_away_when_it_is_back(yard: Yard) -> None:
+def test_a_follower_that_was_cut_off_takes_nothing_away_when_it_is_back(yard: YardProcess) -> None:
     # The original's wins the next election with an empty log.
     cluster = OwnCluster(yard, 3)
     follower = next(address for address in cluster.addresses if address != cluster.leader)
@@ -360,7 +339,7 @@ def caught_up(node: Reply, cluster: Any) -> Any:
 
 
 @pytest.mark.slow
-def test_an_address_may_be_spelt_as_a_number(yard: Yard) -> None:
+def test_an_address_may_be_spelt_as_a_number(yard: YardProcess) -> None:
     cluster = OwnCluster(yard, 3)
     first, second, _ = cluster.addresses
     cut = yard.call("POST", "/connections/", {second.replace("localhost", "127.0.0.1"): 0}, port_of(first))
@@ -370,7 +349,7 @@ def test_an_address_may_be_spelt_as_a_number(yard: Yard) -> None:
 
 
 @pytest.mark.slow
-def test_without_a_leader_its_questions_are_503_and_stats_still_answer(yard: Yard) -> None:
+def test_without_a_leader_its_questions_are_503_and_stats_still_answer(yard: YardProcess) -> None:
     cluster = OwnCluster(yard, 3)
     cluster.set_cables(0)
     until(lambda: cluster.leader is None)
@@ -425,7 +404,7 @@ def test_without_a_leader_its_questions_are_503_and_stats_still_answer(yard: Yar
     ],
 )
 def test_a_mistake_is_named_with_what_to_do(
-    yard: Yard, method: str, path: str, body: Any, status: int, said: str
+    yard: YardProcess, method: str, path: str, body: Any, status: int, said: str
 ) -> None:
     answer = yard.call(method, path, body)
     assert answer.status == status
@@ -435,21 +414,21 @@ def test_a_mistake_is_named_with_what_to_do(
 
 
 @pytest.mark.slow
-def test_a_misspelled_field_is_named_with_its_path(yard: Yard) -> None:
+def test_a_misspelled_field_is_named_with_its_path(yard: YardProcess) -> None:
     answer = yard.curl(MISTYPED)
     assert (answer.status, answer.body["detail"]) == (422, "unknown field replcas")
     assert answer.body["errors"][0]["path"] == "$.container.replcas"
 
 
 @pytest.mark.slow
-def test_a_body_that_is_not_json_is_a_400(yard: Yard) -> None:
+def test_a_body_that_is_not_json_is_a_400(yard: YardProcess) -> None:
     answer = yard.curl(JSON + "'{\"container\": ' localhost:8000/clusters/0/service")
     assert answer.status == 400
     assert answer.body["detail"].startswith("the body is not JSON")
 
 
 @pytest.mark.slow
-def test_a_node_on_a_port_that_is_taken_is_a_409(yard: Yard) -> None:
+def test_a_node_on_a_port_that_is_taken_is_a_409(yard: YardProcess) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         answer = yard.call("POST", "/clusters/0/nodes", {"port": port})
@@ -459,7 +438,7 @@ def test_a_node_on_a_port_that_is_taken_is_a_409(yard: Yard) -> None:
 
 
 @pytest.mark.slow
-def test_a_second_run_on_the_same_port_says_which_and_how_to_change_it(yard: Yard, tmp_path: Path) -> None:
+def test_a_second_run_on_the_same_port_says_which_and_how_to_change_it(yard: YardProcess, tmp_path: Path) -> None:
     said = refuses(tmp_path, PORT=str(yard.base))
     assert said == (
         f"raftyard: port {yard.base} is in use; stop what listens there, or use another one: "
@@ -501,7 +480,7 @@ def test_an_address_that_the_machine_has_not_is_named_with_its_setting(tmp_path:
 def test_nodes_answer_on_every_address_of_the_machine_and_are_known_by_each(
     tmp_path: Path,
 ) -> None:
-    yard = Yard(tmp_path, NODES="2", DEFAULT_HOST="0.0.0.0", TOKEN="t" * 32)
+    yard = YardProcess(tmp_path, NODES="2", DEFAULT_HOST="0.0.0.0", TOKEN="t" * 32)
     try:
         yard.wait_for_line(f"listens on http://localhost:{yard.base}")
         yard.wait_for_line("leads cluster 0")
@@ -520,7 +499,7 @@ def test_nodes_answer_on_every_address_of_the_machine_and_are_known_by_each(
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux lets `kill` select a thread")
 @pytest.mark.parametrize("options", [(), ("--processes",)])
 def test_a_signal_ends_it_whichever_thread_receives_it(tmp_path: Path, options: tuple[str, ...]) -> None:
-    yard = Yard(tmp_path, *options, NODES="1")
+    yard = YardProcess(tmp_path, *options, NODES="1")
     try:
         yard.wait_for_line("node_0: process" if options else "leads cluster 0")
         threads = Path(f"/proc/{yard.process.pid}/task")
@@ -535,7 +514,7 @@ def test_a_signal_ends_it_whichever_thread_receives_it(tmp_path: Path, options: 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_ends_it_in_order_and_a_request_under_way_is_answered(tmp_path: Path, number: int) -> None:
-    yard = Yard(tmp_path, NODES="3")
+    yard = YardProcess(tmp_path, NODES="3")
     try:
         yard.wait_for_line("leads cluster 0")
         addresses = [f"localhost:{yard.base + 1 + node}" for node in range(3)]
@@ -565,7 +544,7 @@ def test_a_signal_ends_it_in_order_and_a_request_under_way_is_answered(tmp_path:
 def test_settings_come_from_a_file_and_the_environment_overrides_them(tmp_path: Path) -> None:
     base = free_base()
     (tmp_path / ".env").write_text("NODES=4\nCAPACITY=7\nTOKEN=secret\n")
-    yard = Yard(tmp_path, PORT=str(base), NODES="1")
+    yard = YardProcess(tmp_path, PORT=str(base), NODES="1")
     try:
         yard.wait_for_line("leads cluster 0")
         where = f"cluster 0: 1 node on port {base + 1}"

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import ENGINES, HOME, engine_socket
+from engine_case import ENGINES, HOME, Raftyard, clear, engine_socket
 from network_hosts import skip_without_namespaces
 from shared_cluster import Lab, SharedCluster, print_logs
-from yard_process import ROOT, free_base, until
+from waiting import until
+from yard_process import ROOT, free_base
 
 from benchmarks._hosts import Host
-from raftyard.actors.runtimes.containers.labels import LABEL
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import Runtime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
@@ -68,25 +68,6 @@ def runtime(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Runtime]
         runtime = DockerRuntime(engine_socket(request.param), HOME, tmp_path)
     yield runtime
     clear(runtime)
-
-
-class Raftyard:
-    """The command `raftyard`, beside a running program with this environment."""
-
-    def __init__(self, folder: Path, environment: dict[str, str]) -> None:
-        self.port = int(environment["PORT"])
-        self._folder = folder
-        self.environment = environment
-
-    def __call__(self, *words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            [str(Path(sys.executable).with_name("raftyard")), *words],
-            env=self.environment,
-            cwd=self._folder,
-            capture_output=True,
-            text=True,
-            check=False,
-        )
 
 
 @pytest.fixture(scope="session")
@@ -166,13 +147,3 @@ def raftyard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Raftyar
             program.terminate()
             program.wait(30)
             print((tmp_path / "log").read_text())  # pytest shows it if the test fails.
-
-
-def clear(runtime: Runtime) -> None:
-    for one in runtime.list_replicas():
-        runtime.remove(one.id)
-    runtime.prune(frozenset())
-    if isinstance(runtime, DockerRuntime):
-        with runtime._api.client() as client:
-            for volume in client.volumes(filters={"label": [f"{LABEL}home={HOME}"]})["Volumes"] or ():
-                client.remove_volume(volume["Name"])

@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from network_hosts import Namespace
-from yard_process import ROOT, until
+from waiting import until
+from yard_process import ROOT
 
 from raftyard.actors.programs.connector.dns import _addresses_in
 from raftyard.actors.programs.connector.handover import FLOWS_FILE
@@ -24,7 +25,7 @@ PROGRAMS = ROOT / "actors/programs"
 FIREWALL = "table ip engine { chain forwarded { type filter hook forward priority 0; ct state invalid drop; }; }"
 
 
-class Replica(Namespace):
+class ReplicaNamespace(Namespace):
     """Its sockets belong to the test."""
 
     def __init__(self, host: ConnectorHost, address: str, network: int) -> None:
@@ -68,7 +69,7 @@ class ConnectorHost(Namespace):
         super().__init__()
         stack.callback(self.close)
         self.places = [NetworkPlace(range="10.64.0.0/10", network=network, me=number) for network in NETWORKS]
-        self.replicas: dict[Replica, dict[str, Any]] = {}
+        self.replicas: dict[ReplicaNamespace, dict[str, Any]] = {}
         self._number, self._folder, self._stack, self._ports = number, folder, stack, 0
         folder.mkdir()
         ip(switch, f"link add port{number} up master bridge type veth peer name lan netns {self.pid}")
@@ -127,9 +128,11 @@ class ConnectorHost(Namespace):
         """Return what the connector has last said."""
         return json.loads((self._folder / "log").read_text().splitlines()[-1])
 
-    def start(self, service: str, network: int = 0, rank: str | None = None) -> Replica:
+    def start(self, service: str, network: int = 0, rank: str | None = None) -> ReplicaNamespace:
         """A healthy replica. With a `rank`, its service has standbys."""
-        replica = Replica(self, str(self.places[network].subnet[self._number * 512 + 256 + self._ports]), network)
+        replica = ReplicaNamespace(
+            self, str(self.places[network].subnet[self._number * 512 + 256 + self._ports]), network
+        )
         self._stack.callback(replica.close)
         at = {str(network): [replica.address, replica.mac, service, f"shop_{service}"]}
         self.replicas[replica] = {"at": at, "healthy": True, "links": {}, "dns": [], "internal": True}
@@ -138,7 +141,7 @@ class ConnectorHost(Namespace):
         self.tell()
         return replica
 
-    def set_rank(self, member: Replica, rank: str | None) -> None:
+    def set_rank(self, member: ReplicaNamespace, rank: str | None) -> None:
         """Of a replica of a service with standbys."""
         self.replicas[member] |= {"id": member.address, "rank": rank}
         self.tell()

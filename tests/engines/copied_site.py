@@ -16,12 +16,12 @@ from pathlib import Path
 from threading import Event, Thread
 from typing import Any, NamedTuple
 
-from engine_case import until
 from host_disks import Disk
 from inside_replicas import RAFTYARD
 from month.images import MONTH, run_docker
 from month.visitors import request
 from shared_cluster import MTU, PATIENCE_S, Lab, SharedCluster
+from waiting import until
 
 from benchmarks._hosts import Host, share_processors
 from raftyard.actors.copies.leases import LOST_MS, STOP_MS
@@ -183,7 +183,7 @@ class Customers:
         return Order(key, host, sent_s, time.time(), *response)
 
 
-class Site:
+class CopiedSite:
     """The blog or the kiosk. Commands and their output are printed."""
 
     def __init__(self, cluster: DiskCluster, stack: str, round_s: float) -> None:
@@ -301,7 +301,7 @@ class Site:
 
 
 @contextmanager
-def losing_nothing(site: Site, event: str) -> Iterator[Customers]:
+def losing_nothing(site: CopiedSite, event: str) -> Iterator[Customers]:
     with site.visited() as customers:
         yield customers
         customers.wait_until_served(site.cluster.hosts)
@@ -310,7 +310,7 @@ def losing_nothing(site: Site, event: str) -> Iterator[Customers]:
 
 
 @contextmanager
-def undisturbed(site: Site, event: str, without: Host | None = None) -> Iterator[None]:
+def undisturbed(site: CopiedSite, event: str, without: Host | None = None) -> Iterator[None]:
     """The same containers answer every request, and the copy catches up afterwards."""
     source = site.find_source()
     containers = site.list_containers(source)
@@ -331,7 +331,9 @@ class Takeover(NamedTuple):
     """When the first replica started on the next host."""
 
 
-def cause_takeover(site: Site, customers: Customers, fault: Callable[[Host], AbstractContextManager[None]]) -> Takeover:
+def cause_takeover(
+    site: CopiedSite, customers: Customers, fault: Callable[[Host], AbstractContextManager[None]]
+) -> Takeover:
     """Keep up a fault of the source until another host serves the customers."""
     source, began_s = site.find_source(), time.time()
     with fault(source):
@@ -342,7 +344,7 @@ def cause_takeover(site: Site, customers: Customers, fault: Callable[[Host], Abs
     return Takeover(source, others, began_s, min(map(datetime.fromisoformat, starts)).timestamp())
 
 
-def measure_gap_s(kiosk: Site, customers: Customers, takeover: Takeover, until_s: float = float("inf")) -> float:
+def measure_gap_s(kiosk: CopiedSite, customers: Customers, takeover: Takeover, until_s: float = float("inf")) -> float:
     """Return the time from the old source's last acknowledgement to the start on the next host. The kiosk answers
     with the name of its node."""
     own = [order for order in customers.list_acknowledged() if order.answer == kiosk.nodes[takeover.source]]

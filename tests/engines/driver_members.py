@@ -8,7 +8,7 @@ from pathlib import Path
 from threading import Thread
 from typing import NamedTuple
 
-from yard_process import until
+from waiting import until
 
 from raftyard.actors.standbys.driver import DRIVER, TALK, VOLUME_VARIABLE, read_mount
 
@@ -98,7 +98,7 @@ class Container:
         self.docker("volume", "rm", self._name, check=False)
 
 
-class Member:
+class DriverMember:
     def __init__(self, number: int, container: Container, driver: Path) -> None:
         self.number, self.container = number, container
         self.reports = [Report()]
@@ -206,7 +206,7 @@ class Member:
 class Arbiter:
     """Takes the steps of the protocol when a test says so."""
 
-    def __init__(self, members: list[Member]) -> None:
+    def __init__(self, members: list[DriverMember]) -> None:
         self.members = members
         self.new_group()
 
@@ -214,32 +214,32 @@ class Arbiter:
         self.group, self.password = secrets.token_hex(8), secrets.token_hex(16)
         self.epoch, self.line, self.primary = 0, "0:0", self.members[0]
 
-    def order(self, member: Member, verb: str) -> None:
+    def order(self, member: DriverMember, verb: str) -> None:
         if member.report.group not in ("-", self.group):
             self._send(member, verb)
             member.expect(lambda report: report.group == self.group)
         self._send(member, verb)
 
-    def _send(self, member: Member, verb: str) -> None:
+    def _send(self, member: DriverMember, verb: str) -> None:
         where = f"{self.primary.container.address} {self.line}" if verb in ("lead", "follow") else "- -"
         member.tell(
             f"{self.group} {member.report.disk} {member.number} {self.epoch} {verb} {where} {self.password}"
         )
 
-    def expect(self, member: Member, state: str) -> None:
+    def expect(self, member: DriverMember, state: str) -> None:
         member.expect(
             lambda report: (report.group, report.epoch, report.state) == (self.group, self.epoch, state)
         )
 
-    def others(self) -> list[Member]:
+    def others(self) -> list[DriverMember]:
         return [member for member in self.members if member is not self.primary]
 
-    def found(self, founder: Member) -> None:
+    def found(self, founder: DriverMember) -> None:
         self.primary = founder
         self.order(founder, "found")
         self.expect(founder, "serving")
 
-    def follow(self, *members: Member) -> None:
+    def follow(self, *members: DriverMember) -> None:
         for member in members:
             self.order(member, "follow")
         for member in members:
@@ -256,7 +256,7 @@ class Arbiter:
             )
         )
 
-    def seal(self, *members: Member) -> None:
+    def seal(self, *members: DriverMember) -> None:
         """Begins an epoch. The primary stops first, if it is among them."""
         self.epoch += 1
         if self.primary in members:
@@ -265,7 +265,7 @@ class Arbiter:
         for member in members:
             self.order(member, "seal")
 
-    def elect(self, *members: Member) -> None:
+    def elect(self, *members: DriverMember) -> None:
         """The first of those that have the most is ordered to lead."""
         for member in members:
             self.expect(member, "sealed")
@@ -275,7 +275,7 @@ class Arbiter:
         self.line = f"{self.primary.report.line},{self.epoch}:{self.primary.report.offset}"
         self.order(self.primary, "lead")
 
-    def replace_primary(self, *members: Member) -> None:
+    def replace_primary(self, *members: DriverMember) -> None:
         self.seal(*members)
         self.elect(*members)
         self.follow(*[member for member in members if member is not self.primary])

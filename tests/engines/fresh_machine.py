@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
 
-from engine_case import until
+from waiting import until
 
 BOOT = Path(__file__).with_name("boot_machine.sh")
 NAMESPACES = ("--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup")

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from engine_case import until
 from power_cuts import is_attached, lose_unsynced_data
 from shared_cluster import PATIENCE_S
+from waiting import until
 
 from benchmarks._hosts import Host
 

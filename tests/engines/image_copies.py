@@ -1,6 +1,6 @@
 """Copies an image between two engines, without the actors that do so between hosts."""
 
-from engine_case import until
+from waiting import until
 
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import WantedImage

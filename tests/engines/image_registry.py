@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from engine_case import until
+from waiting import until
 
 REGISTRY = "127.0.0.1:5000"
 """Podman takes it without TLS because `.ci/engines` tells it so."""

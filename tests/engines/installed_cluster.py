@@ -11,11 +11,11 @@ from contextlib import ExitStack, closing, contextmanager
 from itertools import count
 from pathlib import Path
 
-from engine_case import until
 from fresh_machine import Machine, fresh_machine
 from inside_replicas import RAFTYARD
 from month.images import run_docker
 from network_hosts import Namespace
+from waiting import until
 from wheelhouse import pack_requirements
 
 ADDRESSES, OUTSIDE = ("10.0.0.1", "10.0.0.2", "10.0.0.3"), "10.0.0.254"

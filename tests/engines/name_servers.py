@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 import pytest
 from network_hosts import NetworkHost, skip_without_namespaces
-from yard_process import ROOT, until
+from waiting import until
+from yard_process import ROOT
 
 WHEELS = ROOT / "build" / "dns-wheels"
 PIP_SETTINGS = {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(WHEELS), "PIP_CONFIG_FILE": "/dev/null"}

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from network_hosts import PATIENCE_S, NetworkHost
-from yard_process import until
+from waiting import until
 
 JOIN = re.compile(r"to add a host, run there: (raftyard join .*)")
 
@@ -26,7 +26,7 @@ def start_cluster(hosts: Sequence[NetworkHost]) -> None:
     wait_for_agreement(hosts)
 
 
-class View(NamedTuple):
+class HostView(NamedTuple):
     """What one host knows of the cluster."""
 
     leader: str
@@ -36,13 +36,13 @@ class View(NamedTuple):
     """Their replicas."""
 
 
-def view_at(host: NetworkHost) -> View:
+def view_at(host: NetworkHost) -> HostView:
     cluster = host.call("GET", "/clusters/0/stats")
     if cluster is None:
-        return View("", 0, {})
+        return HostView("", 0, {})
     leader = (cluster["leader"] or "").partition(":")[0]
     voters = sum(bool(node["votes"]) for node in cluster["nodes"])
-    return View(leader, voters, {service["name"]: service["replicas"] for service in cluster["services"]})
+    return HostView(leader, voters, {service["name"]: service["replicas"] for service in cluster["services"]})
 
 
 def leader_of(hosts: Sequence[NetworkHost]) -> NetworkHost:

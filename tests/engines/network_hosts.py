@@ -19,7 +19,7 @@ from typing import IO, Any, Literal
 
 import pytest
 from program import request
-from yard_process import until
+from waiting import until
 
 from benchmarks._host_cluster import installed_settings
 

@@ -40,7 +40,7 @@ def is_attached(image: Path) -> bool:
     return bool(subprocess.check_output(["losetup", "--associated", image]))
 
 
-class Machine:
+class PoweredMachine:
     """Runs `raftyard serve --runtime process` with one node. Commands run in `mounted`, the folder of its disk, which
     is at `disk` for this process."""
 

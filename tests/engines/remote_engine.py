@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from engine_case import until
 from network_hosts import Namespace
+from waiting import until
 
 HERE, THERE = "10.9.0.1", "10.9.0.2"
 IMAGES = ("busybox:1", "traefik/whoami")

@@ -23,9 +23,9 @@ from contextlib import ExitStack, contextmanager
 from itertools import count
 from pathlib import Path
 
-from engine_case import until
 from fresh_machine import Machine, fresh_machine
 from network_hosts import Namespace
+from waiting import until
 from wheelhouse import pack_requirements
 from yard_process import ROOT
 

@@ -7,7 +7,8 @@ import tarfile
 from pathlib import Path
 from typing import Any
 
-from engine_case import until, wanted
+from engine_case import wanted
+from waiting import until
 
 from raftyard.actors.runtimes.interface import BackupControl, BackupTask, Runtime
 from raftyard.actors.state.specs.backups import VolumeBackup

@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import Any
 from urllib.parse import quote
 
-from engine_case import until
+from waiting import until
 from yard_process import ROOT
 
 from benchmarks._host_cluster import HostCluster

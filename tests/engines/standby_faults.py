@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from random import Random
 
-from engine_case import until
 from host_disks import Disk
 from shared_cluster import MTU, PATIENCE_S
 from standbys import PSQL, Database
+from waiting import until
 
 from benchmarks._hosts import Host
 

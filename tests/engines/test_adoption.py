@@ -7,11 +7,14 @@ import sys
 from pathlib import Path
 
 import pytest
-from engine_case import HELPERS, HOME, until, wanted
+from adoption_case import job
+from engine_case import wanted
+from project_paths import HARNESSES
+from waiting import until
 
 from raftyard.actors.replicas.engine.reconcile import reconcile
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
-from raftyard.actors.runtimes.interface import DesiredReplica, EngineConflict, Runtime
+from raftyard.actors.runtimes.interface import EngineConflict, Runtime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.values.task_states import TaskState
@@ -21,7 +24,7 @@ pytestmark = pytest.mark.engines
 KILLED = """
 import os, signal, sys, threading, time
 from pathlib import Path
-from test_adoption import job, opened
+from adoption_case import job, opened
 from raftyard.actors.runtimes.containers import runtime as docker
 from raftyard.actors.runtimes.processes import runtime as processes
 
@@ -55,20 +58,8 @@ CONTAINER = [
 ]
 
 
-def opened(engine: str, folder: Path) -> Runtime:
-    return DockerRuntime(engine, HOME, folder) if engine else ProcessRuntime(folder, HOME)
-
-
-def job(engine: str) -> DesiredReplica:
-    """One that leaves a line for every time that it runs."""
-    command, volumes = ("sh", "-c", "echo ran >> /data/runs"), (Mount(source="runs", target="/data"),)
-    if engine:
-        return wanted(1, *command, kind="container", image="busybox:1", volumes=volumes)
-    return wanted(1, "sh", "-c", "echo ran >> runs", working_dir="/data", volumes=volumes)
-
-
 def runs_once(engine: str, folder: Path, runtime: Runtime, moment: tuple[str, str, str]) -> None:
-    environment = os.environ | {"PYTHONPATH": HELPERS}
+    environment = os.environ | {"PYTHONPATH": HARNESSES}
     killed = subprocess.run(
         [sys.executable, "-c", KILLED, engine, folder, *moment], env=environment, check=False
     )

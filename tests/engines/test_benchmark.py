@@ -4,7 +4,7 @@ import os
 
 import pytest
 from campaign_slices import only_in_full
-from conftest import engine_socket
+from engine_case import engine_socket
 
 from benchmarks import runtimes
 

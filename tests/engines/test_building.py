@@ -5,8 +5,8 @@ import urllib.request
 from pathlib import Path
 
 import pytest
-from conftest import Raftyard
-from yard_process import until
+from engine_case import Raftyard
+from waiting import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 

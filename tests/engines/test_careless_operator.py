@@ -12,9 +12,10 @@ from random import Random
 import docker
 import pytest
 from campaign_slices import only_in_full
-from conftest import Raftyard
+from engine_case import Raftyard
 from inside_replicas import printed
-from yard_process import ROOT, until
+from waiting import until
+from yard_process import ROOT
 
 pytestmark = pytest.mark.engines
 

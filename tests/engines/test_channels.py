@@ -4,58 +4,21 @@ from __future__ import annotations
 
 import random
 import sys
-import time
 from pathlib import Path
 from typing import Any
 
 import pytest
+from channel_client import ChannelClient
 from docker import APIClient
-from engine_case import HOME, seen, until, wanted
+from engine_case import HOME, seen, wanted
+from waiting import until
 
-from raftyard.actors.messages import ChannelTarget
-from raftyard.actors.runtimes.channel_buffers import ChannelBuffers
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import ObservedReplica, Runtime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.state.specs.service import HostPort
 
 pytestmark = pytest.mark.engines
-
-
-class Client:
-    """Both ends of a channel to a replica."""
-
-    def __init__(self, runtime: Runtime, replica: ObservedReplica, *command: str, **target: Any) -> None:
-        self.buffers = ChannelBuffers(lambda: None)
-        self.sent = self.after = 0
-        self.end = runtime.open_channel(replica, ChannelTarget(command=command, **target), self.buffers)
-
-    def send(self, data: bytes) -> None:
-        assert self.buffers.put(self.sent, data)
-        self.sent += len(data)
-
-    def exchange(self, data: bytes) -> tuple[int, bytes, bytes]:
-        """Send everything, also if there is no room for it yet. Returns the exit code, the output, and the errors."""
-        output = {False: b"", True: b""}
-        code, parts = None, []
-        while code is None or parts:
-            is_taken = self.buffers.put(0, data, ends=True)
-            code = self.buffers.exit_code
-            parts = self.buffers.read(self.after)
-            for part, is_error in parts:
-                output[is_error] += part
-                self.after += len(part)
-            if is_taken and not parts:
-                time.sleep(0.002)
-        return code, output[False], output[True]
-
-    def read_until(self, text: bytes) -> bytes:
-        output = b""
-        while text not in output:
-            for data, _ in until(lambda: self.buffers.read(self.after)):
-                output += data
-                self.after += len(data)
-        return output
 
 
 ECHO = """
@@ -84,14 +47,16 @@ def test_a_command_has_what_its_replica_has_and_everything_arrives(runtime: Runt
     replica = replica_of(runtime)
     data = bytes(range(256)) * 12_000
     script = 'cat; echo "$COLOR $SIZE $PWD" >&2; exit 7'
-    client = Client(runtime, replica, "sh", "-c", script, stdin=True, env={"SIZE": "5"}, working_dir="/tmp", user="0")
+    client = ChannelClient(
+        runtime, replica, "sh", "-c", script, stdin=True, env={"SIZE": "5"}, working_dir="/tmp", user="0"
+    )
     assert client.exchange(data) == (7, data, b"blue 5 /tmp\n")
-    assert until(lambda: Client(runtime, replica, port=8080).exchange(data)[:2] == (0, data))
+    assert until(lambda: ChannelClient(runtime, replica, port=8080).exchange(data)[:2] == (0, data))
 
-    assert Client(runtime, replica, "nothing-like-this").exchange(b"")[0] in (126, 127)
-    assert Client(runtime, replica, "cat").exchange(b"") == (0, b"", b"")
+    assert ChannelClient(runtime, replica, "nothing-like-this").exchange(b"")[0] in (126, 127)
+    assert ChannelClient(runtime, replica, "cat").exchange(b"") == (0, b"", b"")
 
-    terminal = Client(runtime, replica, "sh", stdin=True, tty=True, rows=33, columns=99)
+    terminal = ChannelClient(runtime, replica, "sh", stdin=True, tty=True, rows=33, columns=99)
     terminal.send(b"stty size; echo $((6 * 7))\r")
     terminal.read_until(b"33 99\r\n42\r\n")
     terminal.end.resize(44, 55)
@@ -100,24 +65,26 @@ def test_a_command_has_what_its_replica_has_and_everything_arrives(runtime: Runt
     terminal.send(b"exit 3\r")
     assert terminal.exchange(b"")[0] == 3
 
-    waiting = Client(runtime, replica, "sh", "-c", "trap 'exit 5' TERM; echo ready; while :; do sleep 0.01; done")
+    waiting = ChannelClient(
+        runtime, replica, "sh", "-c", "trap 'exit 5' TERM; echo ready; while :; do sleep 0.01; done"
+    )
     waiting.read_until(b"ready\n")
     waiting.end.signal("TERM")
     assert waiting.exchange(b"")[0] == 5
 
     number = str(random.randrange(10**9))  # Processes see those of other tests.
-    killed = Client(runtime, replica, "sh", "-c", f"echo $$; exec sleep {number}")
+    killed = ChannelClient(runtime, replica, "sh", "-c", f"echo $$; exec sleep {number}")
     killed.read_until(b"\n")
     killed.end.close()
     until(lambda: killed.buffers.exit_code is not None)
     lists = ("sh", "-c", "cat /proc/[0-9]*/cmdline | tr '\\0' ' '")
-    until(lambda: f"sleep {number}".encode() not in Client(runtime, replica, *lists).exchange(b"")[1])
+    until(lambda: f"sleep {number}".encode() not in ChannelClient(runtime, replica, *lists).exchange(b"")[1])
 
 
 def test_a_signal_arrives_although_the_engine_does_not_know_the_process_yet(
     containers: DockerRuntime, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    command = Client(containers, replica_of(containers), "sh", "-c", "echo ready; exec sleep 20")
+    command = ChannelClient(containers, replica_of(containers), "sh", "-c", "echo ready; exec sleep 20")
     command.read_until(b"ready\n")
     inspect, early = APIClient.exec_inspect, [{"Running": True, "Pid": 0, "ExitCode": None}] * 2
     monkeypatch.setattr(APIClient, "exec_inspect", lambda *arguments: early.pop() if early else inspect(*arguments))
@@ -128,8 +95,8 @@ def test_a_signal_arrives_although_the_engine_does_not_know_the_process_yet(
 def test_a_command_can_begin_with_the_entrypoint_of_the_image(containers: DockerRuntime) -> None:
     id = containers.create(wanted(1, "sleep", "1000", kind="container", image="traefik/whoami", entrypoint=()))
     replica = until(lambda: (one := seen(containers, id)) and one.state == "running" and one)
-    assert b"Usage" in Client(containers, replica, "--help", entrypoint=True).exchange(b"")[2]
-    assert Client(containers, replica, "--help").exchange(b"")[0] in (126, 127)
+    assert b"Usage" in ChannelClient(containers, replica, "--help", entrypoint=True).exchange(b"")[2]
+    assert ChannelClient(containers, replica, "--help").exchange(b"")[0] in (126, 127)
 
 
 def test_commands_end_with_their_replica_even_if_the_server_has_restarted(
@@ -137,7 +104,7 @@ def test_commands_end_with_their_replica_even_if_the_server_has_restarted(
 ) -> None:
     id = processes.create(wanted(1))
     replica = until(lambda: (one := seen(processes, id)) and one.state == "running" and one)
-    command = Client(processes, replica, "sh", "-c", "echo started; sleep 87654")
+    command = ChannelClient(processes, replica, "sh", "-c", "echo started; sleep 87654")
     command.read_until(b"started\n")
     ProcessRuntime(tmp_path, HOME).remove(id)
     assert command.exchange(b"")[0] == 137

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from conftest import Raftyard
+from engine_case import Raftyard
 
 pytestmark = pytest.mark.engines
 

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from conftest import ENGINES, clear, engine_socket
-from engine_case import HOME, output, seen, until, wanted
+from engine_case import ENGINES, HOME, clear, engine_socket, output, seen, wanted
 from msgspec.structs import replace
+from waiting import until
 from yard_process import ROOT
 
 from raftyard.actors.runtimes.containers.networks import (

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from conftest import clear, engine_socket
-from engine_case import HOME, output, wanted
+from engine_case import HOME, clear, engine_socket, output, wanted
+from volume_pair import VolumePair, copy_round
 
 from raftyard.actors.runtimes.containers.access_policy import Policy
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
@@ -18,7 +18,6 @@ from raftyard.actors.runtimes.containers.volumes import directories
 from raftyard.actors.runtimes.interface import EngineRefused, ReplicaKey
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.system import Live
-from tests.actors.replicas.volume_pair import VolumePair, copy_round
 
 pytestmark = pytest.mark.engines
 WRITE = """

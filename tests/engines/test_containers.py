@@ -10,7 +10,9 @@ from typing import Any
 
 import msgspec
 import pytest
-from engine_case import HELPERS, HOME, ended, output, seen, until, wanted
+from engine_case import HOME, ended, output, seen, wanted
+from project_paths import HARNESSES
+from waiting import until
 
 from raftyard.actors.runtimes.containers.access_policy import Policy
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
@@ -253,7 +255,7 @@ runtime.create(wanted(2, "sleep", "1000", kind="container", image="busybox:1"))
 
 
 def test_containers_of_a_killed_program_are_found_again(containers: DockerRuntime, tmp_path: Path):
-    environment = os.environ | {"PYTHONPATH": HELPERS}
+    environment = os.environ | {"PYTHONPATH": HARNESSES}
     arguments = [sys.executable, "-c", STARTS_AND_DIES, containers._api.url, str(tmp_path)]
     assert subprocess.run(arguments, env=environment, check=False).returncode == -signal.SIGKILL
     whole, half = containers.list_replicas()

@@ -21,9 +21,9 @@ from copied_site import (
     COPIES,
     MAX_LOST_S,
     MAX_OUTAGE_S,
+    CopiedSite,
     Customers,
     DiskCluster,
-    Site,
     Takeover,
     cause_takeover,
     count_received_mib,
@@ -61,15 +61,15 @@ pytestmark = [
 
 
 @pytest.fixture
-def kiosk(lab: Lab, tmp_path: Path) -> Iterator[Site]:
+def kiosk(lab: Lab, tmp_path: Path) -> Iterator[CopiedSite]:
     build_images("blog")
     cluster = DiskCluster(lab, [*build_images("kiosk"), "mariadb:10.11", "redis:7"], tmp_path)
-    yield Site(cluster, "kiosk", round_s=0.25)
+    yield CopiedSite(cluster, "kiosk", round_s=0.25)
     print_logs(cluster.hosts)
     lab.close()
 
 
-def slow_down(kiosk: Site) -> None:
+def slow_down(kiosk: CopiedSite) -> None:
     """Give the source a slow link and a large file to send. Return when it has briefly lost its heir."""
     source, heir = kiosk.find_source(), kiosk.wait_for_heir()
     source.run(*"tc qdisc add dev lan root tbf rate 32mbit burst 64kb latency 50ms".split())
@@ -78,7 +78,7 @@ def slow_down(kiosk: Site) -> None:
         kiosk.wait_for(lambda: not kiosk.is_protected())
 
 
-def cause_takeovers(kiosk: Site, customers: Customers, fault: str) -> Iterator[Takeover]:
+def cause_takeovers(kiosk: CopiedSite, customers: Customers, fault: str) -> Iterator[Takeover]:
     cluster = kiosk.cluster
     cause = partial(cause_takeover, kiosk, customers)
     match fault:
@@ -100,7 +100,7 @@ def cause_takeovers(kiosk: Site, customers: Customers, fault: str) -> Iterator[T
             yield cause(cluster.partitioned)
 
 
-def cause_fault(kiosk: Site, fault: str, delay_s: float) -> tuple[str, bool]:
+def cause_fault(kiosk: CopiedSite, fault: str, delay_s: float) -> tuple[str, bool]:
     """Return its figures, and whether they are within the limits. Damage and two writers end the trial."""
     has_power = fault not in ("cut", "shutdown", "slow link")
     with kiosk.visited() as customers:
@@ -131,7 +131,7 @@ def cause_fault(kiosk: Site, fault: str, delay_s: float) -> tuple[str, bool]:
     return figures, outage_s <= MAX_OUTAGE_S and lost_s <= FAULTS[fault][1]
 
 
-def test_the_kiosk_soon_continues_undamaged_and_never_runs_twice(kiosk: Site) -> None:
+def test_the_kiosk_soon_continues_undamaged_and_never_runs_twice(kiosk: CopiedSite) -> None:
     seed = int(os.environ.get("RAFTYARD_SEED", "0"))
     print(f"replay: RAFTYARD_SEED={seed}")
     chance, excesses = Random(seed), []

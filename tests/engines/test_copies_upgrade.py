@@ -12,7 +12,15 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from copied_site import COPIES, DiskCluster, Site, cause_takeover, losing_nothing, measure_gap_s, undisturbed
+from copied_site import (
+    COPIES,
+    CopiedSite,
+    DiskCluster,
+    cause_takeover,
+    losing_nothing,
+    measure_gap_s,
+    undisturbed,
+)
 from month.images import build_images
 from power_cuts import IS_POSSIBLE
 from released_versions import released_command
@@ -50,8 +58,8 @@ def cluster(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Disk
 
 
 @pytest.fixture(scope="module")
-def kiosk(cluster: DiskCluster) -> Site:
-    site = Site(cluster, "kiosk", round_s=0.5)
+def kiosk(cluster: DiskCluster) -> CopiedSite:
+    site = CopiedSite(cluster, "kiosk", round_s=0.5)
     site.deploy(COPIES)
     site.run("exec", "kiosk_app", "--", "touch", "/uploads/unchanged")
     return site
@@ -72,7 +80,7 @@ def list_arrivals(target: Host) -> set[str]:
     return set(listed.stdout.decode().splitlines())
 
 
-def upgrade(kiosk: Site, database: Database, host: Host) -> None:
+def upgrade(kiosk: CopiedSite, database: Database, host: Host) -> None:
     def describe() -> object:
         started = database.sql("select pg_postmaster_start_time()")
         return kiosk.find_source(), list_arrivals(heir), database.members(), started
@@ -87,7 +95,9 @@ def upgrade(kiosk: Site, database: Database, host: Host) -> None:
     assert not database.lost_rows()
 
 
-def cut_off_source(kiosk: Site, database: Database, fault: Callable[[Host], AbstractContextManager[None]]) -> None:
+def cut_off_source(
+    kiosk: CopiedSite, database: Database, fault: Callable[[Host], AbstractContextManager[None]]
+) -> None:
     with kiosk.visited() as customers:
         heir = kiosk.wait_for_heir()
         takeover = cause_takeover(kiosk, customers, fault)
@@ -101,26 +111,28 @@ def cut_off_source(kiosk: Site, database: Database, fault: Callable[[Host], Abst
     assert not database.lost_rows()
 
 
-def test_the_source_is_upgraded_without_a_takeover_or_a_complete_copy(kiosk: Site, database: Database) -> None:
+def test_the_source_is_upgraded_without_a_takeover_or_a_complete_copy(kiosk: CopiedSite, database: Database) -> None:
     upgrade(kiosk, database, kiosk.find_source())
 
 
-def test_a_new_source_stops_for_an_old_heir_even_without_its_server(kiosk: Site, database: Database) -> None:
+def test_a_new_source_stops_for_an_old_heir_even_without_its_server(kiosk: CopiedSite, database: Database) -> None:
     cut_off_source(kiosk, database, kiosk.cluster.partitioned_without_server)
 
 
-def test_an_old_source_stops_for_a_new_heir(kiosk: Site, database: Database) -> None:
+def test_an_old_source_stops_for_a_new_heir(kiosk: CopiedSite, database: Database) -> None:
     cut_off_source(kiosk, database, kiosk.cluster.partitioned)
 
 
-def test_the_other_hosts_are_upgraded_without_a_takeover_or_a_complete_copy(kiosk: Site, database: Database) -> None:
+def test_the_other_hosts_are_upgraded_without_a_takeover_or_a_complete_copy(
+    kiosk: CopiedSite, database: Database
+) -> None:
     source = kiosk.find_source()
     for host in database.others(source):
         upgrade(kiosk, database, host)
     kiosk.wait_until_well()
 
 
-def test_the_upgraded_cluster_hands_the_stack_over_at_a_shutdown(kiosk: Site) -> None:
+def test_the_upgraded_cluster_hands_the_stack_over_at_a_shutdown(kiosk: CopiedSite) -> None:
     with losing_nothing(kiosk, "shutting down") as customers:
         cause_takeover(kiosk, customers, kiosk.cluster.shut_down)
     assert not kiosk.list_kept_volumes()

@@ -3,9 +3,9 @@
 from pathlib import Path
 
 import pytest
-from conftest import Raftyard
-from engine_case import until
+from engine_case import Raftyard
 from inside_replicas import copies_and_forwards, printed
+from waiting import until
 
 pytestmark = pytest.mark.engines
 

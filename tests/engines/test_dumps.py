@@ -7,9 +7,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from conftest import Raftyard
-from engine_case import until
+from engine_case import Raftyard
 from restic_case import PASSWORD, repository_in
+from waiting import until
 from yard_process import ROOT
 
 pytestmark = pytest.mark.engines

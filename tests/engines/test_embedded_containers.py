@@ -7,7 +7,7 @@ from urllib.request import urlopen
 
 import pytest
 from click.testing import CliRunner
-from conftest import engine_socket
+from engine_case import engine_socket
 
 from raftyard import Yard
 from raftyard.cli import main

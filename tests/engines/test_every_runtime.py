@@ -9,8 +9,8 @@ from typing import Any
 
 import msgspec
 import pytest
-from conftest import clear, engine_socket
-from engine_case import HOME, ended, output, seen, until, wanted
+from engine_case import HOME, clear, ended, engine_socket, output, seen, wanted
+from waiting import until
 
 from raftyard.actors.messages import ReadOutput
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime

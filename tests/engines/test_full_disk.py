@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from power_cuts import IS_POSSIBLE, Machine
+from power_cuts import IS_POSSIBLE, PoweredMachine
 
 from raftyard.actors.storage.disk_space import MIB
 from raftyard.actors.storage.reserve import LOG_MIB, RESERVE, RESERVE_MIB
@@ -28,14 +28,14 @@ for number in range(%d):
 
 
 @pytest.fixture
-def machine(tmp_path: Path) -> Iterator[Machine]:
-    machine = Machine(tmp_path)
+def machine(tmp_path: Path) -> Iterator[PoweredMachine]:
+    machine = PoweredMachine(tmp_path)
     machine.power_on()
     yield machine
     machine.power_off()
 
 
-def test_the_log_continues_on_the_reserve_which_is_restored_afterwards(machine: Machine, tmp_path: Path) -> None:
+def test_the_log_continues_on_the_reserve_which_is_restored_afterwards(machine: PoweredMachine, tmp_path: Path) -> None:
     data, log = machine.disk / "data", tmp_path / "log"
 
     def reserved_mib(name: str) -> int:

@@ -6,7 +6,8 @@ import subprocess
 import urllib.request
 
 import pytest
-from engine_case import until, wanted
+from engine_case import wanted
+from waiting import until
 
 from raftyard.actors.messages.drills import HostOutage
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime

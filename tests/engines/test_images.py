@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from conftest import ENGINES, clear, engine_socket
-from engine_case import HOME, output, wanted
+from engine_case import ENGINES, HOME, clear, engine_socket, output, wanted
 from image_copies import copy_image
 from image_registry import REGISTRY, running_registry
 from msgspec.structs import replace

@@ -11,8 +11,8 @@ from campaign_slices import only_in_full
 from fresh_machine import Machine, fresh_machine
 from name_servers import KEY, WHEELS, NameServer, bind, skip_without_name_servers
 from network_hosts import PATIENCE_S, NetworkHost
+from waiting import until
 from wheelhouse import pack_requirements
-from yard_process import until
 
 from raftyard.cli.install.wheel import pack_wheel
 

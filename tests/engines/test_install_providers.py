@@ -6,10 +6,10 @@ from contextlib import closing
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from fresh_machine import Machine
+from installed_server import PATIENCE_S, is_well, other, server, type_in_clone, write_files
 from provider_networks import Internet
-from test_install import PATIENCE_S, is_well, other, server, type_in_clone, write_files
+from waiting import until
 
 __all__ = ["other", "server"]
 

@@ -7,7 +7,8 @@ from pathlib import Path
 import msgspec
 import pytest
 from click.testing import CliRunner, Result
-from engine_case import seen, until, wanted
+from engine_case import seen, wanted
+from waiting import until
 
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import DesiredReplica, ReplicaKey

@@ -13,11 +13,10 @@ from collections.abc import Iterator
 import pytest
 import yaml
 from campaign_slices import only_in_full
-from engine_case import until
 from network_hosts import skip_without_namespaces
 from reader import Block, Told, blocks_of, commands_of, is_shown
 from rented_servers import OUTSIDE, PACKAGES, SERVERS, Rented, rented_servers
-from yard_process import attempts
+from waiting import attempts, until
 
 from raftyard.actors.projects.docker_compose import find_compose
 

@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 from campaign_slices import only_in_full
 from restic_case import PASSWORD, RESTIC, repository_in, restic
-from yard_process import ROOT, Yard, until
+from waiting import until
+from yard_process import ROOT, YardProcess
 
 pytestmark = [pytest.mark.engines, pytest.mark.skipif(RESTIC is None, reason="apt-get install restic")]
 
@@ -39,7 +40,7 @@ class Machine:
         """A command as the guide writes it."""
         program, *words = line.split()
         if words[0] == "serve":
-            self.yard = Yard(self.folder, *words, RUNTIME="process", NODES="1", TOKEN="token")
+            self.yard = YardProcess(self.folder, *words, RUNTIME="process", NODES="1", TOKEN="token")
             return self.yard.wait_for_line("leads cluster 0")
         variables = os.environ | {"TOKEN": "token", "PORT": str(self.yard.base if self.yard else 1)}
         variables |= {"RESTIC_PASSWORD": PASSWORD}

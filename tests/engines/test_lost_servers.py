@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from network_hosts import skip_without_namespaces
 from rented_servers import PACKAGES, SERVERS, Rented, rented_servers
+from waiting import until
 from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(1200), only_in_full]

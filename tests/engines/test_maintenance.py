@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 from debian_servers import DebianServer, debian_server
-from engine_case import until
 from network_hosts import skip_without_namespaces
+from waiting import until
 from yard_process import ROOT
 
 from raftyard.cli.install.wheel import pack_wheel

@@ -9,9 +9,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from engine_case import HOME, until
+from engine_case import HOME
 from image_copies import copy_image
 from shared_cluster import Lab, SharedCluster, print_logs
+from waiting import until
 
 from benchmarks._hosts import Host
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime

@@ -20,9 +20,9 @@ from threading import Event, Thread
 import pytest
 import yaml
 from campaign_slices import only_in_full
-from conftest import Raftyard
-from engine_case import until
+from engine_case import Raftyard
 from moving_project import MovingProject
+from waiting import until
 from yard_process import ROOT, free_base
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(900)]

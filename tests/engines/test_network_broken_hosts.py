@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from month.events import DJANGO, Shop
 from month.faults import FAULTS, Fault, dns_server, prepare_host
 from month.visitors import summary
 from shared_cluster import PATIENCE_S, SharedCluster
+from waiting import until
 
 from benchmarks._hosts import Host
 

@@ -16,7 +16,7 @@ import pytest
 from calling_clients import Clients
 from network_cluster import replace_disk, start_cluster, view_at, wait_for_agreement
 from network_hosts import PATIENCE_S, NetworkHost, network, skip_without_namespaces
-from yard_process import until
+from waiting import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.campaign]
 

@@ -20,20 +20,20 @@ from copied_site import (
     COPIES,
     MAX_LOST_S,
     MAX_OUTAGE_S,
+    CopiedSite,
     DiskCluster,
-    Site,
     count_received_mib,
     losing_nothing,
     measure_loss_s,
     measure_outage_s,
     undisturbed,
 )
-from engine_case import until
 from month.images import MONTH, build_images
 from month.visitors import request
 from power_cuts import IS_POSSIBLE
 from released_versions import changed_command
 from shared_cluster import PATIENCE_S, Lab, print_logs
+from waiting import until
 
 from raftyard.actors.copies.leases import PROMISE_MS
 
@@ -55,7 +55,7 @@ INSTALLATION = "weblog_title=Blog&user_name=ann&admin_password=x&admin_password2
 
 
 @pytest.fixture(scope="module")
-def blog(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+def blog(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[CopiedSite]:
     cluster = DiskCluster(lab, build_images("blog"), tmp_path_factory.mktemp("blog"))
     try:
         yield install_blog(cluster)
@@ -64,15 +64,15 @@ def blog(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         lab.close()
 
 
-def install_blog(cluster: DiskCluster) -> Site:
-    blog, address = Site(cluster, "blog", round_s=1.0), cluster.hosts[0].address
+def install_blog(cluster: DiskCluster) -> CopiedSite:
+    blog, address = CopiedSite(cluster, "blog", round_s=1.0), cluster.hosts[0].address
     blog.deploy({})
     blog.wait_for(lambda: request(address, blog.domain, "/wp-admin/install.php?step=2", INSTALLATION)[0] == "200")
     blog.run("cp", str(MONTH / "blog" / "orders.php"), "blog_wordpress:/var/www/html/")
     return blog
 
 
-def test_one_line_gathers_and_copies_existing_volumes(blog: Site) -> None:
+def test_one_line_gathers_and_copies_existing_volumes(blog: CopiedSite) -> None:
     assert blog.ask("volumes/blog_db")["nodes"] != blog.ask("volumes/blog_html")["nodes"]
     with losing_nothing(blog, "adding the line"):
         blog.deploy(COPIES)
@@ -80,7 +80,7 @@ def test_one_line_gathers_and_copies_existing_volumes(blog: Site) -> None:
     assert "All is well" in blog.show_status()
 
 
-def lose_source(blog: Site) -> None:
+def lose_source(blog: CopiedSite) -> None:
     with blog.visited() as customers:
         source, heir = blog.find_source(), blog.wait_for_heir()
         # The copy lacks these last orders, but their uploads reach the disk of the source.
@@ -102,7 +102,7 @@ def lose_source(blog: Site) -> None:
     assert outage_s <= MAX_OUTAGE_S and lost_s <= MAX_LOST_S and received_mib <= MAX_CATCH_UP_MIB
 
 
-def test_the_blog_returns_after_the_loss_of_each_host(blog: Site) -> None:
+def test_the_blog_returns_after_the_loss_of_each_host(blog: CopiedSite) -> None:
     for host in dict.fromkeys([blog.find_source(), blog.wait_for_heir(), *blog.cluster.hosts]):
         if host is not blog.find_source():
             with losing_nothing(blog, "moving"):
@@ -111,7 +111,7 @@ def test_the_blog_returns_after_the_loss_of_each_host(blog: Site) -> None:
 
 
 @contextmanager
-def receiving_notifications(blog: Site) -> Iterator[list[str]]:
+def receiving_notifications(blog: CopiedSite) -> Iterator[list[str]]:
     lines: list[str] = []
 
     class Webhook(BaseHTTPRequestHandler):
@@ -132,7 +132,7 @@ def receiving_notifications(blog: Site) -> Iterator[list[str]]:
             print(*lines, sep="\n")
 
 
-def test_a_notification_names_the_moment_of_the_copy_and_the_later_writes(blog: Site) -> None:
+def test_a_notification_names_the_moment_of_the_copy_and_the_later_writes(blog: CopiedSite) -> None:
     source, heir = blog.find_source(), blog.wait_for_heir()
     with receiving_notifications(blog) as lines, blog.cluster.without_power(source):
         blog.wait_for(lambda: blog.find_source() is heir)
@@ -142,7 +142,7 @@ def test_a_notification_names_the_moment_of_the_copy_and_the_later_writes(blog: 
     blog.remove_kept_volumes()
 
 
-def test_a_lost_target_is_reported_and_fails_no_request(blog: Site) -> None:
+def test_a_lost_target_is_reported_and_fails_no_request(blog: CopiedSite) -> None:
     target = blog.wait_for_heir()
     with undisturbed(blog, "lost target", without=target), blog.cluster.without_power(target):
         time.sleep(ABSENCE_S)
@@ -153,7 +153,7 @@ def test_a_lost_target_is_reported_and_fails_no_request(blog: Site) -> None:
 
 
 @pytest.mark.parametrize("where", ["source", "everywhere"])
-def test_stopping_raftyard_causes_no_takeover_stop_or_complete_copy(blog: Site, where: str) -> None:
+def test_stopping_raftyard_causes_no_takeover_stop_or_complete_copy(blog: CopiedSite, where: str) -> None:
     cluster, target = blog.cluster, blog.wait_for_heir()
     hosts, before_mib = [blog.find_source()] if where == "source" else cluster.hosts, count_received_mib(target)
     with undisturbed(blog, f"stopping Raftyard ({where})"):
@@ -166,7 +166,7 @@ def test_stopping_raftyard_causes_no_takeover_stop_or_complete_copy(blog: Site, 
     assert count_received_mib(target) - before_mib <= MAX_CATCH_UP_MIB
 
 
-def test_an_upgrade_causes_no_takeover_stop_or_complete_copy(blog: Site, tmp_path: Path) -> None:
+def test_an_upgrade_causes_no_takeover_stop_or_complete_copy(blog: CopiedSite, tmp_path: Path) -> None:
     def list_pool_containers() -> set[str]:
         return {id for host in cluster.hosts for id in host.docker("ps", "-qf", "name=raftyard-pools").split()}
 
@@ -180,7 +180,7 @@ def test_an_upgrade_causes_no_takeover_stop_or_complete_copy(blog: Site, tmp_pat
     assert count_received_mib(target) - before_mib <= MAX_CATCH_UP_MIB
 
 
-def test_a_drain_loses_nothing(blog: Site) -> None:
+def test_a_drain_loses_nothing(blog: CopiedSite) -> None:
     source = blog.find_source()
     with losing_nothing(blog, "draining"):
         blog.run("node", "drain", blog.nodes[source], "--move-volumes")
@@ -190,7 +190,7 @@ def test_a_drain_loses_nothing(blog: Site) -> None:
     assert not blog.list_containers(source) and not blog.list_kept_volumes()
 
 
-def test_a_backup_is_restored_into_the_pool(blog: Site) -> None:
+def test_a_backup_is_restored_into_the_pool(blog: CopiedSite) -> None:
     backup = {"to": str(blog.cluster.backups), "password": "not-a-real-password", "pause": True}
     blog.deploy(COPIES | {"volumes": {"db": {"x-raftyard": {"backup": backup}}}})
     blog.stored = blog.read_orders()
@@ -201,7 +201,7 @@ def test_a_backup_is_restored_into_the_pool(blog: Site) -> None:
     assert blog.read_orders() == blog.stored
 
 
-def test_a_user_need_not_wait_for_a_host_that_was_shut_down(blog: Site) -> None:
+def test_a_user_need_not_wait_for_a_host_that_was_shut_down(blog: CopiedSite) -> None:
     source, heir = blog.find_source(), blog.wait_for_heir()
     with blog.cluster.rebooting(source):
         blog.wait_for(lambda: blog.has_problem("takeover-pending"))
@@ -214,7 +214,7 @@ def test_a_user_need_not_wait_for_a_host_that_was_shut_down(blog: Site) -> None:
     blog.remove_kept_volumes()
 
 
-def test_a_full_target_is_reported_and_fails_no_request(blog: Site) -> None:
+def test_a_full_target_is_reported_and_fails_no_request(blog: CopiedSite) -> None:
     target = blog.wait_for_heir()
     disk = blog.cluster.disks[target]
 
@@ -232,7 +232,7 @@ def test_a_full_target_is_reported_and_fails_no_request(blog: Site) -> None:
     assert f"The copy of blog on {blog.nodes[target]}" in status
 
 
-def test_removing_the_line_leaves_ordinary_volumes_and_no_pool(blog: Site) -> None:
+def test_removing_the_line_leaves_ordinary_volumes_and_no_pool(blog: CopiedSite) -> None:
     with losing_nothing(blog, "removing the line"):
         blog.deploy({})
     assert "device" not in blog.find_source().docker("volume", "inspect", "blog_db", "blog_html")

@@ -13,11 +13,11 @@ from threading import Event, Thread
 
 import pytest
 from campaign_slices import only_in_full
+from domain_visitors import REPLICA, Authority, all_answer, look
 from name_servers import KEY, PIP_SETTINGS, NameServer, bind, powerdns, running, skip_without_name_servers
 from network_cluster import leader_of, start_cluster, wait_for_agreement
 from network_hosts import PATIENCE_S, NetworkHost, network
-from test_network_domains import REPLICA, Authority, all_answer, look
-from yard_process import until
+from waiting import until
 
 pytestmark = [pytest.mark.engines, only_in_full, pytest.mark.timeout(900)]
 

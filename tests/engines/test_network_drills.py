@@ -9,8 +9,8 @@ import urllib.request
 from pathlib import Path
 
 import pytest
-from engine_case import until
 from shared_cluster import SharedCluster
+from waiting import until
 
 from benchmarks._hosts import Host
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from campaign_slices import only_in_full
 from network_cluster import (
-    View,
+    HostView,
     join_command,
     leader_of,
     replace_disk,
@@ -23,7 +23,7 @@ from network_cluster import (
 )
 from network_hosts import PATIENCE_S, Direction, NetworkHost, network, skip_without_namespaces
 from reader import Block, Told, blocks_of, commands_of, is_shown
-from yard_process import until
+from waiting import until
 
 # A busy machine may take long; nothing here is timed.
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(600)]
@@ -142,7 +142,7 @@ def test_the_guide_for_three_machines_works_as_written(hosts: list[NetworkHost])
     follow(first, recover)
     first.shell("raftyard recover --accept-loss")
     first.serve("raftyard serve")
-    alone = View(first.address, 1, {"web": 9})
+    alone = HostView(first.address, 1, {"web": 9})
     until(lambda: view_at(first) == alone, PATIENCE_S)
 
     first.end(signal.SIGKILL)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import subprocess
 
 import pytest
-from engine_case import until
 from shared_cluster import SharedCluster
+from waiting import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 

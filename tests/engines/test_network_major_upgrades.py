@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from conftest import engine_socket
-from engine_case import until
+from engine_case import engine_socket
 from shared_cluster import PATIENCE_S, Lab, SharedCluster, print_logs
 from standbys import COPY_S, Database
+from waiting import until
 from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(900), pytest.mark.campaign, only_in_full]

@@ -17,11 +17,11 @@ from threading import Event, Thread
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from month.events import DJANGO, EVENTS, SMALL, WITH_STANDBYS, Shop
 from month.visitors import Visit, outage_s, summary
 from released_versions import released_command
 from shared_cluster import PATIENCE_S, SharedCluster
+from waiting import until
 
 from benchmarks._hosts import Host
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from provider_networks import Internet
+from waiting import until
 
 from benchmarks._hosts import Host
 

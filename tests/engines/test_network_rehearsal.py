@@ -21,11 +21,11 @@ from typing import Any
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from inside_replicas import printed
 from month.images import MONTH, build_images, run_docker
 from month.visitors import request
 from shared_cluster import MTU, PATIENCE_S, Lab, SharedCluster, print_logs
+from waiting import until
 
 from benchmarks._hosts import Host
 from raftyard.actors.rehearsal.events import CRASH_S, REBOOT_S

@@ -8,17 +8,17 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from month.visitors import request
+from released_site import SERVE, ReleasedSite
 from shared_cluster import PATIENCE_S, SharedCluster
-from test_releases import SERVE, Site
+from waiting import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), only_in_full]
 
 DOMAIN = "releases.example.com"
 
 
-class SiteOnHosts(Site):
+class SiteOnHosts(ReleasedSite):
     def __init__(self, folder: Path, cluster: SharedCluster) -> None:
         host = cluster.hosts[0]
         server = {"RAFTYARD_API": f"http://{host.address}:8000", "RAFTYARD_TOKEN": "benchmark", "PLAIN_HTTP": "1"}

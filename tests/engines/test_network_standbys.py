@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from released_versions import released_command
 from shared_cluster import MTU, PATIENCE_S, Lab, SharedCluster, print_logs
 from standbys import Database
+from waiting import until
 
 from benchmarks._hosts import Host
 from raftyard.actors.runtimes.containers.members import driver_script

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 from network_cluster import start_cluster, view_at, wait_for_agreement
 from network_hosts import PATIENCE_S, NetworkHost, network, skip_without_namespaces
-from yard_process import until
+from waiting import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.campaign]
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from moving_project import MovingProject
 from shared_cluster import PATIENCE_S, SharedCluster
+from waiting import until
 
 from benchmarks._hosts import Host
 

@@ -15,7 +15,8 @@ import pytest
 from campaign_slices import only_in_full
 from network_cluster import start_cluster
 from network_hosts import PATIENCE_S, NetworkHost, network, skip_without_namespaces
-from yard_process import ROOT, until
+from waiting import until
+from yard_process import ROOT
 
 from raftyard.actors.ingress.domains.readiness import READY_PATH
 

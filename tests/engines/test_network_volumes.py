@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import slice_of
-from engine_case import until
 from shared_cluster import SharedCluster
+from waiting import until
 
 from benchmarks._hosts import Host
 

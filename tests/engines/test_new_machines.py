@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from engine_case import until
+from waiting import until
 
 from benchmarks._host_cluster import HostCluster
 from benchmarks._hosts import Host

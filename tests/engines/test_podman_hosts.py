@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from engine_case import until
+from waiting import until
 from yard_process import ROOT
 
 from benchmarks._host_cluster import HostCluster

@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from conftest import clear, engine_socket
-from engine_case import HOME, wanted
+from engine_case import HOME, clear, engine_socket, wanted
 from yard_process import ROOT
 
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime

@@ -12,11 +12,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from conftest import engine_socket
-from engine_case import HOME, until
+from engine_case import HOME, engine_socket
 from pool_case import DESCRIBE, FILL, POOL, VOLUME, PoolHost, shell
 from power_cuts import IS_POSSIBLE, is_attached, lose_unsynced_data
 from restic_case import repository_in, task
+from waiting import until
 
 from benchmarks._hosts import Namespaces
 from raftyard.actors.runtimes.containers.copies import container

@@ -9,9 +9,9 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 import pytest
-from conftest import engine_socket
-from engine_case import HOME, output, seen, until, wanted
+from engine_case import HOME, engine_socket, output, seen, wanted
 from pool_case import DESCRIBE, FILL, POOL, VOLUME, PoolHost, shell
+from waiting import until
 
 from raftyard.actors.runtimes.containers.client.api import EngineApi
 from raftyard.actors.runtimes.containers.copies import container

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from power_cuts import IS_POSSIBLE, Machine
+from power_cuts import IS_POSSIBLE, PoweredMachine
 
 pytestmark = [pytest.mark.engines, pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices")]
 
@@ -20,15 +20,15 @@ RELIED_ON = (".token", ".https-only", "0@home", "0/home.json", ".runtimes/id", "
 
 
 @pytest.fixture
-def machine(tmp_path: Path) -> Iterator[Machine]:
-    machine = Machine(tmp_path)
+def machine(tmp_path: Path) -> Iterator[PoweredMachine]:
+    machine = PoweredMachine(tmp_path)
     machine.power_on()
     yield machine
     machine.power_off()
 
 
 def test_a_service_continues_with_its_data_after_a_power_cut_that_follows_the_first_start(
-    machine: Machine, tmp_path: Path
+    machine: PoweredMachine, tmp_path: Path
 ) -> None:
     seen, file = tmp_path / "seen", tmp_path / "compose.yaml"
     file.write_text(COMPOSE % seen)

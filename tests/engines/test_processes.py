@@ -8,7 +8,9 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from engine_case import HELPERS, HOME, ended, output, seen, until, wanted
+from engine_case import HOME, ended, output, seen, wanted
+from project_paths import HARNESSES
+from waiting import until
 
 from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
@@ -32,7 +34,7 @@ os.kill(os.getpid(), signal.SIGKILL)
 def test_replicas_outlive_a_killed_program_and_keep_their_exit_codes(
     tmp_path: Path, processes: ProcessRuntime
 ):
-    environment = os.environ | {"PYTHONPATH": HELPERS}
+    environment = os.environ | {"PYTHONPATH": HARNESSES}
     ran = subprocess.run([sys.executable, "-c", STARTS_AND_DIES, tmp_path], env=environment, check=False)
     assert ran.returncode == -signal.SIGKILL
 

@@ -13,10 +13,10 @@ from itertools import pairwise
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from installed_cluster import ADDRESSES, PATIENCE_S, InstalledCluster, installed_cluster, say
 from month.images import run_docker
 from power_cuts import IS_POSSIBLE
+from waiting import until
 from yard_process import ROOT
 
 from raftyard.actors.copies.leases import LOST_MS, STOP_MS

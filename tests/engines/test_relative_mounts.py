@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conftest import Raftyard
-from engine_case import output, until, wanted
+from engine_case import Raftyard, output, wanted
 from inside_replicas import printed
+from waiting import until
 
 from raftyard.actors.runtimes.containers import access_checks
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime

@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conftest import clear
-from engine_case import HOME, output, seen, until, wanted
+from channel_client import ChannelClient
+from engine_case import HOME, clear, output, seen, wanted
 from network_hosts import skip_without_namespaces
 from remote_engine import PATIENCE_S, THERE, RemoteEngine, make_certificate, remote_engine
-from test_channels import Client
-from yard_process import Yard, free_base
+from waiting import until
+from yard_process import YardProcess, free_base
 
 from raftyard.actors.replicas.engine.probes import probe
 from raftyard.actors.runtimes.containers.client.api import Identity
@@ -67,9 +67,9 @@ def test_containers_on_another_machine_work_as_local_ones_do(
         assert runtime.is_healthy(one, Healthcheck(test=("CMD", "test", "-e", "/etc/greeting"))) == ""
         assert "ended with 1" in runtime.is_healthy(one, Healthcheck(test=("CMD", "false")))
         data = os.urandom(1 << 21)
-        command = Client(runtime, one, "sh", "-c", "cat; exit 7", stdin=True)
+        command = ChannelClient(runtime, one, "sh", "-c", "cat; exit 7", stdin=True)
         assert (command.exchange(data), command.buffers.problem) == ((7, data, b""), "")
-        assert Client(runtime, one, "echo", "quick", stdin=True).exchange(b"") == (0, b"quick\n", b"")
+        assert ChannelClient(runtime, one, "echo", "quick", stdin=True).exchange(b"") == (0, b"quick\n", b"")
         runtime.kill(id)
         assert output(runtime, id) == ["hello"]
         with pytest.raises(
@@ -145,7 +145,7 @@ def test_a_service_runs_on_engines_of_two_machines(engine: RemoteEngine, tmp_pat
         "DOCKER_HOST": os.environ["RAFTYARD_TEST_DOCKER"],
         "ENGINES": f"node_1=tcp://{THERE}:2376?certs={engine.certs}",
     }
-    yard = Yard(tmp_path, **settings)
+    yard = YardProcess(tmp_path, **settings)
     port = yard.base + 50
     try:
         yard.wait_for_line("leads cluster 0")
@@ -164,7 +164,7 @@ def test_a_service_runs_on_engines_of_two_machines(engine: RemoteEngine, tmp_pat
         until(lambda: answering(port) not in ("", *there), PATIENCE_S)
 
         yard.stop(signal.SIGKILL)
-        yard = Yard(tmp_path, **settings)
+        yard = YardProcess(tmp_path, **settings)
         yard.wait_for_line("leads cluster 0")
         until(lambda: len(running(yard)) == 4, PATIENCE_S)
         assert containers_of(engine) == there
@@ -184,7 +184,7 @@ def test_a_service_runs_on_engines_of_two_machines(engine: RemoteEngine, tmp_pat
 
 @pytest.mark.parametrize("mode", MODES)
 def test_services_on_engines_of_two_machines_find_each_other(engine: RemoteEngine, tmp_path: Path, mode: str) -> None:
-    yard = Yard(
+    yard = YardProcess(
         tmp_path,
         PORT=str(free_base()),
         NODES="2",
@@ -239,13 +239,13 @@ def answering(port: int) -> str:
     )
 
 
-def running(yard: Yard) -> list[int]:
+def running(yard: YardProcess) -> list[int]:
     """The ports of the nodes of all running replicas."""
     tasks = json.loads(raftyard(yard, "task", "list", "-o", "json"))["results"]
     return sorted(int(task["node"].split(":")[1]) for task in tasks if task["state"] == "RUNNING")
 
 
-def raftyard(yard: Yard, *words: str) -> str:
+def raftyard(yard: YardProcess, *words: str) -> str:
     """What a command prints that speaks to this server."""
     environment = os.environ | {"PORT": str(yard.base)}
     command = [str(Path(sys.executable).with_name("raftyard")), *words]

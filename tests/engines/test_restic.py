@@ -11,8 +11,9 @@ from queue import SimpleQueue
 from threading import Event, Thread
 
 import pytest
-from engine_case import HOME, output, until, wanted
+from engine_case import HOME, output, wanted
 from restic_case import repository_in, start, task
+from waiting import until
 from yard_process import free_base
 
 from raftyard.actors.runtimes.containers.access_policy import Policy

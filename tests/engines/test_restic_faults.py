@@ -11,8 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from engine_case import until
 from restic_case import RESTIC, repository_in, restic, task
+from waiting import until
 
 from raftyard.actors.runtimes.interface import BackupControl, EngineConflict, EngineRefused
 from raftyard.actors.runtimes.processes.volume_backups import VolumeBackups

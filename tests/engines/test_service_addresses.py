@@ -9,9 +9,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from connector_hosts import PORT, ConnectorHost, Replica, ip, three_hosts
+from connector_hosts import PORT, ConnectorHost, ReplicaNamespace, ip, three_hosts
 from network_hosts import skip_without_namespaces
-from yard_process import until
+from waiting import until
 
 from raftyard.actors.programs.connector.links import own_mac
 
@@ -25,12 +25,14 @@ def hosts(tmp_path: Path) -> Iterator[list[ConnectorHost]]:
         yield three_hosts(tmp_path, stack)
 
 
-def address_of(name: str, client: Replica) -> str:
+def address_of(name: str, client: ReplicaNamespace) -> str:
     [address] = until(lambda: client.resolve(name))
     return str(address)
 
 
-def connect(client: Replica, address: str, *servers: Replica) -> tuple[Replica, socket.socket, socket.socket]:
+def connect(
+    client: ReplicaNamespace, address: str, *servers: ReplicaNamespace
+) -> tuple[ReplicaNamespace, socket.socket, socket.socket]:
     """The replica that accepts a connection, and both ends of it."""
     near = client.socket()
     near.connect((address, PORT))
@@ -40,14 +42,14 @@ def connect(client: Replica, address: str, *servers: Replica) -> tuple[Replica, 
     return next(one for one in servers if one.listener is ready), near, far
 
 
-def who_accepts(client: Replica, address: str, *servers: Replica) -> Replica:
+def who_accepts(client: ReplicaNamespace, address: str, *servers: ReplicaNamespace) -> ReplicaNamespace:
     server, near, far = connect(client, address, *servers)
     near.close()
     far.close()
     return server
 
 
-def who_receives(sender: socket.socket, address: str, *servers: Replica) -> Replica | None:
+def who_receives(sender: socket.socket, address: str, *servers: ReplicaNamespace) -> ReplicaNamespace | None:
     """The replica that gets a datagram, whose answer comes from the same address."""
     sender.sendto(bytes(3000), (address, PORT))
     for ready in select.select([one.datagrams for one in servers], [], [], 0.3)[0]:
@@ -127,14 +129,14 @@ def test_a_waiting_client_that_misses_the_first_attempt_is_reset_by_the_next(hos
             waiting.recv(1)
 
 
-def wait_for_report(host: ConnectorHost, client: Replica, name: str) -> Replica:
+def wait_for_report(host: ConnectorHost, client: ReplicaNamespace, name: str) -> ReplicaNamespace:
     """Return a new replica of this name once the client's connector knows it, and so all other changes on its host."""
     new = host.start(name)
     address_of(name, client)
     return new
 
 
-def connect_once(client: Replica, address: str) -> socket.socket:
+def connect_once(client: ReplicaNamespace, address: str) -> socket.socket:
     """A connection whose SYN is not repeated."""
     early = client.socket()
     early.setblocking(False)

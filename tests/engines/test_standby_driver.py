@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from conftest import engine_socket
-from driver_members import DEBIAN, NEWEST, Arbiter, Container, Image, Member
-from yard_process import ROOT, until
+from driver_members import DEBIAN, NEWEST, Arbiter, Container, DriverMember, Image
+from engine_case import engine_socket
+from waiting import until
+from yard_process import ROOT
 
 from raftyard.actors.runtimes.containers.members import driver_script
 
@@ -34,11 +35,11 @@ def containers(request: pytest.FixtureRequest) -> Iterator[list[Container]]:
 
 
 @pytest.fixture
-def members(containers: list[Container], tmp_path: Path) -> Iterator[list[Member]]:
+def members(containers: list[Container], tmp_path: Path) -> Iterator[list[DriverMember]]:
     """With empty volumes, and not started."""
     driver = tmp_path / "driver.sh"
     driver.write_text(driver_script())
-    made = [Member(number, container, driver) for number, container in enumerate(containers, 1)]
+    made = [DriverMember(number, container, driver) for number, container in enumerate(containers, 1)]
     yield made
     for member in made:
         print(f"-- member {member.number}: {member.report}\n{member.container.logs()}")  # Shown on failure.
@@ -47,7 +48,7 @@ def members(containers: list[Container], tmp_path: Path) -> Iterator[list[Member
 
 
 @pytest.fixture
-def arbiter(members: list[Member]) -> Arbiter:
+def arbiter(members: list[DriverMember]) -> Arbiter:
     """Of a primary with two standbys, and a table with the row 1."""
     for member in members:
         member.run()
@@ -62,11 +63,11 @@ def long(test):
     return pytest.mark.campaign(only_in_full(test))
 
 
-def copies(member: Member) -> int:
+def copies(member: DriverMember) -> int:
     return member.container.logs().count("raftyard: copying")
 
 
-def last_line(member: Member) -> str:
+def last_line(member: DriverMember) -> str:
     """Of a container that refuses to run."""
     assert member.container.wait() == 1
     return member.container.logs().splitlines()[-1]
@@ -86,7 +87,7 @@ def test_a_standby_takes_over_with_all_rows_and_the_plain_image_starts_on_its_da
 
 @long
 def test_the_image_creates_a_new_database_with_the_users_settings(
-    members: list[Member], tmp_path: Path
+    members: list[DriverMember], tmp_path: Path
 ) -> None:
     (tmp_path / "user").write_text("shop")
     (tmp_path / "rows.sql").write_text("create table rows as select 1 as n")
@@ -109,7 +110,7 @@ def test_the_image_creates_a_new_database_with_the_users_settings(
 
 
 @long
-def test_a_crashed_database_is_adopted_and_serves_alone_also_after_a_restart(members: list[Member]) -> None:
+def test_a_crashed_database_is_adopted_and_serves_alone_also_after_a_restart(members: list[DriverMember]) -> None:
     founder, second, _ = members
     founder.run_plain()
     founder.sql("create table rows as select 1 as n")
@@ -149,7 +150,7 @@ def test_a_new_group_begins_with_the_data_of_a_crashed_standby(arbiter: Arbiter)
 
 
 @long
-def test_the_data_of_another_database_is_never_replaced(members: list[Member]) -> None:
+def test_the_data_of_another_database_is_never_replaced(members: list[DriverMember]) -> None:
     founder, stranger, _ = members
     stranger.run_plain()
     stranger.sql("create table rows as select 7 as n")
@@ -172,7 +173,7 @@ def test_the_data_of_another_database_is_never_replaced(members: list[Member]) -
         ("POSTGRES_INITDB_WALDIR=/tmp/wal", "keep pg_wal in"),
     ],
 )
-def test_an_unsuitable_container_says_what_to_do(members: list[Member], variable: str, advice: str) -> None:
+def test_an_unsuitable_container_says_what_to_do(members: list[DriverMember], variable: str, advice: str) -> None:
     members[0].environment.append(variable)
     members[0].create()
     members[0].container.start()
@@ -180,7 +181,7 @@ def test_an_unsuitable_container_says_what_to_do(members: list[Member], variable
 
 
 @long
-def test_data_of_another_major_version_is_refused(members: list[Member]) -> None:
+def test_data_of_another_major_version_is_refused(members: list[DriverMember]) -> None:
     members[0].run()
     members[0].sh('mkdir -p "$PGDATA" && echo 14 >"$PGDATA/PG_VERSION"')
     members[0].end()
@@ -189,14 +190,14 @@ def test_data_of_another_major_version_is_refused(members: list[Member]) -> None
 
 
 @long
-def test_settings_that_rule_out_standbys_are_refused(members: list[Member]) -> None:
+def test_settings_that_rule_out_standbys_are_refused(members: list[DriverMember]) -> None:
     members[0].run("-c", "max_wal_senders=1")
     Arbiter(members).order(members[0], "found")
     assert "set max_wal_senders to at least 4" in last_line(members[0])
 
 
 @long
-def test_data_outside_the_named_volume_is_refused(members: list[Member]) -> None:
+def test_data_outside_the_named_volume_is_refused(members: list[DriverMember]) -> None:
     members[0].environment.append("RAFTYARD_VOLUME=/var/lib")
     members[0].run()
     Arbiter(members).order(members[0], "found")
@@ -323,7 +324,7 @@ def test_a_copy_replaces_data_on_which_the_server_cannot_start(arbiter: Arbiter)
 
 
 @long
-def test_copies_that_keep_failing_are_reported_until_one_succeeds(members: list[Member]) -> None:
+def test_copies_that_keep_failing_are_reported_until_one_succeeds(members: list[DriverMember]) -> None:
     founder, second, _ = members
     founder.run()
     second.run()
@@ -449,7 +450,7 @@ def test_the_drivers_database_and_roles_are_repaired(arbiter: Arbiter) -> None:
 
 
 @long
-def test_the_users_settings_and_prepared_transactions_do_not_hinder_a_handover(members: list[Member]) -> None:
+def test_the_users_settings_and_prepared_transactions_do_not_hinder_a_handover(members: list[DriverMember]) -> None:
     for member in members:
         member.run("-c", "max_prepared_transactions=2")
     arbiter = Arbiter(members)
@@ -478,7 +479,7 @@ def test_the_driver_needs_no_other_superuser_to_undo_a_lockout(arbiter: Arbiter)
 
 
 @long
-def test_a_standby_copies_a_primary_whose_clients_have_taken_all_connections(members: list[Member]) -> None:
+def test_a_standby_copies_a_primary_whose_clients_have_taken_all_connections(members: list[DriverMember]) -> None:
     founder, second, _ = members
     for member in (founder, second):
         member.run("-c", "max_connections=4")  # The driver has one, and three are reserved for superusers.
@@ -573,7 +574,7 @@ def test_a_primary_waits_for_standbys_that_are_too_slow_to_stay_connected(arbite
 
 
 @long
-def test_small_disks_are_filled_neither_by_wal_nor_by_copies(members: list[Member]) -> None:
+def test_small_disks_are_filled_neither_by_wal_nor_by_copies(members: list[DriverMember]) -> None:
     for member in members:
         member.container.limit_volume(600)
         member.run("-c", "max_wal_size=32MB", "-c", "min_wal_size=32MB")
@@ -612,7 +613,7 @@ def test_a_rebuilt_standby_is_a_new_disk_that_ignores_the_same_order(arbiter: Ar
 
 
 @long
-def test_members_with_the_released_driver_are_replaced_in_turn(members: list[Member], tmp_path: Path) -> None:
+def test_members_with_the_released_driver_are_replaced_in_turn(members: list[DriverMember], tmp_path: Path) -> None:
     shown = subprocess.run(["git", "-C", ROOT, "show", RELEASED], capture_output=True, check=False)
     if shown.returncode:
         pytest.skip("needs the history of the repository")

@@ -16,11 +16,11 @@ from random import Random
 import pytest
 from campaign_slices import only_in_full
 from driver_members import DEBIAN, NEWEST
-from engine_case import until
 from power_cuts import IS_POSSIBLE
 from shared_cluster import PATIENCE_S, Lab, SharedCluster, print_logs
 from standby_faults import Faults
 from standbys import Database
+from waiting import until
 from yard_process import ROOT
 
 from benchmarks._hosts import Host, share_processors

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from conftest import Raftyard
+from engine_case import Raftyard
 from moving_project import MovingProject
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(600)]

@@ -7,27 +7,30 @@
 
 from __future__ import annotations
 
-import json
 import os
 import signal
-import subprocess
-import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import suppress
 from http.client import HTTPException
 from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import engine_socket, until
-from moving_project import MovingProject
-from yard_process import ROOT, free_base
+from twin_project import (
+    PATIENCE_S,
+    TwinProject,
+    TwinServer,
+    play,
+    restart_docker,
+    server as server,
+    without_live_restore as without_live_restore,
+)
+from waiting import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.timeout(600)]
 
-PATIENCE_S = 90
 FILE = """
 services:
   db:
@@ -49,73 +52,6 @@ services:
 volumes:
   data:
 """
-
-
-class Server:
-    """Raftyard's server, with a data directory. Its `environment` leads commands to it and to Docker."""
-
-    def __init__(self, folder: Path) -> None:
-        self.port, self._folder = free_base(), folder
-        folder.mkdir()
-        self.environment = os.environ | {
-            "DOCKER_HOST": engine_socket("docker"),
-            "PORT": str(self.port),
-            "NODES": "1",
-            "TOKEN": "secret",
-            "RUNTIME": "container",
-        }
-        self.start()
-
-    def start(self) -> None:
-        with (self._folder / "log").open("ab") as log:
-            command = [sys.executable, str(ROOT / "run.py")]
-            self._process = subprocess.Popen(command, env=self.environment, cwd=self._folder, stdout=log, stderr=log)
-        until(lambda: self._run("stack", "list") == 0, PATIENCE_S)
-
-    def stop(self) -> None:
-        """End the server and its programs, such as the proxy, which run in its data directory."""
-        self._process.terminate()
-        self._process.wait(30)
-        for process in Path("/proc").glob("[0-9]*"):
-            with suppress(OSError):
-                if (process / "cwd").readlink().is_relative_to(self._folder / "data"):
-                    os.kill(int(process.name), signal.SIGKILL)
-
-    def reboot(self, meanwhile: Callable[[], object] = lambda: None) -> None:
-        """Stop and start everything in the order of systemd. `meanwhile` comes before the server's start."""
-        self.stop()
-        restart_docker("TERM")
-        meanwhile()
-        self.start()
-
-    def close(self) -> None:
-        self.stop()
-        self._run("replicas", "remove", str(self._folder / "data"), "--yes")
-        print((self._folder / "log").read_text())  # pytest shows it if the test fails.
-
-    def _run(self, *words: str) -> int:
-        command = [Path(sys.executable).with_name("raftyard"), *words]
-        return subprocess.run(command, env=self.environment, cwd=self._folder, capture_output=True).returncode
-
-
-class TwinProject(MovingProject):
-    """A project that runs under `program`."""
-
-    def __init__(self, program: str, folder: Path, environment: dict[str, str]) -> None:
-        super().__init__(folder, environment)
-        self.program = program
-
-    def up(self, options: str = "") -> None:
-        self.run(f"{self.program} up -d --wait {options}" + (" --yes" if self.program == "raftyard" else ""))
-
-    def try_to(self, command: str) -> str | None:
-        """Return the output of a command, or None if it fails."""
-        process = self.start(command)
-        output = process.communicate()[0].strip()
-        return None if process.returncode else output
-
-    def inspect(self, container: str) -> dict:
-        return json.loads(self.try_to(f"docker inspect {container}") or "[{}]")[0]
 
 
 class User(TwinProject):
@@ -341,20 +277,7 @@ def leaving(user: User) -> object:
 
 
 @pytest.fixture
-def server(tmp_path: Path) -> Iterator[Server]:
-    with closing(Server(tmp_path / "server")) as running:
-        yield running
-
-
-@pytest.fixture
-def without_live_restore() -> Iterator[None]:
-    restart_docker("TERM")
-    yield
-    subprocess.run([ROOT / ".ci/engines", "restart", "docker", "TERM"], check=True)
-
-
-@pytest.fixture
-def twins(server: Server, tmp_path: Path) -> Iterator[list[User]]:
+def twins(server: TwinServer, tmp_path: Path) -> Iterator[list[User]]:
     users = [
         User("docker compose", tmp_path / "original", server.environment, server.port + 20),
         User("raftyard", tmp_path / "twin", server.environment, server.port + 21),
@@ -362,18 +285,6 @@ def twins(server: Server, tmp_path: Path) -> Iterator[list[User]]:
     yield users
     with ThreadPoolExecutor() as both:
         list(both.map(User.close, users))
-
-
-def play(twins: list, *events: Callable) -> None:
-    with ThreadPoolExecutor() as both:
-        for event in events:
-            under_compose, under_raftyard = both.map(event, twins)
-            print(f"== {event.__name__}: {under_compose}")
-            assert under_raftyard == under_compose, event.__name__
-
-
-def restart_docker(how: str) -> None:
-    subprocess.run([ROOT / ".ci/engines", "restart", "docker", how, "--live-restore=false"], check=True)
 
 
 def test_a_day_is_the_same_as_under_compose(twins: list[User]) -> None:
@@ -394,7 +305,7 @@ def test_changes_are_the_same_as_under_compose(twins: list[User]) -> None:
 
 @only_in_full
 @pytest.mark.usefixtures("without_live_restore")
-def test_reboots_are_the_same_as_under_compose(server: Server, twins: list[User]) -> None:
+def test_reboots_are_the_same_as_under_compose(server: TwinServer, twins: list[User]) -> None:
     play(twins, takeover)
     restart_docker("TERM")
     play(twins, User.look)

@@ -17,8 +17,8 @@ from pathlib import Path
 from threading import Event
 
 import pytest
-from engine_case import until
-from test_twin import PATIENCE_S, Server, TwinProject, play, server, without_live_restore  # noqa: F401 (fixtures)
+from twin_project import PATIENCE_S, TwinProject, TwinServer, play
+from waiting import until
 from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.campaign, pytest.mark.compose, pytest.mark.timeout(1200)]
@@ -180,7 +180,7 @@ def release(owner: Owner) -> Counter[str]:
 
 
 @pytest.fixture
-def owners(server: Server, tmp_path: Path) -> Iterator[list[Owner]]:  # noqa: F811
+def owners(server: TwinServer, tmp_path: Path) -> Iterator[list[Owner]]:
     for image, changes in IMAGES.items():
         files = ROOT / f"build/engines/{image.partition(':')[0]}.tar"
         assert files.exists(), "run .ci/twin-images first"
@@ -197,7 +197,7 @@ def owners(server: Server, tmp_path: Path) -> Iterator[list[Owner]]:  # noqa: F8
 
 
 @pytest.mark.usefixtures("without_live_restore")
-def test_traefik_and_rabbitmq_are_no_worse_off(server: Server, owners: list[Owner]) -> None:  # noqa: F811
+def test_traefik_and_rabbitmq_are_no_worse_off(server: TwinServer, owners: list[Owner]) -> None:
     original, twin = owners
     play(owners, first_order, takeover, crash)
     server.reboot()

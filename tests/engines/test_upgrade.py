@@ -15,8 +15,8 @@ from threading import Event, Thread
 
 import pytest
 from campaign_slices import only_in_full
-from engine_case import until
 from released_versions import released_command
+from waiting import until
 
 from benchmarks._host_cluster import HostCluster
 from benchmarks._hosts import Host

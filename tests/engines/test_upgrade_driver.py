@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from conftest import engine_socket
-from driver_members import DEBIAN, NEWEST, Arbiter, Container, Member
+from driver_members import DEBIAN, NEWEST, Arbiter, Container, DriverMember
+from engine_case import engine_socket
 from yard_process import ROOT
 
 from raftyard.actors.runtimes.containers.members import driver_script
@@ -34,10 +34,10 @@ create table others as select 'DROP ROLE y;' as line;
 class Upgrade:
     """The primary of an old group, and the founder of a new one."""
 
-    def __init__(self, old: Member, new: Member) -> None:
+    def __init__(self, old: DriverMember, new: DriverMember) -> None:
         self.old, self.new, self.arbiter = old, new, Arbiter([old])
 
-    def order(self, member: Member, verb: str, *results: str) -> str:
+    def order(self, member: DriverMember, verb: str, *results: str) -> str:
         """Wait until the member reports one of these steps, and return its words."""
         group, password, address = self.arbiter.group, self.arbiter.password, self.old.container.address
         member.tell(f"{group} {member.report.disk} 1 0 {verb} {address} 0:0 {password}")
@@ -64,7 +64,7 @@ def containers() -> Iterator[list[Container]]:
 def upgrade(containers: list[Container], tmp_path: Path) -> Iterator[Upgrade]:
     """The old version serves."""
     (tmp_path / "driver.sh").write_text(driver_script())
-    members = [Member(1, container, tmp_path / "driver.sh") for container in containers]
+    members = [DriverMember(1, container, tmp_path / "driver.sh") for container in containers]
     for member in members:
         member.environment += ["POSTGRES_USER=Shop-Owner", "PGUSER=Shop-Owner", "POSTGRES_DB=shop", "PGDATABASE=shop"]
     made = Upgrade(*members)

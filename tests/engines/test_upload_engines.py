@@ -10,8 +10,8 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from engine_case import until
 from msgspec.structs import replace
+from waiting import until
 
 from raftyard.actors.projects.loader import load
 from raftyard.actors.projects.sources import Sources

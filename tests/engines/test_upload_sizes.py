@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from conftest import Raftyard
+from engine_case import Raftyard
 from shared_cluster import Lab, print_logs
 
 from benchmarks._host_cluster import HostCluster

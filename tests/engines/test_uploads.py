@@ -9,9 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from conftest import Raftyard
-from engine_case import engine_socket
-from yard_process import until
+from engine_case import Raftyard, engine_socket
+from waiting import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
 

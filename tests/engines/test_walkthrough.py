@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from campaign_slices import only_in_full
-from conftest import engine_socket
+from engine_case import engine_socket
 from reader import Block
 from walker import Walker, part
 

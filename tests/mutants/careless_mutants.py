@@ -1,7 +1,7 @@
 """Deliberate bugs in what protects an operator from mistakes: one for each check of the campaign."""
 
+from careless_story import CarelessStory
 from noticing import Mutant, Simulation
-from test_careless_campaign import CarelessStory
 
 STORIES = Simulation("stories of a careless operator", lambda seed: CarelessStory(seed).tell(), range(30))
 

@@ -1,7 +1,7 @@
 """Deliberate bugs in how the status learns what clients get."""
 
+from client_story import ClientStory
 from noticing import Mutant, Simulation
-from test_client_campaign import ClientStory
 
 STORIES = Simulation("stories of failing applications", lambda seed: ClientStory(seed).tell(3), tuple(range(20)))
 

@@ -1,7 +1,8 @@
 """Deliberate bugs in the rules for containers that are kept, as under Docker Compose."""
 
-import test_like_compose as kept
-from noticing import Mutant
+from noticing import Mutant, load_tests
+
+kept = load_tests("test_like_compose")
 
 KEPT_CONTAINERS: dict[str, Mutant] = {
     "starts a kept container without the checks of its data": (

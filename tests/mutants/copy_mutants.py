@@ -1,14 +1,13 @@
 """Deliberate bugs in the takeovers of stacks with copies, and in their fence."""
 
-from noticing import Mutant, Simulation
+from copies_story import tell_story
+from noticing import Mutant, Simulation, load_tests
 
-# isort: split
-import test_copy_decisions as rules
-import test_fence as fence
-import test_handovers as handovers
-import test_replaced_data as replaced
-import test_stack_copies as shop
-from test_copies_campaign import tell_story
+rules = load_tests("test_copy_decisions")
+fence = load_tests("test_fence")
+handovers = load_tests("test_handovers")
+replaced = load_tests("test_replaced_data")
+shop = load_tests("test_stack_copies")
 
 STORIES = Simulation("stories of copies", tell_story, tuple(range(40)))
 

@@ -4,23 +4,18 @@ import inspect
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from importlib.util import module_from_spec, spec_from_file_location
 from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
-
-# The tests that notice mutants, and their helpers, are in these folders.
-sys.path.extend(
-    str(Path(__file__).parents[1] / "actors" / name)
-    for name in ("", "raft", "replicas", "replicated", "scenarios", "scheduling", "standbys", "state", "storage")
-)
-
-import test_replicated_histories as replicated
 from raft_chaos import Chaos
 from raft_clients import ServedChaos
 from raft_exploration import Exploration, Limits
+from replicated_story import check_seed
 
 from raftyard.actors.raft.invariants import Invariants
 from raftyard.actors.scenarios.checkers.linearizability import NotLinearizable
@@ -40,6 +35,15 @@ class Simulation:
 Check = Simulation | Test
 Mutant = tuple[str, str, str, *tuple[Check, ...]]
 """The name of a function, its right text, the wrong one, and everything that must notice this, each alone."""
+
+
+def load_tests(name: str) -> SimpleNamespace:
+    """Return the tests of the file `name`.py, wherever it is, so that a mutant can name them."""
+    [file] = Path(__file__).parents[1].rglob(f"{name}.py")
+    if name not in sys.modules:
+        sys.modules[name] = module = module_from_spec(spec_from_file_location(name, file))
+        module.__spec__.loader.exec_module(module)
+    return SimpleNamespace(**{key: test for key, test in vars(sys.modules[name]).items() if key.startswith("test_")})
 
 
 def name_of(check: Check) -> str:
@@ -95,7 +99,7 @@ CHAOS = Simulation("chaos", lambda seed: Chaos(seed).run(), SEEDS)
 SERVED = Simulation("chaos with clients", lambda seed: ServedChaos(seed).run(), SEEDS)
 """For bugs that only clients notice."""
 ORDER = Simulation("histories of clients", without_order, (7, 57, 67, 107, *range(300)))
-REPLICATED = Simulation("replicated histories", replicated.check_seed, SEEDS)
+REPLICATED = Simulation("replicated histories", check_seed, SEEDS)
 """For bugs that need a state machine that really is restored, or a disk of bytes."""
 
 

@@ -1,8 +1,9 @@
 """Deliberate bugs in the guards of notifications."""
 
-import test_notification_commands as commands
-import test_notifications as notifications
-from noticing import Mutant, Simulation
+from noticing import Mutant, Simulation, load_tests
+
+commands = load_tests("test_notification_commands")
+notifications = load_tests("test_notifications")
 
 
 def output_arrives(_: int) -> None:

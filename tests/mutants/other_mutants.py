@@ -1,10 +1,11 @@
 """Deliberate bugs in storage, and in the replicated state machines of users."""
 
-import test_code_versions as versions
-import test_storage_damage as damage
-import test_storage_durability as durability
-import test_storage_missing as missing
-from noticing import Mutant
+from noticing import Mutant, load_tests
+
+versions = load_tests("test_code_versions")
+damage = load_tests("test_storage_damage")
+durability = load_tests("test_storage_durability")
+missing = load_tests("test_storage_missing")
 
 STORAGE: dict[str, Mutant] = {
     "takes a new file for one that is gone": (

@@ -1,7 +1,7 @@
 """Deliberate bugs in the rules that keep healthy replicas running while hosts fail and return."""
 
 from noticing import Mutant, Simulation
-from test_outage_campaign import OutageStory
+from outage_story import OutageStory
 
 STORIES = Simulation("stories of outages", lambda seed: OutageStory(seed).tell(4), tuple(range(60)))
 

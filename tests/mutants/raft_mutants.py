@@ -1,15 +1,16 @@
 """Deliberate bugs in Raft, and the tests and simulations that must notice each."""
 
-import test_raft_disk_errors as disks
-import test_raft_joint as joint
-import test_raft_more_pitfalls as more
-import test_raft_paper as paper
-import test_raft_pitfalls as pitfalls
-import test_raft_returning as returning
-import test_raft_snapshots as snapshots
-import test_sessions as sessions
-import test_storage_damage as damage
-from noticing import CHAOS, ORDER, REPLICATED, SERVED, Mutant, explored
+from noticing import CHAOS, ORDER, REPLICATED, SERVED, Mutant, explored, load_tests
+
+disks = load_tests("test_raft_disk_errors")
+joint = load_tests("test_raft_joint")
+more = load_tests("test_raft_more_pitfalls")
+paper = load_tests("test_raft_paper")
+pitfalls = load_tests("test_raft_pitfalls")
+returning = load_tests("test_raft_returning")
+snapshots = load_tests("test_raft_snapshots")
+sessions = load_tests("test_sessions")
+damage = load_tests("test_storage_damage")
 
 MUTANTS: dict[str, Mutant] = {
     "takes a returning node for its predecessor": (

@@ -1,12 +1,13 @@
 """Deliberate bugs in the code that elects the primary of a database with standbys, and moves its members."""
 
-import test_standby_backups as backups
-import test_standby_changes as changes
-import test_standby_failovers as failovers
-from noticing import Mutant, Simulation
-from standby_model import World
+from noticing import Mutant, Simulation, load_tests
+from standby_model import ModelWorld
 
-MODEL = Simulation("the model of standbys", lambda seed: World(seed).run(), tuple(range(2_000)))
+backups = load_tests("test_standby_backups")
+changes = load_tests("test_standby_changes")
+failovers = load_tests("test_standby_failovers")
+
+MODEL = Simulation("the model of standbys", lambda seed: ModelWorld(seed).run(), tuple(range(2_000)))
 
 STANDBYS: dict[str, Mutant] = {
     "elects a primary from one member": (

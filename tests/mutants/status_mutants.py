@@ -1,7 +1,7 @@
 """Deliberate bugs that keep problems after their cause has ended, or keep outages from being told."""
 
 from noticing import Mutant, Simulation
-from test_status_campaign import StatusStory
+from status_story import StatusStory
 
 STORIES = Simulation("stories of the status", lambda seed: StatusStory(seed).tell(), tuple(range(30)))
 

@@ -5,37 +5,41 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-import test_copied_volumes as copied
-import test_host_directories as directories
-import test_missing_volumes as missing
-import test_scheduling_backups as backups
-import test_scheduling_directories as recorded
-import test_scheduling_volume_moves as moves
-import test_scheduling_volumes as volumes
-import test_volume_copies as copies
-import test_volume_jobs as jobs
-from noticing import Mutant, Simulation
-from test_backup_campaign import BackupStory
-from test_volume_campaign import VolumeStory
-from test_volume_copies import Machines
+from backup_story import BackupStory
+from engine_bench import with_volume
+from noticing import Mutant, Simulation, load_tests
+from scheduling_volumes import run_storm, run_upgrade, with_database
+from volume_machines import Machines
+from volume_pair import folders_in, pair_of
+from volume_story import VolumeStory
 
-EVENTS = Simulation("random events with volumes", volumes.run_storm, (30, 151, *range(300)))
-UPGRADES = Simulation("random events before and after an upgrade", volumes.run_upgrade, (5, *range(300)))
+copied = load_tests("test_copied_volumes")
+directories = load_tests("test_host_directories")
+missing = load_tests("test_missing_volumes")
+backups = load_tests("test_scheduling_backups")
+recorded = load_tests("test_scheduling_directories")
+moves = load_tests("test_scheduling_volume_moves")
+volumes = load_tests("test_scheduling_volumes")
+copies = load_tests("test_volume_copies")
+jobs = load_tests("test_volume_jobs")
+
+EVENTS = Simulation("random events with volumes", run_storm, (30, 151, *range(300)))
+UPGRADES = Simulation("random events before and after an upgrade", run_upgrade, (5, *range(300)))
 STORIES = Simulation("stories of hosts with volumes", lambda seed: VolumeStory(seed).tell(20), (0, 1, 3, *range(50)))
 """Complete clusters on simulated engines, which know who has written what."""
 BACKUP_STORIES = Simulation("stories of backups and lost disks", lambda seed: BackupStory(seed).tell(20), range(30))
 
 
-def with_database(test):
+def on_database(test):
     """A test that begins with a database on n0."""
-    return Simulation(test.__name__, lambda _: test(volumes.with_database()), (0,))
+    return Simulation(test.__name__, lambda _: test(with_database()), (0,))
 
 
 def on_engine(test):
     """A test with one simulated engine."""
 
     def play(_):
-        with jobs.with_volume() as bench, pytest.MonkeyPatch.context() as patch:
+        with with_volume() as bench, pytest.MonkeyPatch.context() as patch:
             needed = {"monkeypatch": patch} if "monkeypatch" in signature(test).parameters else {}
             test(bench, **needed)
 
@@ -57,8 +61,8 @@ def between_engines(test):
 
     def play(_):
         with TemporaryDirectory() as folder:
-            folders = copied.folders_in(Path(folder))
-            with copied.pair_of(folders) as pair:
+            folders = folders_in(Path(folder))
+            with pair_of(folders) as pair:
                 test(pair, folders)
 
     return Simulation(test.__name__, play, (0,))
@@ -68,7 +72,7 @@ VOLUMES: dict[str, Mutant] = {
     "starts replicas without their data": (
         "claim", "all(engine in volumes.engines_with(name) for name in own if volumes.copies(name))", "True",
         EVENTS,
-        with_database(volumes.test_an_outdated_plan_does_not_start_a_replica_without_its_data),
+        on_database(volumes.test_an_outdated_plan_does_not_start_a_replica_without_its_data),
     ),
     "ignores data that no replica has used": (
         "engines_with", "return () if self.is_undecided(volume) else self.copies(volume)", "return ()",
@@ -104,39 +108,39 @@ VOLUMES: dict[str, Mutant] = {
     ),
     "continues with other data while a replica uses a volume": (
         "use_volume", "elsewhere.on(nodes.ready)", "()",
-        with_database(volumes.test_after_a_loss_a_user_can_continue_with_what_another_host_has),
+        on_database(volumes.test_after_a_loss_a_user_can_continue_with_what_another_host_has),
     ),
     "deletes the only copy without being told to": (
         "forget_volume", "(is_newest or not others) and not is_discarded and not command.accepts_loss", "False",
-        with_database(volumes.test_only_data_that_nobody_needs_is_deleted_without_asking),
-        with_database(volumes.test_a_copy_is_the_last_one_if_the_host_with_the_data_is_lost),
+        on_database(volumes.test_only_data_that_nobody_needs_is_deleted_without_asking),
+        on_database(volumes.test_a_copy_is_the_last_one_if_the_host_with_the_data_is_lost),
     ),
     "drains data that cannot move": (
         "_have_to_move", ".on(self._nodes.with_open_neighbour())", "",
-        with_database(volumes.test_a_database_keeps_running_on_a_node_that_drains),
+        on_database(volumes.test_a_database_keeps_running_on_a_node_that_drains),
         EVENTS,
         volumes.test_replicas_that_share_data_on_a_draining_node_are_not_started_twice,
     ),
     "starts a replica while the last changes are copied": (
         "claim", "not any(volumes.moving.prevents_start(name, engine) for name in own)", "True",
-        with_database(moves.test_an_outdated_plan_starts_nothing_until_all_data_has_arrived),
+        on_database(moves.test_an_outdated_plan_starts_nothing_until_all_data_has_arrived),
     ),
     "copies the last changes while replicas write": (
         "continue_move", 'move.phase == "stopping" and users', "False",
-        with_database(moves.test_a_database_continues_on_the_other_host),
+        on_database(moves.test_a_database_continues_on_the_other_host),
         EVENTS,
     ),
     "continues a move because of an earlier round": (
         "continue_move", "(move.phase, move.round) != (command.phase, command.round)", "False",
-        with_database(moves.test_an_outdated_report_continues_nothing),
+        on_database(moves.test_an_outdated_report_continues_nothing),
     ),
     "leaves a volume behind that a service needs, too": (
         "continue_move", "together != move.volumes and not why", "False",
-        with_database(moves.test_a_service_that_gets_another_volume_meanwhile_stays),
+        on_database(moves.test_a_service_that_gets_another_volume_meanwhile_stays),
     ),
     "replaces other data": (
         "_check_volume", "has_other and volumes.engines_with(volume) != (target,)", "False",
-        with_database(moves.test_an_unsuitable_target_is_refused),
+        on_database(moves.test_an_unsuitable_target_is_refused),
     ),
     "deletes the old copy before a replica runs with the new one": (
         "volume_removed", "not one.is_kept", "True",

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 from threading import RLock
 from typing import Any
 
-from yard_process import free_base
-
-sys.path.append(str(Path(__file__).parents[1] / "actors"))
 from shop_hosts import ShopHosts, shop as shop
+from yard_process import free_base
 
 from raftyard.actors.system import Promise
 from raftyard.api import create_server

@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 import re
-import sys
-from pathlib import Path
 
 import pytest
-from served_simulation import serve_simulation
-
-sys.path.append(str(Path(__file__).parents[1] / "actors"))
 from copied_shop import copied_shop
+from served_simulation import serve_simulation
 
 playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
 expect = playwright.expect

@@ -7,9 +7,10 @@ from contextlib import contextmanager
 from urllib.request import Request, urlopen
 
 import pytest
-from yard_process import ROOT, RUN, Yard, free_base, refuses, until
+from waiting import until
+from yard_process import ROOT, RUN, YardProcess, free_base, refuses
 
-from raftyard import Yard as EmbeddedYard
+from raftyard import Yard
 
 pytestmark = pytest.mark.slow
 
@@ -31,7 +32,7 @@ def service_names(yard):
 
 @contextmanager
 def killed_afterwards(folder, port):
-    yard = Yard(folder, PORT=port, LOG_LEVEL="ERROR")
+    yard = YardProcess(folder, PORT=port, LOG_LEVEL="ERROR")
     try:
         yard.wait_for_line("leads cluster 0")
         yield yard
@@ -77,7 +78,7 @@ def test_the_relative_paths_of_a_project_on_windows_are_sent(tmp_path):
     (tmp_path / "conf/site.conf").write_text("listen 80;")
     mounts = "[./conf:/etc/conf:ro, ./data/db:/data, /srv/www:/www]"
     (tmp_path / "compose.yaml").write_text(f"services: {{web: {{image: nginx, volumes: {mounts}}}}}")
-    with EmbeddedYard(nodes=1, data=tmp_path / "state") as yard:
+    with Yard(nodes=1, data=tmp_path / "state") as yard:
         yard.deploy(tmp_path / "compose.yaml", name="shop", within="60s")
         spec = yard.service("shop_web")["spec"]
     assert [config["target"] for config in spec["configs"]] == ["/etc/conf/site.conf"]

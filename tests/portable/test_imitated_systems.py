@@ -6,7 +6,8 @@ from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
-from yard_process import PATIENCE_S, RUN, Yard, until
+from waiting import until
+from yard_process import PATIENCE_S, RUN, YardProcess
 
 from raftyard.api.client import Client
 
@@ -33,7 +34,7 @@ def test_commands_load_and_a_cluster_runs_with_the_names_of_windows(tmp_path, mo
 def test_a_process_answers_on_its_published_port_with_the_names_of_macos(tmp_path):
     (tmp_path / "index.html").write_text("hello")
     settings = {"RUNTIME": "process", "NODES": "1", "TOKEN": "secret", "TMPDIR": str(tmp_path)}
-    yard = Yard(tmp_path, "macos", str(RUN), "--ephemeral", program=IMITATE, **settings)
+    yard = YardProcess(tmp_path, "macos", str(RUN), "--ephemeral", program=IMITATE, **settings)
     try:
         yard.wait_for_line("leads cluster 0")
         client, port = Client(f"http://localhost:{yard.base}", token="secret"), yard.base + 99

@@ -1,23 +1,15 @@
 """setup.cfg lists every folder with code. A missing one would work in a checkout, but not after an installation."""
 
 import ast
-import configparser
 import re
 import runpy
 from collections import Counter
 from importlib.metadata import version
-from pathlib import Path
 
 import pytest
+from listed_packages import ROOT, listed
 
-ROOT = Path(__file__).parents[2]
 TOPS = ("actors", "api", "cli", "raftyard")
-
-
-def listed() -> list[str]:
-    config = configparser.ConfigParser()
-    config.read(ROOT / "setup.cfg", encoding="utf-8")
-    return config["options"]["packages"].split()
 
 
 def folders() -> list[str]:

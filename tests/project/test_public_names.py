@@ -8,7 +8,7 @@ from pathlib import Path
 from types import ModuleType
 
 import pytest
-from test_packages import listed
+from listed_packages import listed
 
 import raftyard.actors
 

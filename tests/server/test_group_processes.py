@@ -17,7 +17,8 @@ from threading import Thread
 
 import pytest
 from group_process import GroupProcess
-from yard_process import free_base, until
+from waiting import until
+from yard_process import free_base
 
 from raftyard.actors import RaftyardError
 from raftyard.actors.scenarios.checkers.linearizability import check

@@ -12,7 +12,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from yard_process import Reply, Yard, free_base, send, until
+from waiting import until
+from yard_process import Reply, YardProcess, free_base, send
 
 pytestmark = pytest.mark.slow
 
@@ -58,7 +59,7 @@ class Host:
         folder.mkdir()
         self.folder, self.address, self.port = folder, address, port
         settings = {"DEFAULT_HOST": address, "PORT": str(port), "TOKEN": "secret", "RUNTIME": "process"}
-        self.yard = Yard(folder, *arguments, **settings)
+        self.yard = YardProcess(folder, *arguments, **settings)
 
     def call(self, method: str, path: str, body: bytes | None = None) -> Reply:
         return send(method, f"http://{self.address}:{self.port}{path}", body, HEADERS)

@@ -13,7 +13,9 @@ from pathlib import Path
 from threading import Event
 
 import pytest
-from yard_process import RUN, Reply, Yard, free_base, until
+from host_processes import HostProcesses
+from waiting import until
+from yard_process import Reply, YardProcess
 
 pytestmark = pytest.mark.slow
 
@@ -22,44 +24,9 @@ pytest.importorskip("zmq", reason="pip install -e '.[test]'")
 NEXT = Path(__file__).with_name("next_version.py")
 
 
-class Hosts:
-    """Processes on loopback, each with its own folder and ports."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.base = free_base()
-        self.yards: dict[str, Yard] = {}
-
-    def start(self, name: str, *arguments: str, program: Path = RUN, **environment: str) -> Yard:
-        (self.folder / name).mkdir(exist_ok=True)
-        port = self.base + 10 + 20 * "abcd".index(name)
-        self.yards[name] = yard = Yard(
-            self.folder / name, *arguments, program=program, PORT=str(port), **environment
-        )
-        return yard
-
-    def join_command(self, name: str) -> tuple[str, ...]:
-        """As the host prints it."""
-        line = self.yards[name].wait_for_line("to add a host, run there: raftyard ")
-        return tuple(line.partition(": raftyard ")[2].split())
-
-    def begin(self) -> None:
-        """Start all three, which vote when this returns."""
-        self.start("a", "init")
-        command = self.join_command("a")
-        for name in "bc":
-            self.start(name, *command)
-        until(lambda: all(self.votes(name) == 3 for name in "abc"))
-
-    def votes(self, name: str, cluster: str = "0") -> int:
-        """How many nodes vote and can be reached, according to this host."""
-        nodes = self.yards[name].get(f"/clusters/{cluster}/nodes").body.get("results", ())
-        return sum(bool(node["votes"] and node["accessible"]) for node in nodes)
-
-
 @pytest.fixture
-def hosts(tmp_path: Path) -> Iterator[Hosts]:
-    made = Hosts(tmp_path)
+def hosts(tmp_path: Path) -> Iterator[HostProcesses]:
+    made = HostProcesses(tmp_path)
     yield made
     for yard in made.yards.values():
         yard.process.kill()
@@ -67,7 +34,7 @@ def hosts(tmp_path: Path) -> Iterator[Hosts]:
 
 
 def test_each_node_can_have_a_process_and_its_usual_port(tmp_path: Path) -> None:
-    yard = Yard(tmp_path, "--processes", NODES="2")
+    yard = YardProcess(tmp_path, "--processes", NODES="2")
     try:
         started = [yard.wait_for_line(f"^node_{number}: process ").split()[-1] for number in range(2)]
         assert len({*started, str(yard.process.pid)}) == 3
@@ -77,7 +44,7 @@ def test_each_node_can_have_a_process_and_its_usual_port(tmp_path: Path) -> None
         assert yard.stop()[0] == 0
 
 
-def test_three_processes_are_one_cluster_that_outlives_its_leader(hosts: Hosts) -> None:
+def test_three_processes_are_one_cluster_that_outlives_its_leader(hosts: HostProcesses) -> None:
     hosts.begin()
     service = {"replicas": 9, "reservations": {"slots": 1}}
     assert hosts.yards["b"].call("PUT", "/clusters/0/services/web", service).status in (200, 201)
@@ -93,7 +60,7 @@ def test_three_processes_are_one_cluster_that_outlives_its_leader(hosts: Hosts) 
     until(lambda: shares("a") == shares("b"))
 
 
-def test_hosts_can_have_ipv6_addresses(hosts: Hosts) -> None:
+def test_hosts_can_have_ipv6_addresses(hosts: HostProcesses) -> None:
     try:
         with socket.create_server(("::1", 0), family=socket.AF_INET6):
             pass
@@ -106,7 +73,7 @@ def test_hosts_can_have_ipv6_addresses(hosts: Hosts) -> None:
     assert [host["address"] for host in listed] == [f"[::1]:{hosts.yards[name].base - 1}" for name in "ab"]
 
 
-def test_all_hosts_can_have_new_addresses_if_one_is_told_to_the_others(hosts: Hosts) -> None:
+def test_all_hosts_can_have_new_addresses_if_one_is_told_to_the_others(hosts: HostProcesses) -> None:
     hosts.start("a", "init")
     hosts.start("b", *hosts.join_command("a"))
     until(lambda: hosts.votes("a") == 2)
@@ -124,7 +91,7 @@ def test_all_hosts_can_have_new_addresses_if_one_is_told_to_the_others(hosts: Ho
     until(lambda: ports() == [hosts.yards[name].base + 1 for name in "ab"])
 
 
-def test_further_and_nested_clusters_are_on_all_hosts_and_outlive_their_creator(hosts: Hosts) -> None:
+def test_further_and_nested_clusters_are_on_all_hosts_and_outlive_their_creator(hosts: HostProcesses) -> None:
     hosts.begin()
     assert hosts.yards["b"].call("POST", "/clusters", {"id": "extra", "nodes": 3}).status == 201
     inner = {"replicas": 3, "reservations": {"slots": 20}, "cluster": {}}
@@ -147,7 +114,7 @@ def test_further_and_nested_clusters_are_on_all_hosts_and_outlive_their_creator(
     until(lambda: [hosts.yards["b"].get(path).status for path in paths] == [200, 200])
 
 
-def test_processes_are_upgraded_one_after_the_other_while_clients_go_on(hosts: Hosts) -> None:
+def test_processes_are_upgraded_one_after_the_other_while_clients_go_on(hosts: HostProcesses) -> None:
     """The new version has a command that the old one cannot read."""
     hosts.begin()
     is_over, acknowledged = Event(), set[str]()
@@ -188,7 +155,7 @@ def test_processes_are_upgraded_one_after_the_other_while_clients_go_on(hosts: H
             is_over.set()
         creating.result()
 
-    def has_everything(yard: Yard) -> bool:
+    def has_everything(yard: YardProcess) -> bool:
         versions = [host["version"] for host in yard.get("/clusters/0/hosts").body["results"]]
         found = [yard.get(f"/clusters/0/services/{name}").status == 200 for name in acknowledged]
         return [version.partition("+")[0] for version in versions] == ["99.0"] * 3 and all(found)

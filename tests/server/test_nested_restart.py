@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 from program import Program, program
-from test_restart import raftyard
+from yard_process import raftyard
 
 pytestmark = pytest.mark.slow
 

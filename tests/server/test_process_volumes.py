@@ -10,22 +10,23 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from test_host_processes import Hosts
-from yard_process import RUN, Reply, Yard, send, until
+from host_processes import HostProcesses
+from waiting import until
+from yard_process import RUN, Reply, YardProcess, send
 
 pytestmark = pytest.mark.slow
 
 WRITES = "echo started >>$RAFTYARD_ROOT/data/log; exec sleep 1000"
 
 
-class ProcessHosts(Hosts):
+class ProcessHosts(HostProcesses):
     """They run real processes."""
 
-    def start(self, name: str, *arguments: str, program: Path = RUN) -> Yard:
+    def start(self, name: str, *arguments: str, program: Path = RUN) -> YardProcess:
         (self.folder / name).mkdir(exist_ok=True)
         port = str(self.base + 10 + 20 * "abcd".index(name))
         settings = {"PORT": port, "RUNTIME": "process", "TOKEN": "token"}
-        self.yards[name] = yard = Yard(self.folder / name, *arguments, program=program, **settings)
+        self.yards[name] = yard = YardProcess(self.folder / name, *arguments, program=program, **settings)
         return yard
 
     def call(self, method: str, path: str, body: Any = None) -> Reply:

@@ -4,13 +4,12 @@ import errno
 import os
 import signal
 import sqlite3
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 from msgspec import structs
-from program import ROOT, Program, program
+from program import Program, program
+from yard_process import raftyard
 
 from raftyard.actors.messages import ClusterSpec, NodeSpec
 from raftyard.actors.raft.core import Restored
@@ -37,16 +36,6 @@ def replicas(it: Program) -> dict[str, int]:
     return {
         service["name"]: service["replicas"] for service in it.call("GET", "/clusters/0/state")[1]["services"]
     }
-
-
-def raftyard(*words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, str(ROOT / "run.py"), *words],
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=60,
-    )
 
 
 def test_everything_is_there_again_after_a_stop_and_after_a_kill(tmp_path: Path) -> None:

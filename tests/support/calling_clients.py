@@ -11,7 +11,7 @@ import time
 from threading import Event, Lock, Thread
 from typing import Any, Protocol
 
-from yard_process import until
+from waiting import until
 
 from raftyard.actors.scenarios.checkers.linearizability import check
 from raftyard.actors.scenarios.histories import Operation
@@ -29,7 +29,7 @@ class Api(Protocol):
         """The status and the decoded answer; (0, None) where there was no answer."""
 
 
-class Client(Thread):
+class CallingClient(Thread):
     """Does something again and again until it is told that this is enough."""
 
     def __init__(self, number: int, it: Api, enough: Event) -> None:
@@ -63,7 +63,7 @@ class Client(Thread):
         return None
 
 
-class Insisting(Client):
+class Insisting(CallingClient):
     """Changes a service of its own, one call after the other, each with a key and repeated until it is executed."""
 
     def __init__(self, number: int, it: Api, enough: Event) -> None:
@@ -122,7 +122,7 @@ class Shared:
             self.history.append(operation)
 
 
-class GivingUp(Client):
+class GivingUp(CallingClient):
     """Writes the shared service's description, each time another one, and asks only once."""
 
     def __init__(self, number: int, it: Api, enough: Event, shared: Shared) -> None:
@@ -160,7 +160,7 @@ class Clients:
         self._it = it
         self._enough = Event()
         self.insisting = [Insisting(number, it, self._enough) for number in range(insisting)]
-        self._all: list[Client] = [
+        self._all: list[CallingClient] = [
             *self.insisting,
             *(GivingUp(number, it, self._enough, self.shared) for number in range(giving_up)),
             *(Queries(number, it, self._enough, self.shared) for number in range(reading)),

@@ -34,7 +34,8 @@ import click
 import click.testing
 import pytest
 import yaml
-from yard_process import PATIENCE_S, ROOT, attempts, by_curl, by_urllib, free_base, until
+from waiting import attempts, until
+from yard_process import PATIENCE_S, ROOT, by_curl, by_urllib, free_base
 
 from raftyard.actors.scenarios.plugin import pytest_addoption
 from raftyard.cli import main

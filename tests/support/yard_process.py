@@ -14,17 +14,16 @@ import sys
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterator
 from pathlib import Path
 from threading import Thread
-from typing import Any, TypeVar
+from typing import Any
+
+from project_paths import ROOT
+from waiting import PATIENCE_S, until
 
 from raftyard.actors.portable.sockets import allow_quick_restart
 
-ROOT = Path(__file__).parents[2]
 RUN = ROOT / "run.py"
-PATIENCE_S = 90.0  # for a machine that is busy with other things; nothing is expected to take a tenth of it
-T = TypeVar("T")
 
 
 class Reply:
@@ -39,7 +38,7 @@ class Reply:
         return f"{self.status} {json.dumps(self.body)}"
 
 
-class Yard:
+class YardProcess:
     """A running `run.py`, or another `program`, on ports of its own."""
 
     def __init__(self, folder: Path, *arguments: str, program: Path = RUN, **environment: str) -> None:
@@ -108,27 +107,6 @@ def refuses(folder: Path, **environment: str) -> str:
     out, err = ran.communicate(timeout=PATIENCE_S)
     assert (ran.returncode, out, err.count("\n")) == (2, "", 1), err
     return err.rstrip("\n")
-
-
-def until(look: Callable[[], T | None], within_s: float = PATIENCE_S) -> T:
-    """What `look` returns, as soon as it is something."""
-    for _ in attempts(within_s):
-        if found := look():
-            return found
-    raise AssertionError(f"not within {within_s:g} s: {getattr(look, '__code__', look)}")
-
-
-def attempts(within_s: float) -> Iterator[None]:
-    """Yields at once, and then after growing pauses until the time is over. Many attempts start programs, which take
-    the processors from what they wait for, so pauses are also twice as long as the last attempt."""
-    begin_s = now_s = time.monotonic()
-    while True:
-        yield
-        took_s, waited_s = time.monotonic() - now_s, time.monotonic() - begin_s
-        if waited_s >= within_s:
-            return
-        time.sleep(min(1.0, max(0.01 + waited_s / 10, 2 * took_s)))
-        now_s = time.monotonic()
 
 
 def free_base() -> int:
@@ -221,3 +199,13 @@ def send(method: str, url: str, data: bytes | None, headers: dict[str, str] | No
             return Reply(answer.status, json.load(answer), dict(answer.headers))
     except urllib.error.HTTPError as error:
         return Reply(error.code, json.load(error), dict(error.headers))
+
+
+def raftyard(*words: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        [sys.executable, str(ROOT / "run.py"), *words],
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=60,
+    )

@@ -6,9 +6,9 @@ import os
 import subprocess
 import sys
 from functools import cache
-from pathlib import Path
 
 import pytest
+from project_paths import HARNESSES
 from story import play
 from tiers import few_quick
 
@@ -82,8 +82,7 @@ def test_a_story_is_the_same_in_any_process_whatever_the_hash_seed():
     digests = {
         subprocess.run(
             [sys.executable, "-c", program, str(SEED)],
-            cwd=Path(__file__).parent,
-            env={**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": str(Path(__file__).parents[1] / "support")},
+            env={**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": HARNESSES},
             capture_output=True,
             text=True,
             check=True,

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from nested_yard import Nest
-from test_nodes import PortsOfOthers
+from ports_of_others import PortsOfOthers
 
 from raftyard.actors.errors import InvalidRequest, Unavailable
 from raftyard.actors.messages import ORCHESTRATOR

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 import pytest
-from test_nodes import PortsOfOthers
+from ports_of_others import PortsOfOthers
 from yard import Yard
 
 from raftyard.actors.errors import Conflict, InvalidRequest, PortInUse, UnknownCluster

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from connector_replicas import replica
 
 from raftyard.actors.programs.connector import others
 from raftyard.actors.programs.connector.balancer import targets_among
@@ -19,10 +20,6 @@ from raftyard.actors.programs.connector.service_addresses import Addresses, assi
 from raftyard.actors.runtimes.containers.networks.shared_addresses import NetworkPlace
 
 TWO = {"0": "10.64.1.0/31"}
-
-
-def replica(name: str, address: str = "10.64.3.0", **state: Any) -> dict[str, Any]:
-    return {"at": {"0": [address, "02:42:0a:40:03:00", name]}, "healthy": True} | state
 
 
 def running(*names: str) -> list[Member]:

@@ -11,8 +11,8 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from test_connector_choices import replica as named
-from test_spanning_networks import THERE, names_with, query, replica, response
+from connector_replicas import replica as named
+from name_queries import THERE, names_with, query, replica, response
 
 from raftyard.actors.messages.conditions import ProbeResult
 from raftyard.actors.programs.connector import dns, others, pulse

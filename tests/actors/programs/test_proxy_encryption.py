@@ -13,7 +13,7 @@ from threading import Event, Thread
 
 import pytest
 from msgspec.structs import replace
-from proxy_pair import Hosts, datagram_socket
+from proxy_pair import ProxyPair, datagram_socket
 from replica import AnsweringReplica, Replica, client, published, received
 
 from raftyard.actors.ingress.ports import handover, proxy_process
@@ -55,13 +55,13 @@ class Wire:
 
 
 @pytest.fixture
-def hosts() -> Iterator[Hosts]:
-    made = Hosts(proxy_protocol=False)
+def hosts() -> Iterator[ProxyPair]:
+    made = ProxyPair(proxy_protocol=False)
     yield made
     made.close()
 
 
-def exchange(hosts: Hosts, replica: Replica, data: bytes) -> None:
+def exchange(hosts: ProxyPair, replica: Replica, data: bytes) -> None:
     """One client sends this, and gets it back."""
     with client(hosts.port) as asking:
         asking.sendall(data)
@@ -71,7 +71,7 @@ def exchange(hosts: Hosts, replica: Replica, data: bytes) -> None:
         assert received(asking) == data
 
 
-def test_clients_cannot_be_read_between_hosts_and_use_the_same_tunnel_in_turn(hosts: Hosts) -> None:
+def test_clients_cannot_be_read_between_hosts_and_use_the_same_tunnel_in_turn(hosts: ProxyPair) -> None:
     replica = Replica()
     wire = Wire(hosts.serve(hosts.b, replica))
     hosts.serve(hosts.a, to=(wire.gate,))
@@ -81,7 +81,7 @@ def test_clients_cannot_be_read_between_hosts_and_use_the_same_tunnel_in_turn(ho
     assert not any(text in record for text in (SECRET, b"PROXY", wire.gate.key.encode()))
 
 
-def test_hosts_with_an_earlier_version_are_still_understood(hosts: Hosts) -> None:
+def test_hosts_with_an_earlier_version_are_still_understood(hosts: ProxyPair) -> None:
     replica = Replica()
     wire = Wire(replace(hosts.serve(hosts.b, replica), certificate=""))
     hosts.serve(hosts.a, to=(wire.gate,))
@@ -91,7 +91,7 @@ def test_hosts_with_an_earlier_version_are_still_understood(hosts: Hosts) -> Non
     assert f" {hosts.port}:0/web/:80/tcp PROXY TCP4 ".encode() in wire.recorded[0]
 
 
-def test_a_gate_with_another_certificate_gets_no_client(hosts: Hosts) -> None:
+def test_a_gate_with_another_certificate_gets_no_client(hosts: ProxyPair) -> None:
     replica = Replica()
     real = hosts.serve(hosts.b, replica)
     wire = Wire(replace(real, certificate=new_certificate()[0]))
@@ -104,7 +104,7 @@ def test_a_gate_with_another_certificate_gets_no_client(hosts: Hosts) -> None:
     assert not any(b"PROXY" in record for record in wire.recorded), "it does not fall back to plain text"
 
 
-def test_a_removed_host_cannot_use_the_tunnels_that_it_has(hosts: Hosts) -> None:
+def test_a_removed_host_cannot_use_the_tunnels_that_it_has(hosts: ProxyPair) -> None:
     replica = Replica()
     wire = Wire(hosts.serve(hosts.b, replica))
     hosts.serve(hosts.a, to=(wire.gate,))
@@ -116,7 +116,7 @@ def test_a_removed_host_cannot_use_the_tunnels_that_it_has(hosts: Hosts) -> None
             assert not replica.is_asked()
 
 
-def test_large_transfers_arrive_whole_in_both_directions_at_once(hosts: Hosts) -> None:
+def test_large_transfers_arrive_whole_in_both_directions_at_once(hosts: ProxyPair) -> None:
     replica = Replica()
     hosts.serve(hosts.a, to=(hosts.serve(hosts.b, replica),))
     asking, accepted = client(hosts.port), replica.accept()
@@ -135,7 +135,7 @@ def test_large_transfers_arrive_whole_in_both_directions_at_once(hosts: Hosts) -
 
 
 @pytest.mark.parametrize("size", [10, 1 << 20])
-def test_no_client_gets_what_was_sent_to_one_that_has_left(hosts: Hosts, size: int) -> None:
+def test_no_client_gets_what_was_sent_to_one_that_has_left(hosts: ProxyPair, size: int) -> None:
     replica = Replica()
     hosts.serve(hosts.a, to=(hosts.serve(hosts.b, replica),))
     for _ in range(5):
@@ -150,7 +150,7 @@ def test_no_client_gets_what_was_sent_to_one_that_has_left(hosts: Hosts, size: i
         exchange(hosts, replica, b"after")
 
 
-def test_the_next_request_in_a_tunnel_goes_to_the_successor_of_its_replica(hosts: Hosts) -> None:
+def test_the_next_request_in_a_tunnel_goes_to_the_successor_of_its_replica(hosts: ProxyPair) -> None:
     old, new, request = Replica(), Replica(), b"POST / HTTP/1.1\r\n\r\n"
     hosts.serve(hosts.a, to=(hosts.serve(hosts.b, old),))
     asking, accepted = client(hosts.port), old.accept()
@@ -164,7 +164,9 @@ def test_the_next_request_in_a_tunnel_goes_to_the_successor_of_its_replica(hosts
 
 
 @pytest.mark.parametrize("is_encrypted", [True, False])
-def test_datagrams_and_their_answers_can_only_be_read_with_an_earlier_version(hosts: Hosts, is_encrypted: bool) -> None:
+def test_datagrams_and_their_answers_can_only_be_read_with_an_earlier_version(
+    hosts: ProxyPair, is_encrypted: bool
+) -> None:
     replica, wire, asking = datagram_socket(), datagram_socket(), datagram_socket()
     gate = hosts.serve_datagrams(hosts.b, replica)
     certificate = gate.certificate if is_encrypted else ""

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from proxy_pair import Hosts, datagram_socket
+from proxy_pair import ProxyPair, datagram_socket
 from replica import Replica, client, published, received
 
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
@@ -21,13 +21,13 @@ def gate(host: Replica) -> Gate:
 
 
 @pytest.fixture
-def hosts() -> Iterator[Hosts]:
-    made = Hosts()
+def hosts() -> Iterator[ProxyPair]:
+    made = ProxyPair()
     yield made
     made.close()
 
 
-def test_a_host_without_replicas_forwards_clients_with_their_address(hosts: Hosts) -> None:
+def test_a_host_without_replicas_forwards_clients_with_their_address(hosts: ProxyPair) -> None:
     replica = Replica()
     hosts.serve(hosts.a, to=(hosts.serve(hosts.b, replica),))
     with client(hosts.port) as asking, replica.accept() as accepted:
@@ -40,7 +40,7 @@ def test_a_host_without_replicas_forwards_clients_with_their_address(hosts: Host
         assert received(asking) == b"answer"
 
 
-def test_a_forwarded_client_is_refused_instead_of_forwarded_again(hosts: Hosts) -> None:
+def test_a_forwarded_client_is_refused_instead_of_forwarded_again(hosts: ProxyPair) -> None:
     """Host `b` has no replica any more, which `a` does not know yet. `a` then tries the next host, but `b` does not."""
     replica, after_b, beyond_b = Replica(), Replica(), Replica()
     gate_b = hosts.serve(hosts.b, to=(gate(beyond_b),))
@@ -53,7 +53,7 @@ def test_a_forwarded_client_is_refused_instead_of_forwarded_again(hosts: Hosts) 
     assert not beyond_b.is_asked()
 
 
-def test_only_hosts_that_are_still_admitted_can_forward_clients(hosts: Hosts) -> None:
+def test_only_hosts_that_are_still_admitted_can_forward_clients(hosts: ProxyPair) -> None:
     replica = Replica()
     before = hosts.serve(hosts.b, replica)
     hosts.b.admit("127.0.0.2", 0, ("c",))
@@ -87,7 +87,7 @@ def test_the_key_of_a_host_and_its_notes_outlast_a_restart_of_its_server(tmp_pat
         ProxyProcess(tmp_path).end()
 
 
-def test_a_host_without_replicas_forwards_datagrams_and_each_client_gets_its_answers(hosts: Hosts) -> None:
+def test_a_host_without_replicas_forwards_datagrams_and_each_client_gets_its_answers(hosts: ProxyPair) -> None:
     hosts.a.routes, hosts.b.routes = {"127.0.0.2": "127.0.0.3"}, {"127.0.0.2": "0.0.0.0"}  # As in different networks.
     replica, clients = datagram_socket(), [datagram_socket() for _ in range(2)]
     hosts.serve_datagrams(hosts.a, to=(hosts.serve_datagrams(hosts.b, replica),))
@@ -99,7 +99,7 @@ def test_a_host_without_replicas_forwards_datagrams_and_each_client_gets_its_ans
     assert [asking.recv(100) for asking in clients] == [b"answer to 0", b"answer to 1"]
 
 
-def test_only_hosts_that_are_still_admitted_can_forward_datagrams(hosts: Hosts) -> None:
+def test_only_hosts_that_are_still_admitted_can_forward_datagrams(hosts: ProxyPair) -> None:
     replica, asking = datagram_socket(), datagram_socket()
     before = hosts.serve_datagrams(hosts.b, replica)
     hosts.b.admit("127.0.0.2", 0, ("c",))

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from replica import Replica, client, published
-from yard_process import until
+from waiting import until
 
 from raftyard.actors.ingress.ports import handover, proxy_process
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess

@@ -17,6 +17,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 from disk_yard import GOOD, DiskYard
+from project_paths import HARNESSES
 
 from raftyard.actors.member.disk import SetDiskFaults
 from raftyard.actors.messages import disk_actor, node_actor
@@ -115,7 +116,7 @@ def test_p23_a_disk_that_is_full_in_the_middle_of_a_record_leaves_nothing_torn(t
     """A real write that ends half-way, in sqlite's log."""
     path = tmp_path / "a.sqlite"
     command = [sys.executable, __file__, str(path), str(LIMIT)]
-    environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[1])}
+    environment = os.environ | {"PYTHONPATH": HARNESSES}
     ran = subprocess.run(command, capture_output=True, text=True, check=True, env=environment)
     saved, said, again = json.loads(ran.stdout)
     assert saved > 10 and "could not be written" in said, "the limit was never met"

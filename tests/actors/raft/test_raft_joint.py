@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from raft_simulation import Simulation
+from raft_simulation import RaftSimulation
 
 from raftyard.actors.raft.events import AddLearner, ChangeMembership, Ready, TransferLeadership
 from raftyard.actors.raft.membership import Membership, reached_by_majority
@@ -11,8 +11,8 @@ from raftyard.actors.raft.membership import Membership, reached_by_majority
 OLD, NEW = ("n0", "n1", "n2"), ("n3", "n4", "n5")
 
 
-def with_learners(seed: int = 0) -> tuple[Simulation, str]:
-    simulation = Simulation(voters=3, spare=3, seed=seed)
+def with_learners(seed: int = 0) -> tuple[RaftSimulation, str]:
+    simulation = RaftSimulation(voters=3, spare=3, seed=seed)
     leader = simulation.elect()
     for name in NEW:
         simulation.step(leader, AddLearner(member=name))
@@ -108,7 +108,7 @@ def test_a_change_that_was_overwritten_is_taken_back() -> None:
 
 
 def test_a_change_to_a_set_that_makes_no_sense_is_refused_with_the_reason() -> None:
-    simulation = Simulation(voters=3, spare=3)
+    simulation = RaftSimulation(voters=3, spare=3)
     leader = simulation.elect()
     follower = next(name for name in OLD if name != leader)
     simulation.step(leader, AddLearner(member="n3"))

@@ -4,7 +4,7 @@ import random
 
 import pytest
 from raft_member import Alone
-from raft_simulation import Simulation
+from raft_simulation import RaftSimulation
 
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.raft.core import Raft, Restored
@@ -21,8 +21,8 @@ from raftyard.actors.raft.events import (
 ALL = ("n0", "n1", "n2")
 
 
-def leased(seed: int = 0, drift: float = 0.1) -> tuple[Simulation, str]:
-    simulation = Simulation(seed=seed, config=RaftConfig(lease_reads=True, clock_drift=drift))
+def leased(seed: int = 0, drift: float = 0.1) -> tuple[RaftSimulation, str]:
+    simulation = RaftSimulation(seed=seed, config=RaftConfig(lease_reads=True, clock_drift=drift))
     leader = simulation.elect()
     simulation.run(500)
     return simulation, leader
@@ -157,7 +157,7 @@ def test_a_member_that_has_just_started_votes_for_nobody_while_a_lease_may_hold(
 @pytest.mark.parametrize("seed", range(5))
 def test_a_voter_that_was_just_left_alone_keeps_the_lease_of_the_leader_that_leaves(seed: int) -> None:
     """The leader takes itself out of two. The other has that entry, stops, and could now elect itself at once."""
-    simulation = Simulation(voters=2, seed=seed, config=RaftConfig(lease_reads=True, clock_drift=0.0))
+    simulation = RaftSimulation(voters=2, seed=seed, config=RaftConfig(lease_reads=True, clock_drift=0.0))
     leader = simulation.elect()
     simulation.run(500)
     other = next(name for name in simulation.names if name != leader)
@@ -178,7 +178,7 @@ def test_a_voter_that_was_just_left_alone_keeps_the_lease_of_the_leader_that_lea
 
 
 def test_a_voter_that_has_always_been_alone_leads_at_once_when_it_starts() -> None:
-    simulation = Simulation(voters=1, config=RaftConfig(lease_reads=True))
+    simulation = RaftSimulation(voters=1, config=RaftConfig(lease_reads=True))
     simulation.elect(within_ms=1)
 
 

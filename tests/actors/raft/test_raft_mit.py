@@ -7,14 +7,14 @@ import random
 
 import msgspec
 import pytest
-from raft_simulation import Simulation
+from raft_simulation import RaftSimulation
 
 from raftyard.actors.raft.events import Ready
 
 SECOND = 1_000.0
 
 
-def others(simulation: Simulation, *names: str) -> tuple[str, ...]:
+def others(simulation: RaftSimulation, *names: str) -> tuple[str, ...]:
     return tuple(name for name in simulation.names if name not in names)
 
 
@@ -22,7 +22,7 @@ def others(simulation: Simulation, *names: str) -> tuple[str, ...]:
 
 
 def test_three_members_elect_one_leader_and_keep_it() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect(within_ms=1 * SECOND)
     term = simulation.core(leader).term
     simulation.run(10 * SECOND)
@@ -31,7 +31,7 @@ def test_three_members_elect_one_leader_and_keep_it() -> None:
 
 
 def test_a_leader_that_is_cut_off_is_replaced_and_follows_when_it_returns() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     first = simulation.elect()
     simulation.isolate(first)
     second = simulation.elect(among=others(simulation, first))
@@ -43,7 +43,7 @@ def test_a_leader_that_is_cut_off_is_replaced_and_follows_when_it_returns() -> N
 
 
 def test_without_a_quorum_nobody_leads_and_with_one_somebody_does() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     other = others(simulation, leader)[0]
     simulation.isolate(leader)
@@ -59,7 +59,7 @@ def test_without_a_quorum_nobody_leads_and_with_one_somebody_does() -> None:
 
 @pytest.mark.slow
 def test_seven_members_elect_again_and_again_while_three_are_away() -> None:
-    simulation = Simulation(voters=7, seed=3)
+    simulation = RaftSimulation(voters=7, seed=3)
     draw = random.Random(3)
     simulation.elect()
     for _ in range(10):
@@ -78,7 +78,7 @@ def test_seven_members_elect_again_and_again_while_three_are_away() -> None:
 
 
 def test_commands_are_committed_in_order_right_after_the_leaders_own_entry() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     for number in (1, 2, 3):
         assert not simulation.all_applied(b"%d" % number, simulation.names[:1])
@@ -90,7 +90,7 @@ def test_commands_are_committed_in_order_right_after_the_leaders_own_entry() -> 
 
 def test_each_command_travels_once_to_each_follower() -> None:
     """Ten commands of 5,000 bytes: all that is sent stays below three times that and 50 kB."""
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     carried = total = 0
 
@@ -109,7 +109,7 @@ def test_each_command_travels_once_to_each_follower() -> None:
 
 
 def test_followers_may_fail_as_long_as_a_quorum_is_left() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     simulation.agree(b"101", simulation.names)
     first, second = others(simulation, leader)
@@ -124,7 +124,7 @@ def test_followers_may_fail_as_long_as_a_quorum_is_left() -> None:
 
 
 def test_leaders_may_fail_as_long_as_a_quorum_is_left() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     first = simulation.elect()
     simulation.isolate(first)
     rest = others(simulation, first)
@@ -138,7 +138,7 @@ def test_leaders_may_fail_as_long_as_a_quorum_is_left() -> None:
 
 
 def test_a_follower_that_was_away_catches_up() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     away, other = others(simulation, leader)
     simulation.agree(b"0", simulation.names)
@@ -151,7 +151,7 @@ def test_a_follower_that_was_away_catches_up() -> None:
 
 
 def test_without_a_quorum_nothing_is_committed_and_the_next_index_follows_on() -> None:
-    simulation = Simulation(voters=5)
+    simulation = RaftSimulation(voters=5)
     leader = simulation.elect()
     simulation.agree(b"10", simulation.names)
     away = others(simulation, leader)[:3]
@@ -169,7 +169,7 @@ def test_without_a_quorum_nothing_is_committed_and_the_next_index_follows_on() -
 
 
 def test_five_concurrent_commands_are_all_committed() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     for number in range(5):
         simulation.propose(leader, b"%d" % number)
@@ -180,7 +180,7 @@ def test_five_concurrent_commands_are_all_committed() -> None:
 
 
 def test_uncommitted_entries_of_an_isolated_leader_are_replaced_when_it_rejoins() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     first = simulation.elect()
     simulation.agree(b"101", simulation.names)
     simulation.isolate(first)
@@ -201,7 +201,7 @@ def test_uncommitted_entries_of_an_isolated_leader_are_replaced_when_it_rejoins(
 @pytest.mark.slow
 def test_logs_that_parted_far_back_come_together_fast() -> None:
     """Fifty uncommitted entries on each of two halves, fifty committed ones between them, and leadership moves."""
-    simulation = Simulation(voters=5, seed=1)
+    simulation = RaftSimulation(voters=5, seed=1)
     first = simulation.elect()
     simulation.agree(b"start", simulation.names)
     friend = others(simulation, first)[0]
@@ -239,7 +239,7 @@ def test_logs_that_parted_far_back_come_together_fast() -> None:
 
 
 def test_elections_and_agreement_take_few_messages() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     simulation.elect()
     assert sum(simulation.sent.values()) <= 30
     leader = simulation.leader()
@@ -258,7 +258,7 @@ def test_elections_and_agreement_take_few_messages() -> None:
 # --- 3C: persistence ---
 
 
-def restart(simulation: Simulation, *names: str) -> None:
+def restart(simulation: RaftSimulation, *names: str) -> None:
     for name in names:
         if name in simulation.cores:
             simulation.crash(name)
@@ -266,7 +266,7 @@ def restart(simulation: Simulation, *names: str) -> None:
 
 
 def test_the_log_survives_restarts_of_everybody_the_leader_and_a_follower() -> None:
-    simulation = Simulation(voters=3, disk_ms=(0, 5))
+    simulation = RaftSimulation(voters=3, disk_ms=(0, 5))
     simulation.elect()
     simulation.agree(b"11", simulation.names)
     restart(simulation, *simulation.names)
@@ -285,7 +285,7 @@ def test_the_log_survives_restarts_of_everybody_the_leader_and_a_follower() -> N
 
 
 def test_five_rounds_of_stopping_members_and_restarting_them_in_pieces() -> None:
-    simulation = Simulation(voters=5, disk_ms=(0, 5))
+    simulation = RaftSimulation(voters=5, disk_ms=(0, 5))
     index = 0
     for _ in range(5):
         leader = simulation.elect()
@@ -306,7 +306,7 @@ def test_five_rounds_of_stopping_members_and_restarting_them_in_pieces() -> None
 
 
 def test_a_restarted_leader_agrees_with_a_stale_follower() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     simulation.agree(b"101", simulation.names)
     stale, other = others(simulation, leader)
@@ -326,7 +326,7 @@ def test_a_restarted_leader_agrees_with_a_stale_follower() -> None:
 @pytest.mark.slow
 def test_figure_8_over_and_over_ends_in_agreement() -> None:
     """A thousand times: each leader gets a command and crashes soon after; three of five are kept alive."""
-    simulation = Simulation(voters=5, seed=8, delay_ms=(1, 3))
+    simulation = RaftSimulation(voters=5, seed=8, delay_ms=(1, 3))
     draw = random.Random(8)
     simulation.elect()
     for number in range(1_000):
@@ -346,7 +346,7 @@ def test_figure_8_over_and_over_ends_in_agreement() -> None:
 @pytest.mark.slow
 def test_figure_8_on_a_bad_network_ends_in_agreement() -> None:
     """As before with members cut off, not crashed, losses, and from round 200 on messages that come far too late."""
-    simulation = Simulation(voters=5, seed=9, delay_ms=(0, 27), in_order=False)
+    simulation = RaftSimulation(voters=5, seed=9, delay_ms=(0, 27), in_order=False)
     simulation.loss = 0.1
     draw = random.Random(9)
     away: list[str] = []
@@ -374,7 +374,7 @@ def test_figure_8_on_a_bad_network_ends_in_agreement() -> None:
 @pytest.mark.slow
 def test_agreement_on_a_lossy_network() -> None:
     """Of what is given to the leader nothing is lost: all 250 are applied, once and everywhere."""
-    simulation = Simulation(voters=5, seed=2, delay_ms=(1, 27), in_order=False)
+    simulation = RaftSimulation(voters=5, seed=2, delay_ms=(1, 27), in_order=False)
     simulation.loss, simulation.duplicate = 0.1, 0.1
     simulation.elect()
     for round_ in range(50):
@@ -393,7 +393,7 @@ def test_agreement_on_a_lossy_network() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("loss", [0.0, 0.1])
 def test_committed_entries_are_in_the_final_log(loss: float) -> None:
-    simulation = Simulation(voters=5, seed=4, delay_ms=(1, 20), in_order=False)
+    simulation = RaftSimulation(voters=5, seed=4, delay_ms=(1, 20), in_order=False)
     simulation.loss = loss
     draw = random.Random(4)
     for number in range(200):

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from raft_simulation import Simulation
+from raft_simulation import RaftSimulation
 
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.raft.events import Ready
@@ -21,7 +21,7 @@ MOST_BYTES = 2_000
 CONFIG = RaftConfig(keep_entries=0, snapshot_chunk_bytes=1_000, max_snapshot_inflight_bytes=3_000)
 
 
-class Snapshotting(Simulation):
+class Snapshotting(RaftSimulation):
     """Every member takes a snapshot at every tenth index that it applies. Commands are random numbers."""
 
     def __init__(self, seed: int, **options: Any) -> None:
@@ -61,9 +61,9 @@ class Snapshotting(Simulation):
             self.start(name)
 
 
-Act = Callable[[Simulation, str], None]
-DISCONNECT: tuple[Act, Act] = (Simulation.isolate, Simulation.heal)
-CRASH: tuple[Act, Act] = (Simulation.crash, Simulation.start)
+Act = Callable[[RaftSimulation, str], None]
+DISCONNECT: tuple[Act, Act] = (RaftSimulation.isolate, RaftSimulation.heal)
+CRASH: tuple[Act, Act] = (RaftSimulation.crash, RaftSimulation.start)
 
 
 def thirty_rounds(simulation: Snapshotting, away: tuple[Act, Act] | None) -> None:

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 from raft_clients import Dictionary
 from raft_member import Alone, sent
-from raft_simulation import MS, Simulation
+from raft_simulation import MS, RaftSimulation
 
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.raft.core import Raft, Restored
@@ -73,7 +73,7 @@ def test_p26_a_snapshot_that_was_overtaken_is_not_begun_again() -> None:
 
 def test_p27_a_restarted_member_applies_each_entry_once() -> None:
     """Its machine lasts no longer than itself, so it starts from the snapshot (here: nothing), and never twice."""
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     for number in range(60):
         simulation.agree(b"%d" % number, simulation.names)
@@ -89,7 +89,7 @@ def test_p27_a_restarted_member_applies_each_entry_once() -> None:
 
 def test_p32_a_command_that_is_retried_at_another_leader_is_applied_once() -> None:
     """The leader dies before it answers; the client asks its successor, twice; everybody has the same."""
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     first = simulation.elect()
     payload = encode("client", 1, msgspec.msgpack.encode(("add", "k", "x")))
     simulation.agree(payload, simulation.names)
@@ -124,7 +124,7 @@ def test_p40_a_pre_vote_resets_neither_timer_nor_vote_nor_term() -> None:
 
 def test_p40_a_member_that_asks_again_and_again_disturbs_nobody() -> None:
     """Two of five hear nothing of the leader, and all hear them ask."""
-    simulation = Simulation(voters=5, seed=1)
+    simulation = RaftSimulation(voters=5, seed=1)
     leader = simulation.elect()
     term = simulation.core(leader).term
     deaf = [name for name in simulation.names if name != leader][:2]
@@ -137,7 +137,7 @@ def test_p40_a_member_that_asks_again_and_again_disturbs_nobody() -> None:
 
 def test_p40_a_single_member_without_pre_vote_causes_at_most_one_election_per_return() -> None:
     """A cluster that is being upgraded: no deadlock, and the cluster serves."""
-    simulation = Simulation(voters=3, seed=2)
+    simulation = RaftSimulation(voters=3, seed=2)
     leader = simulation.elect()
     odd = next(name for name in simulation.names if name != leader)
     simulation.core(odd).config = RaftConfig(pre_vote=False)
@@ -203,7 +203,7 @@ def test_a_learner_that_was_not_told_who_votes_does_not_become_a_voter() -> None
 @pytest.mark.slow
 def test_a_burst_on_a_wire_that_reorders_and_doubles_begets_no_storm() -> None:
     """Who gets an entry before its predecessor refuses it; that must not send a whole window again."""
-    simulation = Simulation(config=RaftConfig(max_batch_entries=1), delay_ms=(1, 60), in_order=False)
+    simulation = RaftSimulation(config=RaftConfig(max_batch_entries=1), delay_ms=(1, 60), in_order=False)
     simulation.duplicate = 0.5
     leader = simulation.elect()
     simulation.run(500)

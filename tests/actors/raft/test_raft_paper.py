@@ -4,7 +4,7 @@ import random
 
 import pytest
 from raft_member import MS, Alone, sent
-from raft_simulation import Simulation
+from raft_simulation import RaftSimulation
 
 from raftyard.actors.raft.core import Raft, RaftConfig, Restored, Role
 from raftyard.actors.raft.events import (
@@ -177,7 +177,7 @@ def test_two_who_ask_at_once_rarely_split_the_votes_again_and_again(seeds: int) 
     """P06: five members whose timers all start at the same instant."""
     rounds = []
     for seed in range(seeds):
-        simulation = Simulation(voters=5, seed=seed)
+        simulation = RaftSimulation(voters=5, seed=seed)
         simulation.elect()
         rounds.append(max(simulation.invariants.leaders))
     assert max(rounds) <= 10
@@ -214,7 +214,7 @@ def test_without_randomness_the_votes_would_split_for_ever() -> None:
         def __init__(self, **arguments: object) -> None:
             super().__init__(**{**arguments, "random": Constant()})  # type: ignore[arg-type]
 
-    simulation = Simulation(voters=3, config=RaftConfig(pre_vote=False), core_class=Unimaginative)
+    simulation = RaftSimulation(voters=3, config=RaftConfig(pre_vote=False), core_class=Unimaginative)
     simulation.run(20_000)
     assert simulation.leaders() == []
 

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 from raft_member import MS, Alone, sent
-from raft_simulation import Simulation
+from raft_simulation import RaftSimulation
 
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.raft.core import Role
@@ -160,7 +160,7 @@ def test_p14_a_long_divergent_log_is_found_out_a_term_at_a_time(terms: int) -> N
 
 def test_p15_a_pipeline_that_was_lost_whole_is_refilled_after_a_heartbeat() -> None:
     config = RaftConfig(max_inflight_messages=3)
-    simulation = Simulation(voters=3, config=config)
+    simulation = RaftSimulation(voters=3, config=config)
     leader = simulation.elect()
     simulation.run(200)
     simulation.loss = 1.0
@@ -203,7 +203,7 @@ def test_a_batch_is_bounded_in_bytes_and_a_large_entry_travels_alone() -> None:
 
 
 def test_p16_a_follower_learns_of_a_commit_without_another_proposal() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     simulation.run(500)
     simulation.propose(leader, b"x")
@@ -212,7 +212,7 @@ def test_p16_a_follower_learns_of_a_commit_without_another_proposal() -> None:
 
 
 def test_p16_a_follower_learns_of_a_commit_after_a_blip_within_a_heartbeat() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     follower = next(name for name in simulation.names if name != leader)
     simulation.run(500)
@@ -293,7 +293,7 @@ def test_an_answer_to_an_earlier_round_confirms_nothing() -> None:
 
 
 def test_a_leader_that_was_deposed_unawares_answers_no_read() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     old = simulation.elect()
     simulation.isolate(old)
     new = simulation.elect(among=tuple(name for name in simulation.names if name != old))
@@ -381,7 +381,7 @@ def test_a_single_proposal_above_the_limit_is_taken_when_nothing_else_waits() ->
 
 @pytest.mark.slow
 def test_p35_a_member_that_was_isolated_for_long_comes_back_without_disturbance() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     term = simulation.core(leader).term
     away = next(name for name in simulation.names if name != leader)
@@ -400,7 +400,7 @@ def test_p35_a_member_that_was_isolated_for_long_comes_back_without_disturbance(
 
 @pytest.mark.slow
 def test_p35_without_pre_vote_the_term_would_have_grown() -> None:
-    simulation = Simulation(voters=3, config=RaftConfig(pre_vote=False))
+    simulation = RaftSimulation(voters=3, config=RaftConfig(pre_vote=False))
     leader = simulation.elect()
     away = next(name for name in simulation.names if name != leader)
     simulation.isolate(away)
@@ -410,7 +410,7 @@ def test_p35_without_pre_vote_the_term_would_have_grown() -> None:
 
 def test_p39_the_only_member_that_sees_a_quorum_becomes_leader() -> None:
     """Five members of which only one is still connected with all others; the old leader is not."""
-    simulation = Simulation(voters=5)
+    simulation = RaftSimulation(voters=5)
     old = simulation.elect()
     hub = next(name for name in simulation.names if name != old)
     for one in simulation.names:
@@ -422,7 +422,7 @@ def test_p39_the_only_member_that_sees_a_quorum_becomes_leader() -> None:
 
 
 def test_p41_a_candidate_stuck_with_a_higher_term_is_let_in_at_the_cost_of_one_election() -> None:
-    simulation = Simulation(voters=3, config=RaftConfig(pre_vote=False))
+    simulation = RaftSimulation(voters=3, config=RaftConfig(pre_vote=False))
     leader = simulation.elect()
     stuck = next(name for name in simulation.names if name != leader)
     simulation.isolate(stuck)
@@ -450,7 +450,7 @@ def test_p41_the_answer_to_an_older_term_says_nothing_about_the_logs() -> None:
 
 
 def test_p42_a_transfer_takes_two_round_trips_and_no_timeout() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     old = simulation.elect()
     simulation.run(500)
     target = next(name for name in simulation.names if name != old)
@@ -461,7 +461,7 @@ def test_p42_a_transfer_takes_two_round_trips_and_no_timeout() -> None:
 
 
 def test_p42_a_transfer_to_one_that_is_behind_first_brings_it_up() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     old = simulation.elect()
     target = next(name for name in simulation.names if name != old)
     simulation.isolate(target)
@@ -474,7 +474,7 @@ def test_p42_a_transfer_to_one_that_is_behind_first_brings_it_up() -> None:
 
 
 def test_p42_a_transfer_to_a_dead_member_is_given_up_and_the_leader_serves_again() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     target = next(name for name in simulation.names if name != leader)
     simulation.crash(target)
@@ -488,7 +488,7 @@ def test_p42_a_transfer_to_a_dead_member_is_given_up_and_the_leader_serves_again
 
 
 def test_p42_writes_under_way_during_a_transfer_are_not_lost() -> None:
-    simulation = Simulation(voters=5, disk_ms=(0, 3))
+    simulation = RaftSimulation(voters=5, disk_ms=(0, 3))
     old = simulation.elect()
     for number in range(20):
         simulation.propose(old, b"%d" % number)
@@ -595,7 +595,7 @@ def test_p43_a_leader_whose_disk_hangs_leads_on_where_the_others_cannot_do_witho
 
 @pytest.mark.slow
 def test_p43_another_takes_over_from_a_leader_whose_disk_hangs() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     simulation.members[leader].stalled_until_ns = simulation.now_ns + 60_000 * MS
     simulation.propose(leader, b"x")
@@ -612,7 +612,7 @@ def test_p43_another_takes_over_from_a_leader_whose_disk_hangs() -> None:
 
 
 def test_p43_a_follower_whose_disk_stalls_is_still_heard() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     term = simulation.core(leader).term
     simulation.disk_ms = (2_400, 2_400)
@@ -626,7 +626,7 @@ def test_p43_a_follower_whose_disk_stalls_is_still_heard() -> None:
 # --- Membership ---
 
 
-def grow(simulation: Simulation, leader: str, member: str) -> None:
+def grow(simulation: RaftSimulation, leader: str, member: str) -> None:
     assert simulation.step(leader, AddLearner(member=member)).accepted
     assert simulation.run_until(lambda: simulation.core(leader).is_caught_up(member), 2_000)
     simulation.run(50)
@@ -635,7 +635,7 @@ def grow(simulation: Simulation, leader: str, member: str) -> None:
 
 
 def test_a_cluster_grows_by_learners_that_catch_up_first() -> None:
-    simulation = Simulation(voters=1, spare=2)
+    simulation = RaftSimulation(voters=1, spare=2)
     leader = simulation.elect()
     for number in range(50):
         simulation.propose(leader, b"%d" % number)
@@ -648,7 +648,7 @@ def test_a_cluster_grows_by_learners_that_catch_up_first() -> None:
 
 
 def test_p45_a_leader_that_removes_itself_commits_steps_down_and_hands_over() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     old = simulation.elect()
     simulation.run(500)
     for number in range(5):
@@ -677,7 +677,7 @@ def test_p45_a_leader_that_is_leaving_does_not_count_itself() -> None:
 
 
 def test_p45_a_removed_member_learns_of_its_removal() -> None:
-    simulation = Simulation(voters=3)
+    simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     gone = next(name for name in simulation.names if name != leader)
     simulation.step(leader, RemoveMember(member=gone))
@@ -719,7 +719,7 @@ def test_p48_no_change_before_an_entry_of_the_own_term_is_committed() -> None:
 
 
 def test_p48_a_new_learner_never_lowers_availability() -> None:
-    simulation = Simulation(voters=2, spare=1)
+    simulation = RaftSimulation(voters=2, spare=1)
     leader = simulation.elect()
     simulation.isolate("n2")
     simulation.step(leader, AddLearner(member="n2"))
@@ -743,13 +743,13 @@ def test_a_change_that_makes_no_sense_is_refused(event: object, reason: str) -> 
 
 
 def test_the_last_voter_cannot_be_removed() -> None:
-    simulation = Simulation(voters=1)
+    simulation = RaftSimulation(voters=1)
     leader = simulation.elect()
     assert simulation.step(leader, RemoveMember(member=leader)).refused[0].reason == "last voter"
 
 
 def test_a_removed_voter_that_does_not_know_disturbs_nobody() -> None:
-    simulation = Simulation(voters=4)
+    simulation = RaftSimulation(voters=4)
     leader = simulation.elect()
     term = simulation.core(leader).term
     gone = next(name for name in simulation.names if name != leader)

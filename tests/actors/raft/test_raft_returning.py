@@ -1,16 +1,16 @@
 """A node that returns with an empty disk is a new member: nobody counts it, hears it or asks it as its predecessor."""
 
 import pytest
-from raft_simulation import Simulation
+from raft_simulation import RaftSimulation
 
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.raft.events import AddLearner, ChangeMembership, RemoveMember
 
 
-def return_among_former_members() -> Simulation:
+def return_among_former_members() -> RaftSimulation:
     """A voter is replaced by an empty one of its name, which installs a snapshot from before two others were replaced,
     and then is alone with those two: three of the five that the snapshot takes for voters."""
-    simulation = Simulation(voters=5, spare=2, config=RaftConfig(keep_entries=0))
+    simulation = RaftSimulation(voters=5, spare=2, config=RaftConfig(keep_entries=0))
     leader = simulation.elect()
     former, returning, staying = (
         (others := [name for name in simulation.names[:5] if name != leader])[:2], others[2], others[3]

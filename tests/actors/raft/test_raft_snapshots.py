@@ -4,7 +4,7 @@ import msgspec
 import pytest
 from raft_chaos import Chaos
 from raft_member import Alone
-from raft_simulation import Simulation
+from raft_simulation import RaftSimulation
 
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.raft.core import Raft, Restored
@@ -31,7 +31,7 @@ def config(**changes: int) -> RaftConfig:
     return RaftConfig(**(small | changes))
 
 
-def left_behind(simulation: Simulation, entries: int = 60) -> tuple[str, str]:
+def left_behind(simulation: RaftSimulation, entries: int = 60) -> tuple[str, str]:
     """(leader, a follower that lacks so many entries, all of which the leader has cut off)."""
     leader = simulation.elect()
     victim = next(name for name in simulation.names if name != leader)
@@ -46,7 +46,7 @@ def left_behind(simulation: Simulation, entries: int = 60) -> tuple[str, str]:
 
 
 def test_a_follower_that_lacks_what_was_cut_off_gets_the_state() -> None:
-    simulation = Simulation(config=config())
+    simulation = RaftSimulation(config=config())
     leader, victim = left_behind(simulation)
     simulation.heal()
     simulation.agree(b"after", on=ALL)
@@ -56,7 +56,7 @@ def test_a_follower_that_lacks_what_was_cut_off_gets_the_state() -> None:
 
 
 def test_a_follower_that_lacks_a_little_needs_no_snapshot() -> None:
-    simulation = Simulation(config=config(keep_entries=1_000))
+    simulation = RaftSimulation(config=config(keep_entries=1_000))
     leader = simulation.elect()
     simulation.isolate("n0" if leader != "n0" else "n1")
     for number in range(50):
@@ -87,7 +87,7 @@ def test_entries_kept_before_a_snapshot_are_limited_in_number_and_bytes(
 
 @pytest.mark.parametrize("seed", range(20))
 def test_a_snapshot_arrives_over_a_bad_network(seed: int) -> None:
-    simulation = Simulation(seed=seed, config=config(), delay_ms=(1, 40), in_order=False)
+    simulation = RaftSimulation(seed=seed, config=config(), delay_ms=(1, 40), in_order=False)
     left_behind(simulation)
     simulation.loss, simulation.duplicate = 0.25, 0.3
     simulation.heal()
@@ -99,7 +99,7 @@ def test_a_snapshot_arrives_over_a_bad_network(seed: int) -> None:
 @pytest.mark.parametrize("seed", range(20))
 def test_two_snapshots_in_quick_succession_are_never_mixed(seed: int) -> None:
     """P26: pieces of the second come while the first is under way, and the receiver restarts in the middle."""
-    simulation = Simulation(seed=seed, config=config(), delay_ms=(1, 60), in_order=False)
+    simulation = RaftSimulation(seed=seed, config=config(), delay_ms=(1, 60), in_order=False)
     leader, victim = left_behind(simulation)
     simulation.heal()
     for number in range(3):
@@ -115,7 +115,7 @@ def test_two_snapshots_in_quick_succession_are_never_mixed(seed: int) -> None:
 
 
 def test_heartbeats_and_commits_go_on_while_a_snapshot_is_sent() -> None:
-    simulation = Simulation(
+    simulation = RaftSimulation(
         config=config(snapshot_chunk_bytes=5, max_snapshot_inflight_bytes=10), delay_ms=(20, 20)
     )
     leader, victim = left_behind(simulation)
@@ -133,7 +133,7 @@ def test_heartbeats_and_commits_go_on_while_a_snapshot_is_sent() -> None:
 
 
 def test_no_more_of_a_snapshot_is_under_way_than_allowed() -> None:
-    simulation = Simulation(config=config(), delay_ms=(30, 30))
+    simulation = RaftSimulation(config=config(), delay_ms=(30, 30))
     left_behind(simulation)
     sent, most = 0, 0
 
@@ -153,7 +153,7 @@ def test_no_more_of_a_snapshot_is_under_way_than_allowed() -> None:
 
 def test_a_restarted_member_begins_with_its_snapshot() -> None:
     """P27: what the snapshot holds is not applied again."""
-    simulation = Simulation(config=config(keep_entries=5))
+    simulation = RaftSimulation(config=config(keep_entries=5))
     leader = simulation.elect()
     for number in range(20):
         simulation.propose(leader, b"e%d" % number)
@@ -172,7 +172,7 @@ def test_a_restarted_member_begins_with_its_snapshot() -> None:
 
 def test_the_membership_survives_two_snapshots_and_a_restart() -> None:
     """P48b."""
-    simulation = Simulation(voters=3, spare=1, config=config())
+    simulation = RaftSimulation(voters=3, spare=1, config=config())
     leader = simulation.elect()
     for event in (AddLearner(member="n3"), PromoteLearner(member="n3")):
         simulation.step(leader, event)

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from random import Random
 
 import pytest
+from engine_bench import Bench, replica
 from msgspec.structs import replace
-from test_engine import Bench, replica
 
 from raftyard.actors.replicas.engine.names import RETRY_S
 from raftyard.actors.runtimes.interface import EngineRefused

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from random import Random
 
 import pytest
-from volume_pair import VolumePair
+from volume_pair import VolumePair, folders_in, pair_of
 
 from raftyard.actors.messages import VolumeJob, VolumeSettings
 from raftyard.actors.replicas.volumes.sender import CopyTarget, SendRound, VolumeSender
@@ -18,20 +17,7 @@ from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.runtimes.simulated.copies import SimulatedWriter
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.runtimes.simulated.volumes import SimulatedVolume
-from raftyard.actors.system import Live, Probe, Virtual
-
-
-def folders_in(folder: Path) -> tuple[Path, Path]:
-    return folder / "source" / "volumes", folder / "target" / "volumes"
-
-
-@contextmanager
-def pair_of(folders: tuple[Path, Path]) -> Iterator[VolumePair]:
-    """Engines with these volumes, of which the first has shop_data."""
-    source, target = (ProcessRuntime(folder.parent, "home") for folder in folders)
-    (folders[0] / "shop_data").mkdir()
-    with Live() as system:
-        yield VolumePair(system, "process", source, target)
+from raftyard.actors.system import Probe, Virtual
 
 
 @pytest.fixture

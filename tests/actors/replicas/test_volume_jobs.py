@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Generator, Iterator
-from contextlib import contextmanager
 from typing import Any
 
 import msgspec
 import pytest
-from test_engine import Bench, replica
+from engine_bench import Bench, replica, with_volume
 
 from raftyard.actors.messages import VolumeJob, VolumeJobStatus
 from raftyard.actors.replicas.desired_replicas import RuntimeOffer
@@ -20,7 +19,6 @@ from raftyard.actors.runtimes.simulated.volumes import SimulatedVolume
 from raftyard.actors.state.specs.backups import VolumeBackup
 from raftyard.actors.state.specs.containers import Healthcheck, Mount
 from raftyard.actors.state.values.records import Assignments
-from raftyard.actors.system import Virtual
 from raftyard.actors.units import NS_PER_S
 
 REMOVE = VolumeJob(id=7, kind="remove", volume="shop_data")
@@ -28,15 +26,6 @@ RESTORE = VolumeJob(id=9, kind="restore", volume="shop_data", backup=VolumeBacku
 DB = msgspec.structs.replace(
     replica(1, volumes=(Mount(type="volume", source="data", target="/data"),)), stack="shop"
 )
-
-
-@contextmanager
-def with_volume() -> Iterator[Bench]:
-    """An engine that has the volume shop_data."""
-    with Virtual(seed=1, raise_crashes=True) as system:
-        made = Bench(system)
-        made.engine.volumes.named["shop_data"] = SimulatedVolume()
-        yield made
 
 
 @pytest.fixture

@@ -51,7 +51,7 @@ class Wire:
 
     def __init__(
         self,
-        hosts: Hosts,
+        hosts: GroupHosts,
         me: str,
         peers: tuple[str, ...],
         places: MemberLocations,
@@ -89,7 +89,7 @@ class Wire:
             del self._hosts.wires[self.me]
 
 
-class Hosts:
+class GroupHosts:
     """The processes `a:1`, `b:1`, … of a group; started, killed and wiped one by one."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, count: int = 3, machine: type = Text) -> None:

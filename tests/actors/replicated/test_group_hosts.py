@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 import pytest
-from simulated_hosts import Hosts, Text
+from simulated_hosts import GroupHosts, Text
 
 from raftyard.actors import (
     ApplyCommand,
@@ -25,20 +25,20 @@ from raftyard.actors.replicated.group_members import ReplaceMember
 
 
 @pytest.fixture
-def hosts(monkeypatch: pytest.MonkeyPatch) -> Iterator[Hosts]:
-    made = Hosts(monkeypatch)
+def hosts(monkeypatch: pytest.MonkeyPatch) -> Iterator[GroupHosts]:
+    made = GroupHosts(monkeypatch)
     yield made
     made.close()
 
 
-def test_calls_from_every_process_are_applied_once(hosts: Hosts) -> None:
+def test_calls_from_every_process_are_applied_once(hosts: GroupHosts) -> None:
     hosts.start()
     assert [hosts.call(name, f"{name}-{number}") for number in range(2) for name in hosts.names] == [*range(1, 7)]
     expected = ["a:1-0", "b:1-0", "c:1-0", "a:1-1", "b:1-1", "c:1-1"]
     assert [hosts.read(name, member) for name in hosts.names for member in hosts.names] == [expected] * 9
 
 
-def test_a_group_is_founded_only_when_all_have_been_reached(hosts: Hosts) -> None:
+def test_a_group_is_founded_only_when_all_have_been_reached(hosts: GroupHosts) -> None:
     hosts.start("a:1", "b:1")
     with pytest.raises(NoLeader) as refused:
         hosts.call("b:1", "early", within_s=3.0)
@@ -49,7 +49,7 @@ def test_a_group_is_founded_only_when_all_have_been_reached(hosts: Hosts) -> Non
 
 
 @pytest.mark.slow
-def test_a_member_that_lost_its_data_has_no_vote_until_it_has_the_state(hosts: Hosts) -> None:
+def test_a_member_that_lost_its_data_has_no_vote_until_it_has_the_state(hosts: GroupHosts) -> None:
     hosts.start()
     assert hosts.call("a:1", "one") == 1
     leader = hosts.groups["a:1"].leader()
@@ -73,7 +73,7 @@ def test_a_member_that_lost_its_data_has_no_vote_until_it_has_the_state(hosts: H
 
 
 @pytest.mark.slow
-def test_callers_hear_that_most_members_have_lost_their_data(hosts: Hosts) -> None:
+def test_callers_hear_that_most_members_have_lost_their_data(hosts: GroupHosts) -> None:
     hosts.start()
     assert hosts.call("a:1", "one") == 1
     for name in hosts.names:
@@ -85,7 +85,7 @@ def test_callers_hear_that_most_members_have_lost_their_data(hosts: Hosts) -> No
 
 
 def test_answers_that_are_too_long_for_a_message_come_from_the_own_process(
-    hosts: Hosts, monkeypatch: pytest.MonkeyPatch
+    hosts: GroupHosts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("raftyard.actors.replicated.machine_member.MAX_ANSWER", 50)
     hosts.start()
@@ -101,7 +101,7 @@ def test_answers_that_are_too_long_for_a_message_come_from_the_own_process(
     assert hosts.groups["a:1"].leader() == leader
 
 
-def test_followers_elect_another_leader_as_soon_as_its_process_has_ended(hosts: Hosts) -> None:
+def test_followers_elect_another_leader_as_soon_as_its_process_has_ended(hosts: GroupHosts) -> None:
     """The closed connection tells them; its silence would do so only after 0.4 s or more."""
     hosts.start()
     hosts.call("a:1", "one")
@@ -115,7 +115,7 @@ def test_followers_elect_another_leader_as_soon_as_its_process_has_ended(hosts: 
 
 
 @pytest.mark.slow
-def test_a_connection_that_is_closed_and_opened_again_deposes_nobody(hosts: Hosts) -> None:
+def test_a_connection_that_is_closed_and_opened_again_deposes_nobody(hosts: GroupHosts) -> None:
     hosts.start()
     hosts.call("a:1", "one")
     leader = hosts.groups["a:1"].leader()
@@ -131,7 +131,7 @@ def test_a_connection_that_is_closed_and_opened_again_deposes_nobody(hosts: Host
 
 @pytest.mark.slow
 def test_a_group_grows_to_five_members_and_shrinks_to_three_while_it_works(monkeypatch: pytest.MonkeyPatch) -> None:
-    with closing(Hosts(monkeypatch, count=5)) as hosts:
+    with closing(GroupHosts(monkeypatch, count=5)) as hosts:
         three, two = hosts.names[:3], hosts.names[3:]
         hosts.start(*three, peers=three)
         assert hosts.call("a:1", "one") == 1
@@ -156,7 +156,7 @@ def test_a_group_grows_to_five_members_and_shrinks_to_three_while_it_works(monke
 
 @pytest.mark.slow
 def test_the_first_command_of_a_group_can_add_a_member(monkeypatch: pytest.MonkeyPatch) -> None:
-    with closing(Hosts(monkeypatch, count=4)) as hosts:
+    with closing(GroupHosts(monkeypatch, count=4)) as hosts:
         hosts.start(*hosts.names[:3], peers=hosts.names[:3])
         hosts.change("a:1", "add", "d:1")
         hosts.start("d:1")
@@ -168,7 +168,7 @@ def test_the_first_command_of_a_group_can_add_a_member(monkeypatch: pytest.Monke
 def test_a_member_that_returns_hears_from_a_snapshot_who_has_joined(monkeypatch: pytest.MonkeyPatch) -> None:
     often = partial(RaftConfig, snapshot_entries=1, keep_entries=0)
     monkeypatch.setattr("raftyard.actors.replicated.program_api.RaftConfig", often)
-    with closing(Hosts(monkeypatch, count=4)) as hosts:
+    with closing(GroupHosts(monkeypatch, count=4)) as hosts:
         three = hosts.names[:3]
         hosts.start(*three, peers=three)
         hosts.call("a:1", "one")
@@ -184,7 +184,7 @@ def test_a_member_that_returns_hears_from_a_snapshot_who_has_joined(monkeypatch:
 
 @pytest.mark.slow
 def test_a_lease_ends_although_nobody_asks_the_new_leader(monkeypatch: pytest.MonkeyPatch) -> None:
-    with closing(Hosts(monkeypatch, machine=SharedState)) as hosts:
+    with closing(GroupHosts(monkeypatch, machine=SharedState)) as hosts:
         hosts.start()
         acquire = ApplyCommand.of(["acquire", "printer", 1500], 5.0)
         assert hosts.ask("a:1", acquire)[0]
@@ -196,7 +196,7 @@ def test_a_lease_ends_although_nobody_asks_the_new_leader(monkeypatch: pytest.Mo
 
 
 @pytest.mark.slow
-def test_a_member_that_was_removed_hears_so_and_cannot_come_back_by_itself(hosts: Hosts) -> None:
+def test_a_member_that_was_removed_hears_so_and_cannot_come_back_by_itself(hosts: GroupHosts) -> None:
     hosts.start()
     hosts.call("a:1", "one")
     leader = hosts.groups["a:1"].leader() or ""
@@ -215,7 +215,7 @@ def test_a_member_that_was_removed_hears_so_and_cannot_come_back_by_itself(hosts
     assert "delete" in conflict.value.hint
 
 
-def test_a_lost_majority_is_said(hosts: Hosts) -> None:
+def test_a_lost_majority_is_said(hosts: GroupHosts) -> None:
     hosts.start()
     hosts.call("a:1", "one")
     hosts.kill("a:1")
@@ -228,7 +228,7 @@ def test_a_lost_majority_is_said(hosts: Hosts) -> None:
 
 @pytest.mark.parametrize("is_leader", [True, False])
 def test_a_member_is_replaced_in_its_own_process(monkeypatch: pytest.MonkeyPatch, is_leader: bool) -> None:
-    with closing(Hosts(monkeypatch)) as hosts:
+    with closing(GroupHosts(monkeypatch)) as hosts:
         hosts.start()
         hosts.call("a:1", "one")
         leader = hosts.groups["a:1"].leader()
@@ -254,7 +254,7 @@ def test_invalid_group_options_are_refused(options: dict[str, Any], reason: str)
         Replicated(system, "jobs", Text, **options)
 
 
-def test_another_member_is_neither_crashed_nor_replaced_from_here(hosts: Hosts) -> None:
+def test_another_member_is_neither_crashed_nor_replaced_from_here(hosts: GroupHosts) -> None:
     hosts.start()
     with pytest.raises(InvalidRequest, match="b:1 runs in another process"):
         hosts.groups["a:1"].crash("b:1")
@@ -265,7 +265,7 @@ def test_another_member_is_neither_crashed_nor_replaced_from_here(hosts: Hosts) 
 
 
 def test_processes_that_were_started_with_different_members_found_nothing(
-    hosts: Hosts, caplog: pytest.LogCaptureFixture
+    hosts: GroupHosts, caplog: pytest.LogCaptureFixture
 ) -> None:
     hosts.start("a:1", peers=("a:1", "b:1"))
     hosts.start("b:1", "c:1")
@@ -277,7 +277,7 @@ def test_processes_that_were_started_with_different_members_found_nothing(
 
 
 @pytest.mark.parametrize("steps", range(8))
-def test_a_founder_that_loses_its_data_at_once_founds_no_second_group(hosts: Hosts, steps: int) -> None:
+def test_a_founder_that_loses_its_data_at_once_founds_no_second_group(hosts: GroupHosts, steps: int) -> None:
     hosts.start()
     hosts.run_until(lambda: bool(hosts.founders("a:1")))
     for _ in range(steps):

@@ -10,20 +10,19 @@ import random
 from contextlib import closing
 
 import pytest
-from simulated_hosts import Hosts
+from group_faults import hurt, seeds
+from simulated_hosts import GroupHosts
 
 from raftyard.actors import ApplyCommand, LinkPolicy, Promise, RaftyardError, Replicated
-from raftyard.actors.messages import CutLink, RestoreLink, SetLinkPolicy, link_actor
+from raftyard.actors.messages import RestoreLink, SetLinkPolicy, link_actor
 
 pytestmark = pytest.mark.slow
-
-SLOW = LinkPolicy(delay_s=0.02, jitter_s=0.05, loss=0.1, duplicate=0.1)
 
 
 class Client:
     """Sends one word after the other, each from any process that is up; a word whose answer is lost is not repeated."""
 
-    def __init__(self, number: int, hosts: Hosts, chance: random.Random) -> None:
+    def __init__(self, number: int, hosts: GroupHosts, chance: random.Random) -> None:
         self.number = number
         self.sent = 0
         self.acknowledged: dict[str, int] = {}
@@ -50,33 +49,7 @@ class Client:
             self._promise = group.system.ask_later(group.actor, ApplyCommand.of(self._word, 2.0))
 
 
-def hurt(hosts: Hosts, chance: random.Random) -> str:
-    """One fault, or the end of one."""
-    name = chance.choice(hosts.names)
-    fault = chance.choice(("kill", "wipe", "pause", "cut", "slow", "heal"))
-    if name not in hosts.groups:
-        hosts.start(name)
-        return f"start {name}"
-    # Two of three voters are a group as well, but one of two may not lose its disk.
-    may_wipe = len(hosts.groups) == len(hosts.names) and hosts.is_whole()
-    if fault == "kill" or (fault == "wipe" and may_wipe):
-        hosts.kill(name, wipe=fault == "wipe")
-        if fault == "wipe":
-            hosts.start(name)
-        return f"{fault} {name}"
-    if fault == "pause":
-        hosts.paused[name] = hosts.now_s + chance.uniform(0.05, 1.5)
-        return f"pause {name}"
-    system = hosts.groups[name].system
-    for other in hosts.names:
-        if other != name and (fault == "heal" or chance.random() < 0.7):
-            order = CutLink() if fault == "cut" else SetLinkPolicy(policy=SLOW if fault == "slow" else LinkPolicy())
-            system.send(link_actor("jobs", name, other), RestoreLink())
-            system.send(link_actor("jobs", name, other), order)
-    return f"{fault} {name}"
-
-
-def story(hosts: Hosts, seed: int, faults: int) -> None:
+def story(hosts: GroupHosts, seed: int, faults: int) -> None:
     chance = random.Random(f"hosts/{seed}")
     clients = [Client(number, hosts, chance) for number in range(4)]
     hosts.start()
@@ -110,14 +83,9 @@ def story(hosts: Hosts, seed: int, faults: int) -> None:
     assert sum(len(client.acknowledged) for client in clients) > 4 * faults, detail
 
 
-def seeds(count: int) -> range:
-    base = int(os.environ.get("RAFTYARD_SEED", "0"))
-    return range(base, base + count)
-
-
 @pytest.mark.parametrize("seed", [*seeds(2)])
 def test_nothing_acknowledged_is_lost_or_applied_twice(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    with closing(Hosts(monkeypatch)) as hosts:
+    with closing(GroupHosts(monkeypatch)) as hosts:
         story(hosts, seed, faults=12)
 
 
@@ -125,5 +93,5 @@ def test_nothing_acknowledged_is_lost_or_applied_twice(seed: int, monkeypatch: p
 @pytest.mark.timeout(7_200)
 def test_the_same_with_many_seeds(monkeypatch: pytest.MonkeyPatch) -> None:
     for seed in seeds(200 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 3):
-        with closing(Hosts(monkeypatch)) as hosts:
+        with closing(GroupHosts(monkeypatch)) as hosts:
             story(hosts, seed, faults=30)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from simulated_hosts import Hosts, Text
+from simulated_hosts import GroupHosts, Text
 
 from raftyard.actors import Conflict
 
@@ -24,20 +24,20 @@ class Louder(Text):
 
 
 @pytest.fixture
-def hosts(monkeypatch: pytest.MonkeyPatch) -> Iterator[Hosts]:
-    made = Hosts(monkeypatch)
+def hosts(monkeypatch: pytest.MonkeyPatch) -> Iterator[GroupHosts]:
+    made = GroupHosts(monkeypatch)
     yield made
     made.close()
 
 
-def upgrade(hosts: Hosts, name: str) -> None:
+def upgrade(hosts: GroupHosts, name: str) -> None:
     hosts.kill(name)
     hosts.machine = Louder
     hosts.start(name)
 
 
 @pytest.mark.slow
-def test_the_group_works_while_its_processes_are_upgraded(hosts: Hosts) -> None:
+def test_the_group_works_while_its_processes_are_upgraded(hosts: GroupHosts) -> None:
     hosts.start()
     count = 0
     for upgraded in hosts.names:
@@ -54,7 +54,7 @@ def test_the_group_works_while_its_processes_are_upgraded(hosts: Hosts) -> None:
 
 
 @pytest.mark.slow
-def test_a_leader_with_a_newer_version_does_not_lock_out_an_older_process(hosts: Hosts) -> None:
+def test_a_leader_with_a_newer_version_does_not_lock_out_an_older_process(hosts: GroupHosts) -> None:
     hosts.start()
     hosts.call("a:1", "word")
     for name in ("a:1", "b:1"):
@@ -71,13 +71,13 @@ def test_a_leader_with_a_newer_version_does_not_lock_out_an_older_process(hosts:
     assert hosts.call("c:1", "shout", version=2) == 5
 
 
-def test_a_new_group_begins_with_the_version_that_all_have(hosts: Hosts) -> None:
+def test_a_new_group_begins_with_the_version_that_all_have(hosts: GroupHosts) -> None:
     hosts.machine = Louder
     hosts.start()
     assert hosts.call("b:1", "shout") == 0
 
 
-def test_a_process_with_an_older_version_than_was_agreed_on_says_so(hosts: Hosts) -> None:
+def test_a_process_with_an_older_version_than_was_agreed_on_says_so(hosts: GroupHosts) -> None:
     hosts.machine = Louder
     hosts.start()
     hosts.call("a:1", "word")

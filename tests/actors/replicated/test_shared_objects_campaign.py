@@ -13,8 +13,8 @@ from itertools import pairwise
 from typing import Any
 
 import pytest
-from simulated_hosts import Hosts
-from test_group_hosts_campaign import hurt, seeds
+from group_faults import hurt, seeds
+from simulated_hosts import GroupHosts
 
 from raftyard.actors import ApplyCommand, Promise, ReadState, Replicated, SharedState
 from raftyard.actors.member.state_machine import change_members
@@ -31,7 +31,7 @@ LEASE_MS = 1_500
 class Client:
     """Does one thing after the other, each through any process that runs, and notes what it hears."""
 
-    def __init__(self, number: int, hosts: Hosts, chance: random.Random, told: Told) -> None:
+    def __init__(self, number: int, hosts: GroupHosts, chance: random.Random, told: Told) -> None:
         self.name = f"client {number}"
         self._hosts = hosts
         self._chance = chance
@@ -130,7 +130,7 @@ class Told:
         self.perhaps_done: set[str] = set()
 
 
-def story(hosts: Hosts, seed: int, faults: int) -> None:
+def story(hosts: GroupHosts, seed: int, faults: int) -> None:
     chance, told, done = random.Random(f"shared/{seed}"), Told(), list[str]()
     clients = [Client(number, hosts, chance, told) for number in range(4)]
     everybody, hosts.names = hosts.names, hosts.names[:3]
@@ -204,7 +204,7 @@ def story(hosts: Hosts, seed: int, faults: int) -> None:
 
 
 def test_shared_objects_survive_faults_and_changes_of_members(monkeypatch: pytest.MonkeyPatch) -> None:
-    with closing(Hosts(monkeypatch, 5, SharedState)) as hosts:
+    with closing(GroupHosts(monkeypatch, 5, SharedState)) as hosts:
         story(hosts, seeds(1)[0], faults=8)
 
 
@@ -213,7 +213,7 @@ def test_a_member_that_lost_its_data_while_others_changed_gets_its_vote_back(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Of a member that was added again, and of one that was replaced before the log said who the members are."""
-    with closing(Hosts(monkeypatch, 5, SharedState)) as hosts:
+    with closing(GroupHosts(monkeypatch, 5, SharedState)) as hosts:
         story(hosts, seed, faults=24)
 
 
@@ -221,5 +221,5 @@ def test_a_member_that_lost_its_data_while_others_changed_gets_its_vote_back(
 @pytest.mark.timeout(7_200)
 def test_the_same_with_many_seeds(monkeypatch: pytest.MonkeyPatch) -> None:
     for seed in seeds(200 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 3):
-        with closing(Hosts(monkeypatch, 5, SharedState)) as hosts:
+        with closing(GroupHosts(monkeypatch, 5, SharedState)) as hosts:
             story(hosts, seed, faults=24)

@@ -2,7 +2,7 @@
 
 from random import Random
 
-from test_engine import replica
+from engine_bench import replica
 
 from raftyard.actors.runtimes.interface import DesiredReplica
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine

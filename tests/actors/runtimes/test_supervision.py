@@ -7,8 +7,8 @@ from itertools import pairwise
 from typing import Any
 
 import pytest
-from test_domain_publisher import OPEN, SITES, start
-from test_port_publisher import ONE, serve
+from published_domains import OPEN, SITES, start
+from published_replicas import ONE, serve
 
 from raftyard.actors.ingress.domains.publisher import DOMAIN_PUBLISHER
 from raftyard.actors.ingress.domains.web_server import SimulatedWebServer

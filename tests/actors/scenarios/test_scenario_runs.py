@@ -8,10 +8,10 @@ import os
 import shlex
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
+from project_paths import HARNESSES
 from scenario_texts import ISOLATION, played, scenario
 
 from raftyard.actors.messages.event_kinds import EVENT_KINDS
@@ -47,8 +47,7 @@ def test_the_digest_is_the_same_in_any_process_whatever_the_hash_seed():
     digests = {
         subprocess.run(
             [sys.executable, "-c", program],
-            cwd=Path(__file__).parent,
-            env={**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": str(Path(__file__).parent)},
+            env={**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": HARNESSES},
             capture_output=True,
             text=True,
             check=True,

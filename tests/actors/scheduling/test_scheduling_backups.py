@@ -2,8 +2,8 @@
 
 import pytest
 from msgspec.structs import replace
-from test_scheduling_campaign import SEED, Storm, in_peace
-from test_scheduling_volumes import DB, VolumeStorm, deploy, nodes, on_hosts, run
+from scheduling_storm import SEED, Storm, in_peace
+from scheduling_volumes import DB, VolumeStorm, deploy, nodes, on_hosts, run
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.state.recovery import keep_one_host

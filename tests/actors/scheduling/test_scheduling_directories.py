@@ -1,6 +1,6 @@
 """What the log knows about the directories of hosts, before and after the rules by which they count."""
 
-from test_scheduling_volumes import deploy, nodes, on_hosts, run
+from scheduling_volumes import deploy, nodes, on_hosts, run
 
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.rules import Rules

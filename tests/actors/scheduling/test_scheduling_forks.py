@@ -1,7 +1,7 @@
 """A copy of the state for trying out changes: changes to the copy and to the original are independent."""
 
 import pytest
-from test_scheduling_campaign import Storm
+from scheduling_storm import Storm
 
 from raftyard.actors.state.forks import fork
 

@@ -2,7 +2,7 @@
 
 import msgspec
 from control_loop import ControlLoop
-from test_scheduling_plans import plan
+from scheduling_plans import plan
 
 from raftyard.actors.leader.answers.previews import plan_view
 from raftyard.actors.leader.answers.questions import answer_question

@@ -4,10 +4,10 @@ import hashlib
 import os
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 from control_loop import ControlLoop
+from project_paths import HARNESSES
 
 from raftyard.actors.scheduling.reconcile import plan_call, plan_repair
 from raftyard.actors.state.queries.waiting_reasons import explain
@@ -226,8 +226,6 @@ def test_a_plan_made_on_an_older_state_is_taken_as_far_as_it_fits():
 
 
 SCRIPT = """
-import sys
-sys.path.insert(0, sys.argv[1])
 from control_loop import ControlLoop
 loop = ControlLoop(nodes=7, capacity=13)
 for number in range(20):
@@ -240,11 +238,10 @@ print(loop.state.digest())
 
 @pytest.mark.slow
 def test_equal_commands_give_equal_states_in_any_process_and_hash_seed():
-    here = str(Path(__file__).parent)
     digests = [
         subprocess.run(
-            [sys.executable, "-c", SCRIPT, here],
-            env={**os.environ, "PYTHONHASHSEED": seed},
+            [sys.executable, "-c", SCRIPT],
+            env={**os.environ, "PYTHONHASHSEED": seed, "PYTHONPATH": HARNESSES},
             capture_output=True,
             text=True,
             check=True,

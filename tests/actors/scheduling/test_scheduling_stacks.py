@@ -4,7 +4,7 @@ import random
 
 import pytest
 from control_loop import ControlLoop
-from test_scheduling_campaign import Storm, assert_converged, in_peace
+from scheduling_storm import Storm, assert_converged, in_peace
 
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.scheduling.reconcile import plan_repair

@@ -4,8 +4,8 @@ import os
 
 import pytest
 from control_loop import ControlLoop
-from test_scheduling_campaign import Storm
-from test_scheduling_plans import Ranked, everything_goes_well, finished, plan, running
+from scheduling_plans import Ranked, everything_goes_well, finished, plan, running
+from scheduling_storm import Storm
 
 from raftyard.actors.scheduling.preview import survival
 from raftyard.actors.scheduling.preview.plan_requests import LossPlanRequest

@@ -4,8 +4,8 @@ from itertools import count
 
 import numpy as np
 import pytest
+from scheduling_volumes import DB, deploy, found, nodes, on_hosts, run, with_database
 from still_leader import term_of
-from test_scheduling_volumes import DB, deploy, found, nodes, on_hosts, run, with_database
 
 from raftyard.actors.leader.copies.controller import Copies
 from raftyard.actors.leader.nodes.liveness import Liveness

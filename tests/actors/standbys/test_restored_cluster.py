@@ -3,9 +3,8 @@
 from pathlib import Path
 
 import pytest
-from database_hosts import DatabaseHosts
-from test_cluster_backups import Restored
-from test_standby_backups import back_up
+from database_hosts import DatabaseHosts, back_up
+from restored_cluster import Restored
 
 pytestmark = pytest.mark.slow
 

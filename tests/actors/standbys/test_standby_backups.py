@@ -3,27 +3,12 @@
 from __future__ import annotations
 
 import pytest
-from database_hosts import VOLUME, DatabaseHosts, in_full, variants
+from database_hosts import VOLUME, DatabaseHosts, back_up, in_full, variants
 
 from raftyard.actors.requests import BackUpVolume, RestoreVolume
-from raftyard.actors.runtimes.simulated.database_data import Records, begins_with
+from raftyard.actors.runtimes.simulated.database_data import begins_with
 
 pytestmark = pytest.mark.slow
-
-
-def back_up(hosts: DatabaseHosts) -> tuple[str, Records]:
-    """The node and the content of a new backup."""
-
-    def is_idle() -> bool:
-        record = hosts.state().volumes.backups().get(VOLUME)
-        return record is not None and record.job is None
-
-    hosts.soon(is_idle)
-    made = hosts.repositories.backups["sftp:nas:/srv", VOLUME]
-    before = set(made)
-    hosts.request(BackUpVolume(volume=VOLUME))
-    [snapshot] = hosts.soon(lambda: is_idle() and made.keys() - before, 60)
-    return snapshot.node, made[snapshot].database.records
 
 
 def test_backups_follow_the_primary() -> None:

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from test_state_machine import Log
+from state_log import Log
 
 from raftyard import Yard
 from raftyard.actors.parsing.calls import list_derived_names, service_requests

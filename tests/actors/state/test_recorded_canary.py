@@ -1,6 +1,6 @@
 """A release that was stored with rules 16, just after its canary began to run, continues in every later version."""
 
-from test_recorded_removals import apply, restore
+from recorded_states import apply, restore
 
 from raftyard.actors.scheduling.reconcile import plan_repair
 from raftyard.actors.state.values import commands as c

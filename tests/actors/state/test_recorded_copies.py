@@ -1,7 +1,7 @@
 """Handovers, ranks and repeated jobs that were stored with rules 16 open in every later version."""
 
 import msgspec
-from test_recorded_removals import apply, restore
+from recorded_states import apply, restore
 
 from raftyard.actors.replicas.copies.keeper import PoolNote
 from raftyard.actors.state.values import commands as c

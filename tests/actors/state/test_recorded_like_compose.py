@@ -1,6 +1,6 @@
 """A stack like Compose's that was stored with rules 16 keeps its stop and its host name in every later version."""
 
-from test_recorded_removals import apply, restore
+from recorded_states import apply, restore
 
 from raftyard.actors.state.values import commands as c
 

@@ -1,23 +1,12 @@
 """Removals that were stored with rules 11 can be undone in every later version, and older services keep sharing."""
 
-from base64 import b64decode
-from pathlib import Path
 
-from raftyard.actors.state.machine import ClusterState
+from recorded_states import apply, restore
+
 from raftyard.actors.state.services.volume_sharing import VolumeSharing
 from raftyard.actors.state.values import commands as c
 
 DAY_MS = 86_400_000
-
-
-def restore(name):
-    state = ClusterState()
-    state.restore(b64decode(Path(__file__).with_name(name).read_text()))
-    return state
-
-
-def apply(state, command):
-    return state.apply(state.applied_index + 1, 1, command)
 
 
 def test_a_removed_database_returns_to_its_volumes():

@@ -1,6 +1,6 @@
 """A stack that was stored with rules 16 keeps its attempts and its notes in every later version."""
 
-from test_recorded_removals import restore
+from recorded_states import restore
 
 from raftyard.actors.state.values import commands as c
 

@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from test_state_machine import Log
+from state_log import Log
 
 from raftyard.actors.scheduling.reconcile import plan_call, plan_repair
 from raftyard.actors.state import views

@@ -1,7 +1,7 @@
 """Service calls are executed in order, one at a time and once each. Waiting ones are merged."""
 
 import pytest
-from test_state_machine import Log
+from state_log import Log
 
 from raftyard.actors.parsing.calls import service_requests
 from raftyard.actors.state.machine import ClusterState

@@ -1,6 +1,6 @@
 """Which services the state shows while calls wait."""
 
-from test_state_machine import Log
+from state_log import Log
 
 from raftyard.actors.state import views
 from raftyard.actors.state.machine import ClusterState

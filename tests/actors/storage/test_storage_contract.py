@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from storage_writes import FRESH, write
 
 from raftyard.actors.raft.core import Restored
 from raftyard.actors.raft.events import HardState, Persist, Snapshot, StorageDone
@@ -13,8 +14,6 @@ from raftyard.actors.storage.encryption import Cipher, new_key
 from raftyard.actors.storage.memory import MemoryStorage
 from raftyard.actors.storage.simulated import SimulatedStorage
 from raftyard.actors.storage.sqlite import SqliteStorage
-
-FRESH = Restored.bootstrap(("a", "b", "c"), learners=("d",))
 
 
 @pytest.fixture(params=["memory", "simulated", "sqlite", "encrypted"])
@@ -40,13 +39,6 @@ def make(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Callable[[R
     yield loaded
     for storage in made:
         storage.close()
-
-
-def write(first: int, *terms: int, hard: HardState | None = None) -> Persist:
-    payloads = tuple(b"%d/%d" % (index, term) for index, term in enumerate(terms, first))
-    last = first + len(terms) - 1
-    done = StorageDone(term=terms[-1] if terms else 0, index=last, sequence=1, incarnation=1)
-    return Persist(hard_state=hard, first_index=first, terms=terms, payloads=payloads, done=done)
 
 
 def test_a_fresh_storage_gives_what_it_was_made_with(make: Callable[[Restored], Storage]) -> None:

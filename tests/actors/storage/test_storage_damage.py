@@ -10,7 +10,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
-from test_storage_contract import FRESH, write
+from storage_writes import FRESH, write
 
 from raftyard.actors.raft.core import Restored
 from raftyard.actors.raft.events import HardState, Snapshot

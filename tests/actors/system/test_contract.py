@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import logging
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import pykka
 import pytest
+from scripted_actor import Say, Scripted, gone
 
 from raftyard.actors.system import (
     Actor,
@@ -38,38 +39,6 @@ def system(request: pytest.FixtureRequest) -> Iterator[System]:
         yield system
 
 
-class Say:
-    """Tells a scripted actor what to do: each action is called with the actor."""
-
-    def __init__(self, *actions: Callable[[Any], Any]) -> None:
-        self.actions = actions
-
-
-class Scripted(Actor):
-    """Does what it is told, and notes what happens to it in a list outside."""
-
-    def __init__(self, notes: list[Any] | None = None) -> None:
-        self.notes = [] if notes is None else notes
-
-    def on_start(self) -> None:
-        self.note("start")
-
-    def on_stop(self) -> None:
-        self.note("stop")
-
-    def on_failure(self, kind: Any, error: Any, trace: Any) -> None:
-        self.note("failure")
-
-    def note(self, what: Any) -> None:
-        self.notes.append((self.context.name, what))
-
-    def on_receive(self, message: Any) -> Any:
-        if isinstance(message, Say):
-            return [action(self) for action in message.actions][-1]
-        self.note(message)
-        return message
-
-
 def fail(_: Any) -> None:
     raise ValueError("planned")
 
@@ -77,13 +46,6 @@ def fail(_: Any) -> None:
 def settle(system: System, name: str) -> None:
     """Wait until the actor has handled what waits now."""
     system.ask(name, Statistics())
-
-
-def gone(system: System, name: str) -> None:
-    probe = Probe(system, f"watch of {name}")
-    probe.watch(name)
-    while probe.expect(Terminated).reason == "crashed":
-        pass
 
 
 # -- messages

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from yard_process import until
+from waiting import until
 
 from raftyard.actors import Actor, Live, System, Virtual
 

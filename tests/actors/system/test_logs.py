@@ -4,7 +4,7 @@ import logging
 import threading
 
 import pytest
-from yard_process import until
+from waiting import until
 
 from raftyard.actors.system import Actor, Live, Restart, Virtual
 

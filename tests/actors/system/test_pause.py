@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from test_contract import Say, Scripted, gone
+from scripted_actor import Say, Scripted, gone
 
 from raftyard.actors.system import (
     ActorCrashed,

@@ -9,59 +9,14 @@ from typing import Any
 
 import msgspec
 import pytest
+from gossip import digest_of, gossip
 
 from raftyard.actors.system import Actor, AskInHandler, AskTimeout, Probe, Restart, Virtual
 
-
-class Gossip(Actor):
-    """Sends numbers around at random, on timers, and now and then crashes: much of what a system can do."""
-
-    def __init__(self, peers: tuple[str, ...]) -> None:
-        self.peers = peers
-
-    def on_start(self) -> None:
-        self.arm()
-
-    def arm(self) -> None:
-        self.timer = self.context.after(self.context.random.uniform(0.001, 0.01), "tick")
-
-    def on_receive(self, message: Any) -> None:
-        draw = self.context.random.random()
-        if message == "tick":
-            self.arm()
-            self.context.send(self.context.random.choice(self.peers), 3)
-        elif draw < 0.02:
-            self.context.emit("crash", node=self.context.name, at=message)
-            raise RuntimeError("planned")
-        elif message > 0:
-            self.timer.cancel()
-            self.arm()
-            if draw > 0.8:
-                self.context.emit("heard", node=self.context.name, at=message)
-            to = self.context.random.choice(self.peers)
-            self.context.deliver(int(draw * 1e6), to, message - 1)
-            self.context.send(to, message - 1)
-
-
-def gossip(seed: int, shuffle_seed: int | None = None, **settings: Any) -> Virtual:
-    system = Virtual(seed, shuffle_seed=shuffle_seed, **settings)
-    names = tuple(f"node_{i}" for i in range(5))
-    for name in names:
-        system.spawn(Gossip, name, names, restart=Restart(limit=1_000))
-    return system
-
-
-def digest_of(seed: int, shuffle_seed: int | None = None) -> str:
-    with gossip(seed, shuffle_seed) as system:
-        system.run(2)
-        return system.digest()
-
-
 IN_ANOTHER_PROCESS = """
-import logging, sys
-sys.path.insert(0, sys.argv[1])
+import logging
 logging.disable()
-from test_virtual_time import digest_of
+from gossip import digest_of
 print(digest_of(1), digest_of(1, 9))
 """
 
@@ -70,7 +25,8 @@ print(digest_of(1), digest_of(1, 9))
 @pytest.mark.parametrize("hash_seed", ["0", "4711"])
 def test_equal_seeds_give_equal_runs_in_any_process(hash_seed: str) -> None:
     ran = subprocess.run(
-        [sys.executable, "-c", IN_ANOTHER_PROCESS, os.path.dirname(__file__)],
+        [sys.executable, "-c", IN_ANOTHER_PROCESS],
+        cwd=os.path.dirname(__file__),
         env={**os.environ, "PYTHONHASHSEED": hash_seed},
         capture_output=True,
         text=True,

@@ -6,7 +6,8 @@ from contextlib import ExitStack, closing
 
 import pytest
 from msgspec.structs import replace
-from yard_process import free_base, until
+from waiting import until
+from yard_process import free_base
 
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
 from raftyard.actors.state.values.commands import RULES

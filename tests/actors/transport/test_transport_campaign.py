@@ -13,10 +13,11 @@ from time import sleep
 from typing import Any
 
 import pytest
+from message_examples import example
 from msgspec.structs import replace
-from test_codec import example
-from test_zeromq import LOOK, SECRET, Process, addresses, raw, refusals, start
-from yard_process import free_base, until
+from waiting import until
+from yard_process import free_base
+from zeromq_hosts import LOOK, SECRET, Process, addresses, raw, refusals, start
 
 from raftyard.actors.messages import node_actor
 from raftyard.actors.messages.groups import MachineAnswer

@@ -2,76 +2,29 @@
 
 from __future__ import annotations
 
-import logging
 import socket
 import sys
-from collections.abc import Callable, Iterator
-from queue import SimpleQueue
-from threading import Event
-from typing import Any
+from collections.abc import Callable
 
 import pytest
-from yard_process import free_base, until
+from waiting import until
+from zeromq_hosts import (
+    FRONT,
+    LOOK,
+    Process,
+    addresses as addresses,
+    raw,
+    refusals,
+    start as start,
+    zmq,
+)
 
 from raftyard.actors.errors import InvalidRequest, PortInUse
-from raftyard.actors.messages import Submit, cluster_actor, node_actor
-from raftyard.actors.messages.groups import MachineAnswer, QueryMachine
+from raftyard.actors.messages import Submit, node_actor
+from raftyard.actors.messages.groups import MachineAnswer
 from raftyard.actors.raft.events import TimeoutNow
-from raftyard.actors.transport import Transport, connect
 
 pytestmark = pytest.mark.slow
-
-zmq = pytest.importorskip("zmq", reason="pip install -e '.[test]'")
-
-SECRET = "a secret among the tests"
-FRONT = cluster_actor("jobs")
-LOOK = QueryMachine(ref=1, query=b"q", reply_to=FRONT)
-
-
-class Process:
-    """One end, with what has arrived there."""
-
-    def __init__(self, me: str, peers: tuple[str, ...], secret: str = SECRET) -> None:
-        self.me = me
-        self.arrived: SimpleQueue[tuple[str, Any]] = SimpleQueue()
-        self.lost: SimpleQueue[str] = SimpleQueue()
-        self.may_take = Event()
-        self.may_take.set()
-        places = {node_actor("jobs", name): name for name in (me, *peers)} | {FRONT: me}
-        self.transport: Transport = connect(
-            me,
-            peers,
-            secret,
-            places=places,
-            deliver=self.deliver,
-            disconnected=self.lost.put,
-        )
-
-    def deliver(self, to: str, message: Any) -> None:
-        self.may_take.wait(30)
-        self.arrived.put((to, message))
-
-    def is_connected(self, *peers: str) -> bool:
-        return not self.transport.problems().keys() & set(peers)
-
-
-@pytest.fixture
-def start() -> Iterator[Callable[..., Process]]:
-    started: list[Process] = []
-
-    def one(*arguments: Any) -> Process:
-        started.append(Process(*arguments))
-        return started[-1]
-
-    yield one
-    for process in started:
-        process.transport.close()
-
-
-@pytest.fixture
-def addresses() -> tuple[str, str, str]:
-    base = free_base()
-    return f"127.0.0.1:{base}", f"127.0.0.1:{base + 1}", f"127.0.0.1:{base + 2}"
 
 
 @pytest.fixture
@@ -79,10 +32,6 @@ def pair(start: Callable[..., Process], addresses: tuple[str, str, str]) -> tupl
     a, b = start(addresses[0], addresses[1:2]), start(addresses[1], addresses[:1])
     until(lambda: a.is_connected(b.me) and b.is_connected(a.me))
     return a, b
-
-
-def refusals(caplog: pytest.LogCaptureFixture) -> list[str]:
-    return [record.getMessage() for record in caplog.records if record.levelno >= logging.WARNING]
 
 
 def test_a_question_reaches_another_process_and_its_answer_comes_back(pair: tuple[Process, Process]) -> None:
@@ -160,18 +109,6 @@ def test_a_process_that_is_no_peer_is_refused_until_it_is_listed(
     assert refusals(caplog).count("refused a connection from=127.0.0.1: no peer has its key") == 1
     a = start(addresses[0], addresses[1:])
     until(lambda: newcomer.is_connected(a.me))
-
-
-def raw(me: str, to: str, hello: bytes = b"1-1 1.0", secret: str = SECRET, through: str = "") -> Any:
-    """A connection of somebody who has the key of `me` and says what he likes."""
-    from raftyard.actors.transport.keys import Keys
-
-    keys, dealer = Keys(secret), zmq.Context().socket(zmq.DEALER)
-    dealer.curve_secretkey, dealer.curve_publickey = keys.private(me), keys.public(me)
-    dealer.curve_serverkey = keys.public(to)
-    dealer.setsockopt(zmq.METADATA, b"X-Raftyard:" + hello)
-    dealer.connect(f"tcp://{through or to}")
-    return dealer
 
 
 def test_an_incompatible_version_is_refused_by_name(

@@ -11,9 +11,9 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from engine_case import until
 from inside_replicas import printed
 from shared_cluster import PATIENCE_S, SharedCluster
+from waiting import until
 
 from benchmarks._hosts import Host
 

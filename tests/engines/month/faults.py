@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from functools import partial
 from threading import Thread
 
-from engine_case import until
 from shared_cluster import PATIENCE_S
+from waiting import until
 
 from benchmarks._hosts import Host
 

@@ -12,7 +12,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from threading import Event, Thread
 
-from engine_case import until
+from waiting import until
 
 ROUND_S = 1
 PATIENCE_S = 10

@@ -59,3 +59,15 @@ class EngineYard(Yard):
 
 def _change(service: str, spec: dict[str, Any]) -> ChangeService:
     return ChangeService(service=service, body={"image": "web", "restart": {"delay_s": 0}} | spec)
+
+
+class TwoEngines(EngineYard):
+    """Three nodes, of which the last one has the engine `own`."""
+
+    def __init__(self, seed: int = 1, **settings: Any) -> None:
+        self.own = SimulatedEngine(Random(f"own/{seed}"), EngineFaults())
+        super().__init__(seed, nodes=3, node_engines={"0/node_2": self.own}, **settings)
+
+    def nodes_of(self, engine: SimulatedEngine) -> list[str]:
+        """The nodes of its running replicas."""
+        return sorted(one.node for one in engine.seen() if one.state == "running")

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any
 
 from cluster_hosts import ClusterHosts
 
 from raftyard.actors import Virtual
+from raftyard.actors.requests import DescribeHealth
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
+from raftyard.actors.state.values.task_states import TaskState
 
 
 class FailingHosts(ClusterHosts):
@@ -55,3 +58,15 @@ class FailingHosts(ClusterHosts):
             self._owed_s[name] = owed_s
         else:
             system.run(owed_s)
+
+
+def running(hosts: ClusterHosts, service: str = "shop_web") -> dict[int, str]:
+    """The nodes of the running replicas by their IDs, as the first host knows them."""
+    state = hosts.node("a", "node_0").state
+    tasks = state.desired_tasks(service).at_least(TaskState.RUNNING)
+    return dict(zip(tasks.ids.tolist(), state.node_table().names(tasks.nodes.tolist()), strict=True))
+
+
+def kinds(hosts: ClusterHosts, by: str = "a") -> list[str]:
+    health: Any = hosts.ask(by, DescribeHealth())
+    return [problem["kind"] for problem in health["problems"]]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from test_published_ports import HTTP, PortYard
+from port_yard import HTTP, PortYard
 
 from raftyard.actors.requests import DescribeHealth
 from raftyard.actors.runtimes.interface import PortCheck

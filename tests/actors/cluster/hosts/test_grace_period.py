@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 from cluster_hosts import ClusterHosts, identity
+from failing_hosts import kinds, running
 
 from raftyard.actors.frontdoor.nodes.changes import ServerRestarts
 from raftyard.actors.leader.nodes.liveness import Liveness
@@ -17,7 +18,6 @@ from raftyard.actors.requests import (
     DescribeHealth,
     RebalanceRequest,
 )
-from raftyard.actors.state.values.task_states import TaskState
 from raftyard.actors.units import NS_PER_MS
 
 pytestmark = pytest.mark.slow
@@ -26,18 +26,6 @@ pytestmark = pytest.mark.slow
 def deploy(hosts: ClusterHosts, by: str = "a", **replicas: int) -> None:
     services = {name: {"image": "web", "deploy": {"replicas": count}} for name, count in replicas.items()}
     hosts.ask(by, ChangeStack(stack="shop", body={"services": services}))
-
-
-def running(hosts: ClusterHosts, service: str = "shop_web") -> dict[int, str]:
-    """The nodes of the running replicas by their IDs, as the first host knows them."""
-    state = hosts.node("a", "node_0").state
-    tasks = state.desired_tasks(service).at_least(TaskState.RUNNING)
-    return dict(zip(tasks.ids.tolist(), state.node_table().names(tasks.nodes.tolist()), strict=True))
-
-
-def kinds(hosts: ClusterHosts, by: str = "a") -> list[str]:
-    health: Any = hosts.ask(by, DescribeHealth())
-    return [problem["kind"] for problem in health["problems"]]
 
 
 @pytest.fixture

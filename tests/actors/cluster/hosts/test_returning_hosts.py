@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 from cluster_hosts import ClusterHosts
-from test_grace_period import kinds, running
+from failing_hosts import kinds, running
 
 from raftyard.actors.requests import ChangeStack
 

@@ -12,11 +12,11 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import pytest
 from campaign_slices import only_in_full
+from project_paths import HARNESSES
 from yard import Yard
 
 from raftyard.actors.errors import QueueFull
@@ -102,7 +102,7 @@ STORIES: dict[str, Callable[[], dict[str, Any]]] = {
 
 
 def told(story: str) -> dict[str, Any]:
-    environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[1] / "support")}
+    environment = os.environ | {"PYTHONPATH": HARNESSES}
     ran = subprocess.run(
         [sys.executable, __file__, story], capture_output=True, text=True, check=False, env=environment
     )

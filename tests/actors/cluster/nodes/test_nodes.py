@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from ports_of_others import PortsOfOthers
 from yard import Yard
 
 from raftyard.actors.errors import Conflict, InvalidRequest, PortInUse, UnknownNode
@@ -16,22 +17,6 @@ from raftyard.actors.requests import (
     UpdateNodeRequest,
 )
 from raftyard.actors.scenarios.inside import Inside
-
-
-class PortsOfOthers:
-    """Ports of which somebody else holds some."""
-
-    def __init__(self, *taken: int) -> None:
-        self.taken = set(taken)
-        self.open_ports: set[int] = set()
-
-    def open(self, host: str, port: int, cluster: str, address: str) -> None:
-        if port in self.taken:
-            raise PortInUse(host, port)
-        self.open_ports.add(port)
-
-    def close(self, host: str, port: int) -> None:
-        self.open_ports.discard(port)
 
 
 def moved(before: dict[str, list[int]], after: dict[str, list[int]]) -> int:

@@ -5,9 +5,9 @@ from random import Random
 
 import pytest
 from campaign_slices import slice_of
-from test_copies_campaign import DURATIONS_S, FAULTS, disturb
-from test_like_compose import LIKE, KeptShop
-from test_volume_campaign import VolumeStory
+from copies_story import DURATIONS_S, FAULTS, disturb
+from kept_shop import LIKE, KeptShop
+from volume_story import VolumeStory
 
 from raftyard.actors.requests import ChangeStack
 from raftyard.actors.scenarios import Simulation, StepFailed

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 from cluster_hosts import ClusterHosts
-from copied_shop import CopiedShop
 from engine_yard import EngineYard
-from test_volume_backups import Protected
+from kept_shop import DB, LIKE, KeptShop
+from protected_volumes import Protected
 
 from raftyard.actors.requests import (
     ChangeStack,
@@ -26,9 +26,6 @@ from raftyard.actors.scenarios.format import ClusterShape
 from raftyard.actors.state.values.commands import RULES
 
 pytestmark = pytest.mark.slow
-
-LIKE = {"x-raftyard": {"like_compose": True}}
-DB = {"image": "db", "restart": "unless-stopped", "volumes": ["data:/data"]}
 
 
 def document(top=LIKE, **db):
@@ -303,13 +300,6 @@ def test_deployments_work_during_an_upgrade_and_replace_nothing_after_it():
         hosts.run(2)
         assert deploy_and_list("db:1") == deploy_and_list("db:1") == before
         assert hosts.ask("a", DescribeService(service="shop_db"))["like_compose"]
-
-
-class KeptShop(CopiedShop):
-    def deploy(self, copies=2):
-        services = {"db": DB, "web": {"image": "web", "restart": "always", "volumes": ["uploads:/uploads"]}}
-        top = {"x-raftyard": {"copies": copies, "like_compose": True}, "volumes": {"data": None, "uploads": None}}
-        self.sim.deploy({"stack": "shop", "services": services} | top)
 
 
 def test_containers_that_the_fence_has_stopped_are_removed():

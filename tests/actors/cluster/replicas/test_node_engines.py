@@ -1,27 +1,13 @@
 """Nodes with a container engine of their own, on simulated engines."""
 
-from random import Random
-from typing import Any
 
 import pytest
-from engine_yard import EngineYard
+from engine_yard import EngineYard, TwoEngines
 
 from raftyard.actors.requests import AskNode, DescribeLogs, DescribeMetrics, DescribeTasks, RemoveService
-from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine
+from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 
 pytestmark = pytest.mark.slow
-
-
-class TwoEngines(EngineYard):
-    """Three nodes, of which the last one has the engine `own`."""
-
-    def __init__(self, seed: int = 1, **settings: Any) -> None:
-        self.own = SimulatedEngine(Random(f"own/{seed}"), EngineFaults())
-        super().__init__(seed, nodes=3, node_engines={"0/node_2": self.own}, **settings)
-
-    def nodes_of(self, engine: SimulatedEngine) -> list[str]:
-        """The nodes of its running replicas."""
-        return sorted(one.node for one in engine.seen() if one.state == "running")
 
 
 def test_each_engine_runs_the_replicas_of_its_nodes() -> None:

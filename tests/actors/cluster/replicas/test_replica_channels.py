@@ -6,8 +6,7 @@ from typing import Any
 
 import pytest
 from cluster_hosts import ClusterHosts
-from engine_yard import EngineYard
-from test_node_engines import TwoEngines
+from engine_yard import EngineYard, TwoEngines
 from yard import Yard
 
 from raftyard.actors.errors import Conflict, InvalidRequest, NotFound, Unavailable, UnknownService

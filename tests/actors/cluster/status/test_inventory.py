@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from protected_volumes import Protected
 from shop_hosts import DAY_S, ShopHosts, shop
-from test_volume_backups import Protected
 from yard import Yard
 
 from raftyard.actors.leader.volumes import backups

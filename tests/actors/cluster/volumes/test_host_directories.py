@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 from cluster_hosts import ClusterHosts
-from test_upgraded_volumes import running, upgrade
-from test_volume_copies import Machines
+from upgraded_cluster import running, upgrade
+from volume_machines import Machines
 
 from raftyard.actors.errors import Conflict
 from raftyard.actors.requests import (

@@ -1,7 +1,7 @@
 """A volume that has backups and no data waits for a restore, or for a decision. Each node has an engine of its own."""
 
 import pytest
-from test_volume_backups import Protected
+from protected_volumes import Protected
 
 from raftyard.actors.errors import Conflict
 from raftyard.actors.requests import (

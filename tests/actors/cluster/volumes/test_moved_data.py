@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from test_volume_copies import Machines
+from volume_machines import Machines
 
 from raftyard.actors.requests import (
     CancelVolumeMove,

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 from cluster_hosts import ClusterHosts
+from upgraded_cluster import running, upgrade
 
 from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeTasks, UseVolume
-from raftyard.actors.state.values.commands import RULES
 
 pytestmark = pytest.mark.slow
 
@@ -16,11 +16,6 @@ pytestmark = pytest.mark.slow
 def deploy(hosts: ClusterHosts, by: str, replicas: int) -> None:
     db = {"image": "postgres", "volumes": ["data:/data"], "deploy": {"replicas": replicas}}
     hosts.ask(by, ChangeStack(stack="shop", body={"services": {"db": db}, "volumes": {"data": None}}))
-
-
-def running(hosts: ClusterHosts) -> list[str]:
-    """The hosts on which it runs."""
-    return [name for name, host in hosts.hosts.items() if any(one.state == "running" for one in host.engine.seen())]
 
 
 def problem(hosts: ClusterHosts) -> Any:
@@ -32,13 +27,6 @@ def stop(hosts: ClusterHosts, by: str) -> None:
     deploy(hosts, by, 0)
     hosts.until(lambda: not hosts.ask(by, DescribeTasks())["results"] and not running(hosts))
     hosts.run(1)
-
-
-def upgrade(hosts: ClusterHosts, name: str) -> None:
-    hosts.kill(name)
-    hosts.change(name, version="8.0", rules=RULES)
-    hosts.start(name)
-    hosts.until(lambda: len(hosts.voters(name)) == 3)
 
 
 @pytest.mark.parametrize("is_running", [True, False])

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from cluster_hosts import ClusterHosts
-from test_volumes import SHOP, described, home_of, where
+from database_shop import SHOP, described, home_of, where
 
 from raftyard.actors.requests import (
     AskNode,

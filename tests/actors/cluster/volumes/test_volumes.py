@@ -2,45 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 from cluster_hosts import ClusterHosts
+from database_shop import SHOP, described, home_of, where
 
 from raftyard.actors.errors import Conflict
 from raftyard.actors.requests import (
     ChangeStack,
-    DescribeService,
     DescribeVolumes,
     UpdateNodeRequest,
     UseVolume,
 )
 
 pytestmark = pytest.mark.slow
-
-SHOP = {
-    "services": {
-        "db": {"image": "postgres", "volumes": ["data:/var/lib/postgresql/data"]},
-        "web": {"image": "web", "deploy": {"replicas": 3}},
-    },
-    "volumes": {"data": None},
-}
-
-
-def described(hosts: ClusterHosts, by: str, service: str = "shop_db") -> Any:
-    return hosts.ask(by, DescribeService(service=service))
-
-
-def where(hosts: ClusterHosts, by: str, service: str = "shop_db") -> list[str]:
-    """The nodes of a service's replicas, by address."""
-    return sorted(described(hosts, by, service)["load_distribution"])
-
-
-def home_of(hosts: ClusterHosts, by: str) -> tuple[str, str]:
-    """The host of the database, and another one."""
-    [address] = where(hosts, by)
-    home = "abc"[int(address[-3])]
-    return home, "abc".replace(home, "")[0]
 
 
 def test_a_database_waits_for_the_host_with_its_data() -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from made_certificates import Made, rsa_key
-from yard_process import until
+from waiting import until
 
 from raftyard.actors.ingress.domains.authority import issue, new_authority, record_of
 from raftyard.actors.ingress.domains.certbot import Certbot

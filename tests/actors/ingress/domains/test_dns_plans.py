@@ -126,5 +126,5 @@ def test_errors_of_providers_lose_their_credentials() -> None:
 
 def test_the_extra_has_the_packages_that_servers_install() -> None:
     setup = configparser.ConfigParser()
-    setup.read(Path(__file__).parents[3] / "setup.cfg", encoding="utf-8")
+    setup.read(Path(__file__).parents[4] / "setup.cfg", encoding="utf-8")
     assert setup["options.extras_require"]["dns"].split() == [OCTODNS, *[one.requirement for one in PROVIDERS.values()]]

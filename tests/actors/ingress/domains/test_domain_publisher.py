@@ -7,28 +7,26 @@ from collections.abc import Collection, Mapping, Sequence
 
 import msgspec
 import pytest
+from published_domains import OPEN, PORT, SITES, SimulatedIssuer, certificate, start
 
-from raftyard.actors.ingress.domains.issuer import Obtained, due
+from raftyard.actors.ingress.domains.issuer import Obtained
 from raftyard.actors.ingress.domains.messages import (
     ClusterSites,
     HostLeft,
     KnownCertificates,
     NewCertificates,
 )
-from raftyard.actors.ingress.domains.publisher import DOMAIN_PUBLISHER, DomainPublisher, Websites
+from raftyard.actors.ingress.domains.publisher import DOMAIN_PUBLISHER
 from raftyard.actors.ingress.domains.selection import Selection
 from raftyard.actors.ingress.domains.web_server import Route, SimulatedWebServer, WebServerAway
-from raftyard.actors.ingress.ports.proxy_interface import PortsOpen, PortStatus
+from raftyard.actors.ingress.ports.proxy_interface import PortsOpen
 from raftyard.actors.messages import DescribeDomains, NodeAnswer
 from raftyard.actors.problems.domains import PENDING
 from raftyard.actors.state.specs.domains import Site
-from raftyard.actors.state.specs.service import Domain, HostPort
+from raftyard.actors.state.specs.service import Domain
 from raftyard.actors.state.values.certificates import CertificateRecord, Source
 from raftyard.actors.system import Probe, Virtual
 
-PORT = HostPort(published=0, target=80, mode="ingress", host_ip="127.0.0.1")
-SITES = ClusterSites(cluster="0", sites=(Site(domain="shop.test", path="/api", service="web", port=PORT),))
-OPEN = PortsOpen(ports=(PortStatus(cluster="0", service="web", port=PORT, number=40001),))
 ROUTE = Route(domain="shop.test", path="/api", host="127.0.0.1", port=40001)
 OLD = Route(domain="old.test", path="", host="127.0.0.1", port=40002)
 
@@ -51,43 +49,6 @@ class RefusingWebServer(SimulatedWebServer):
             raise self.broken
         super().serve(routes, certificates)
         return {domain: "its key is too small" for domain, pem in certificates.items() if pem in self.weak}
-
-
-class SimulatedIssuer:
-    """Every domain has a certificate from the second request on."""
-
-    port = 0
-
-    def __init__(self) -> None:
-        self.asked: list[str] = []
-
-    def obtain(self, domains: Collection[str], known: Sequence[CertificateRecord], now_s: float) -> Obtained:
-        missing = due(domains, known, "acme", now_s)
-        self.asked += missing
-        return Obtained(tuple([(certificate(domain), before) for domain, before in missing.items()]))
-
-    def close(self) -> None:
-        """Nothing runs."""
-
-
-def certificate(domain: str, source: Source = "acme", expires_s: int = 10**10) -> CertificateRecord:
-    return CertificateRecord(
-        name=domain,
-        names=(domain,),
-        source=source,
-        pem=f"{source} certificate of {domain}",
-        digest=f"{source} {domain}",
-        expires_ms=expires_s * 1000,
-        renew_ms=expires_s * 1000,
-    )
-
-
-def start(system: Virtual, server: SimulatedWebServer, issuer: SimulatedIssuer | None = None) -> Probe:
-    """The publisher, and who tells it what there is."""
-    system.spawn(DomainPublisher, DOMAIN_PUBLISHER, Websites(server=server, issuer=issuer or SimulatedIssuer()))
-    door = Probe(system, "cluster/0")
-    door.send(DOMAIN_PUBLISHER, KnownCertificates(certificates=(certificate("shop.test"),)))
-    return door
 
 
 def test_a_domain_leads_to_the_published_port_of_its_service() -> None:

@@ -20,7 +20,8 @@ import pytest
 from https_browser import Browser
 from made_certificates import Made, rsa_key
 from replica import client
-from yard_process import free_base, until
+from waiting import until
+from yard_process import free_base
 
 from raftyard.actors.ingress.domains import haproxy, haproxy_config
 from raftyard.actors.ingress.domains.authority import issue, new_authority

@@ -2,7 +2,7 @@
 
 import pytest
 from engine_yard import EngineYard
-from test_web_ports import NoIssuer
+from published_domains import NoIssuer
 
 from raftyard.actors.ingress.domains.publisher import Websites
 from raftyard.actors.ingress.domains.web_server import SimulatedWebServer

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from published_domains import NoIssuer
 
 from raftyard.actors.errors import NotPermitted
 from raftyard.actors.ingress.domains.haproxy_config import WebAddresses
-from raftyard.actors.ingress.domains.issuer import Obtained
 from raftyard.actors.ingress.domains.publisher import Websites
 from raftyard.actors.ingress.domains.taken_ports import FREE_S, PortOwner, TakenPorts, find_claimant
 from raftyard.actors.ingress.domains.web_server import SimulatedWebServer
@@ -27,16 +27,6 @@ LABELS = {"traefik.enable": "true", "traefik.http.routers.blog.rule": "Host(`blo
 LABELLED = {"image": "blog", "labels": LABELS}
 WITH_DOMAIN = {"image": "shop", "x-raftyard": {"domains": ["shop.test"]}}
 CLAIMANT = PortOwner(port=80, problem="", cluster="0", stack="proxy")
-
-
-class NoIssuer:
-    port = 0
-
-    def obtain(self, *_: object) -> Obtained:
-        return Obtained(())
-
-    def close(self) -> None:
-        """Nothing runs."""
 
 
 class Host:

@@ -1,30 +1,20 @@
 """Doors in virtual time: the replicas that the Engine reports reach the proxy, and the proxy's results return."""
 
 import msgspec
+from published_replicas import HTTP, ONE, TWO, serve
 
 from raftyard.actors.ingress.ports.ports_elsewhere import offer_of
 from raftyard.actors.ingress.ports.proxy_interface import ProxyState, SimulatedProxy
 from raftyard.actors.ingress.ports.publisher import (
     PORT_PUBLISHER,
-    Backend,
     PortPublisher,
     PortsServed,
-    PublishedPort,
     ServePorts,
 )
 from raftyard.actors.messages import Gate, OfferPorts
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
-from raftyard.actors.state.specs.service import HostPort
 from raftyard.actors.system import Probe, Virtual
 from raftyard.actors.transport.host_table import HostTable
-
-HTTP = HostPort(published=8080, target=80, mode="ingress")
-ONE, TWO = Backend(host="172.17.0.2", port=80), Backend(host="172.17.0.3", port=80)
-
-
-def serve(ref: int, *backends: Backend) -> ServePorts:
-    port = PublishedPort(cluster="0", service="web", port=HTTP, backends=backends)
-    return ServePorts(reply_to="engine", ref=ref, ports=(port,))
 
 
 def test_the_proxy_serves_what_was_said_last() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 from msgspec.structs import replace
-from test_request_body import wanted
+from wanted_replicas import wanted
 
 from raftyard.actors.runtimes.containers.compose_likeness import (
     find_unlinked_networks,

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from wanted_replicas import wanted
 
 from raftyard.actors.runtimes.containers.access_policy import Policy, permitted
 from raftyard.actors.runtimes.containers.client.address import usual_engine
@@ -17,7 +18,7 @@ from raftyard.actors.runtimes.containers.images.healthcheck import image_healthc
 from raftyard.actors.runtimes.containers.images.names import is_for, pinned_name, split, with_tag
 from raftyard.actors.runtimes.containers.observation import progress_since_created
 from raftyard.actors.runtimes.containers.request_body import EngineFacts, build_request, container_name
-from raftyard.actors.runtimes.interface import DesiredReplica, EngineRefused, ReplicaKey
+from raftyard.actors.runtimes.interface import DesiredReplica, EngineRefused
 from raftyard.actors.state.specs.containers import (
     EngineOptions,
     Healthcheck,
@@ -29,21 +30,6 @@ from raftyard.actors.state.specs.containers import (
 from raftyard.actors.state.specs.service import HostPort, Limits, Reservations, ServiceSpec
 
 ALIASES = ["web", "shop_web", "tasks.web", "tasks.shop_web", "web-2", "shop_web-2", "shop-web-2"]
-
-
-def wanted(cluster: str = "0", stack: str = "shop", **spec: Any) -> DesiredReplica:
-    return DesiredReplica(
-        key=ReplicaKey("home1234567", cluster, 7),
-        kind="container",
-        node="node_0",
-        service="shop_web",
-        stack=stack,
-        slot=2,
-        version=3,
-        spec=ServiceSpec(image="web:1", **spec),
-        image="web@sha256:1",
-        digest="d1",
-    )
 
 
 def container_body(replica: DesiredReplica, **facts: Any) -> dict[str, Any]:

@@ -10,7 +10,8 @@ import pytest
 from campaign_slices import only_in_full
 from cluster_hosts import ClusterHosts, identity
 
-from raftyard.actors.requests import ChangeSettings, ChangeStack, UpdateNodeRequest
+from raftyard.actors.requests import BackUpVolume, ChangeSettings, ChangeStack, UpdateNodeRequest
+from raftyard.actors.runtimes.simulated.database_data import Records
 from raftyard.actors.runtimes.simulated.database_network import DatabaseNetwork
 from raftyard.actors.runtimes.simulated.member import SimulatedMember
 from raftyard.actors.runtimes.simulated.repositories import SimulatedRepositories
@@ -245,3 +246,18 @@ class DatabaseHosts(ClusterHosts):
             pass
         engine._replicas = {id: one for id, one in engine._replicas.items() if one.state != "created"}
         engine.volumes.named.clear()
+
+
+def back_up(hosts: DatabaseHosts) -> tuple[str, Records]:
+    """The node and the content of a new backup."""
+
+    def is_idle() -> bool:
+        record = hosts.state().volumes.backups().get(VOLUME)
+        return record is not None and record.job is None
+
+    hosts.soon(is_idle)
+    made = hosts.repositories.backups["sftp:nas:/srv", VOLUME]
+    before = set(made)
+    hosts.request(BackUpVolume(volume=VOLUME))
+    [snapshot] = hosts.soon(lambda: is_idle() and made.keys() - before, 60)
+    return snapshot.node, made[snapshot].database.records

@@ -9,7 +9,7 @@ members save within the step, as where the storage is memory.
 
 import random
 
-from raft_simulation import MS, Simulation
+from raft_simulation import MS, RaftSimulation
 
 from raftyard.actors.raft.core import Raft, RaftConfig
 from raftyard.actors.raft.events import (
@@ -27,7 +27,7 @@ DELAYS_MS = ((1, 1), (0, 5), (1, 60), (10, 300))
 class Chaos:
     """Random faults and random work on a simulation, then peace, in which everything must come right."""
 
-    simulation_class: type[Simulation] = Simulation
+    simulation_class: type[RaftSimulation] = RaftSimulation
 
     def __init__(self, seed: int, core_class: type[Raft] = Raft) -> None:
         draw = random.Random(f"chaos/{seed}")

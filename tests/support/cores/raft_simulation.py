@@ -79,7 +79,7 @@ class Member:
         self.readies: list[Ready] = []
 
 
-class Simulation:
+class RaftSimulation:
     """`delay_ms` and `disk_ms` are ranges; `loss` and `duplicate` probabilities; cut directions are pairs of names."""
 
     def __init__(

@@ -13,7 +13,7 @@ from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.actors.messages import Gate
 
 
-class Hosts:
+class ProxyPair:
     """Host `a` listens on 127.0.0.1 and `b` on 127.0.0.2, both on the same published port."""
 
     def __init__(self, *, proxy_protocol: bool = True) -> None:

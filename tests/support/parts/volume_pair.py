@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
 import msgspec
 
 from raftyard.actors.messages import VolumeJob, VolumeJobStatus
 from raftyard.actors.replicas.engine.engine import Engine, ReplicaStates, RunReplicas
 from raftyard.actors.runtimes.interface import CopyProgram, DesiredReplica, Kind, ReplicaKey, Runtime
+from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.specs.service import ServiceSpec
-from raftyard.actors.system import Probe, System
+from raftyard.actors.system import Live, Probe, System
 
 
 class VolumePair:
@@ -76,3 +81,16 @@ def copy_round(reader: CopyProgram, writer: CopyProgram) -> None:
         if frame[0] == b"d":
             writer.write(frame[1])
     assert writer.frame(30) == (b".", b"")
+
+
+def folders_in(folder: Path) -> tuple[Path, Path]:
+    return folder / "source" / "volumes", folder / "target" / "volumes"
+
+
+@contextmanager
+def pair_of(folders: tuple[Path, Path]) -> Iterator[VolumePair]:
+    """Engines with these volumes, of which the first has shop_data."""
+    source, target = (ProcessRuntime(folder.parent, "home") for folder in folders)
+    (folders[0] / "shop_data").mkdir()
+    with Live() as system:
+        yield VolumePair(system, "process", source, target)

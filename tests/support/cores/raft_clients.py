@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 from raft_chaos import Chaos
-from raft_simulation import MS, Member, Simulation
+from raft_simulation import MS, Member, RaftSimulation
 
 from raftyard.actors.raft.events import Propose, ReadFailed, ReadReady, ReadRequest, Ready
 from raftyard.actors.raft.sessions import Applied, Sessions, encode
@@ -60,7 +60,7 @@ class View:
         return self.applied[-1][0] if self.applied else 0
 
 
-class Client:
+class RaftClient:
     """One at a time: what is under way, whom it asked, until when it waits."""
 
     def __init__(self, number: int) -> None:
@@ -80,12 +80,12 @@ class Client:
         return f"c{self.number}.{self.life}"
 
 
-class ServedSimulation(Simulation):
+class ServedRaft(RaftSimulation):
     """A simulation whose members serve clients."""
 
     def __init__(self, **options: Any) -> None:
         self.views: dict[str, View] = {}
-        self.clients = [Client(number) for number in range(5)]
+        self.clients = [RaftClient(number) for number in range(5)]
         self.waiting: list[tuple[str, int, int]] = []
         self.history: list[Operation] = []
         self.choice = random.Random(f"clients/{options['seed']}")
@@ -134,7 +134,7 @@ class ServedSimulation(Simulation):
             elif self.now_ns >= client.retry_ns:
                 self.ask(client)
 
-    def begin(self, client: Client) -> None:
+    def begin(self, client: RaftClient) -> None:
         client.kind = self.choice.choice(("get", "get", "put", "add", "add"))
         client.key = self.choice.choice("xyz")
         client.start_ns = self.now_ns
@@ -144,7 +144,7 @@ class ServedSimulation(Simulation):
             client.text = f"{client.session}.{client.sequence} "
         self.ask(client)
 
-    def ask(self, client: Client) -> None:
+    def ask(self, client: RaftClient) -> None:
         """Anybody, more often a leader."""
         alive = list(self.awake)
         client.retry_ns = self.now_ns + self.choice.choice((100, 500, 2_000)) * MS
@@ -172,18 +172,18 @@ class ServedSimulation(Simulation):
         if isinstance(answer, ReadReady) and self.members[name].incarnation == incarnation:
             self.waiting.append((name, answer.index, answer.ref))
 
-    def finish(self, client: Client, result: Any) -> None:
+    def finish(self, client: RaftClient, result: Any) -> None:
         self.note(client, result, self.now_ns / MS)
         client.kind = ""
 
-    def give_up(self, client: Client) -> None:
+    def give_up(self, client: RaftClient) -> None:
         if client.kind != "get":
             self.note(client, None, None)
         client.kind = ""
         client.life += 1
         client.sequence = 0
 
-    def note(self, client: Client, result: Any, end: float | None) -> None:
+    def note(self, client: RaftClient, result: Any, end: float | None) -> None:
         self.history.append(
             Operation(
                 client=client.session,
@@ -200,8 +200,8 @@ class ServedSimulation(Simulation):
 class ServedChaos(Chaos):
     """The chaos with clients; at its end their history must have an order."""
 
-    simulation_class = ServedSimulation
-    simulation: ServedSimulation
+    simulation_class = ServedRaft
+    simulation: ServedRaft
 
     def run(self, actions: int = 60) -> None:
         for _ in range(actions):

@@ -40,7 +40,7 @@ class Broken(Exception):
 
 
 @dataclass
-class Member:
+class ModelMember:
     disk: str
     epoch: int = 0
     line: Line = FIRST
@@ -72,13 +72,13 @@ def leads_to(at: Position, line: Line) -> bool:
     return line[:own] == at.line and (len(line) == own or at.offset <= line[own][1])
 
 
-class World:
+class ModelWorld:
     def __init__(self, seed: int, mutant: str = "") -> None:
         self.random, self.mutant, self.ids = Random(seed), mutant, count(1)
         self.members = [
-            Member("a", records=(0,), state="serving" if seed % 2 else "busy"),
-            Member("b"),
-            Member("c"),
+            ModelMember("a", records=(0,), state="serving" if seed % 2 else "busy"),
+            ModelMember("b"),
+            ModelMember("c"),
         ]
         self.states = [ADOPTED if seed % 2 else Group()]
         self.deaf: Counter[int] = Counter()  # for how many more phases no order reaches a member
@@ -103,7 +103,7 @@ class World:
             self.confirm,
             self.linger,
         )
-        self.replaced: dict[int, Member] = {}
+        self.replaced: dict[int, ModelMember] = {}
         self.steps = [(action, number) for action in usual for number in range(3)]
 
     def late(self, sent: list):
@@ -173,7 +173,7 @@ class World:
 
     # -- members, as `standbys/postgres/` --------------------------------------------------------------------
 
-    def position(self, member: Member) -> Position:
+    def position(self, member: ModelMember) -> Position:
         assert member.records is not None
         offset = member.replayed if self.mutant == "position before replay" else len(member.records)
         if self.mutant == "followed epoch counts":
@@ -185,7 +185,7 @@ class World:
         at = self.position(member) if member.state == "sealed" else None
         self.post(self.reports[number], MemberState(member.disk, member.epoch, member.state, at))
 
-    def restart(self, member: Member) -> None:
+    def restart(self, member: ModelMember) -> None:
         member.source = member.copy = None
         member.confirmations, member.state = [], "empty" if member.records is None else "busy"
         member.replayed = self.random.randint(1, len(member.records or (0,)))
@@ -230,7 +230,7 @@ class World:
                 if self.mutant == "deletes before copying" and member.records:
                     member.records, member.line, member.replayed = (0,), FIRST, 1
 
-    def upstream(self, number: int, source: int, epoch: int) -> Member | None:
+    def upstream(self, number: int, source: int, epoch: int) -> ModelMember | None:
         """The slots of an epoch only exist on its primary."""
         primary = self.members[source]
         is_meant = primary.epoch == epoch or self.mutant == "slots without epoch"
@@ -280,7 +280,7 @@ class World:
         if member.confirmations and (offset := self.late(member.confirmations)) >= member.barrier:
             self.serve(member, offset)
 
-    def serve(self, member: Member, offset: int) -> None:
+    def serve(self, member: ModelMember, offset: int) -> None:
         """Clients learn of the records up to this offset."""
         member.state, shown = "serving", member.records[:offset]
         if not begins(shown, self.told) and not begins(self.told, shown):
@@ -342,7 +342,7 @@ class World:
         else:
             if self.random.random() < 0.5:
                 self.replaced[number] = before
-            self.members[number] = Member(f"disk{next(self.ids)}")
+            self.members[number] = ModelMember(f"disk{next(self.ids)}")
         self.wake_former_leader()
 
     def linger(self, number: int) -> None:
@@ -444,7 +444,7 @@ def first_failure(mutant: str, seeds: Iterable[int], kinds: Collection[str]) -> 
             patch.setattr(Position, "rank", lambda at: (0, at.offset))
         for seed in seeds:
             try:
-                World(seed, mutant).run()
+                ModelWorld(seed, mutant).run()
             except Broken as broken:
                 if str(broken) in kinds:
                     return f"{broken} with seed {seed}"
