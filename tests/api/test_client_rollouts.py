@@ -23,6 +23,7 @@ def served():
         yield served
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize(("action", "rollback_s"), [("rollback", 1), ("rollback", 600), ("pause", 1)])
 def test_the_release_in_the_manual_rolls_back_exactly_once(served, action, rollback_s):
     manual = (Path(__file__).parents[2] / "docs/embedding.md").read_text(encoding="utf-8")

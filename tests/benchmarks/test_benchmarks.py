@@ -15,7 +15,7 @@ from benchmarks._members import FRONT, WhoLeads, start_members
 from benchmarks._processes import Processes
 from raftyard.actors import Virtual
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 @pytest.fixture

@@ -46,7 +46,7 @@ def run(capsys, folder, *arguments):
 KEYS = {"gpu_allocated_pct_at_100", "gpu_allocated_pct_at_130", "unplaced", "pods_per_cpu_s"}
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_every_seed_of_a_list_is_run_unless_some_are_named(capsys, folder):
     report = run(capsys, folder)
     assert list(report) == ["7", "8"]
@@ -54,7 +54,7 @@ def test_every_seed_of_a_list_is_run_unless_some_are_named(capsys, folder):
     assert list(run(capsys, folder, "--seeds", "8")) == ["8"]
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("batch", [[], ["--batch"]])
 def test_the_written_placements_fit_and_match_the_score(capsys, folder, batch):
     report = run(capsys, folder, "--seeds", "7", "--out", str(folder / "out"), *batch)

@@ -4,7 +4,7 @@ import pytest
 
 from benchmarks import runtimes
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 PORTS = {"raftyard": {"cpu_us_per_request": {"median": 3.0}}, "haproxy": None}
 

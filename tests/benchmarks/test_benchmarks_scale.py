@@ -9,7 +9,7 @@ import pytest
 import benchmarks.__main__ as frame
 from benchmarks import UsageError, scale
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 def test_every_part_has_its_keys_and_places_all(capsys: pytest.CaptureFixture[str]) -> None:

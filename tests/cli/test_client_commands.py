@@ -284,6 +284,7 @@ def test_all_hosts_log_in_to_a_registry_and_out_again(running, raftyard) -> None
     assert "use --password-stdin" in raftyard(*login).output
 
 
+@pytest.mark.release("long-tests")
 def test_a_webhook_is_added_tested_listed_and_removed(raftyard) -> None:
     with HTTPServer(("127.0.0.1", 0), Webhook) as hook:
         Thread(target=hook.serve_forever, args=(0.01,)).start()

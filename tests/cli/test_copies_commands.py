@@ -130,6 +130,7 @@ def test_the_removal_of_a_replaced_host_names_what_is_given_up_and_what_stays_th
     assert [copy["exists"] for copy in shop.copies()] == [True]
 
 
+@pytest.mark.release("long-tests")
 def test_up_succeeds_after_a_takeover_has_undone_the_migration_of_its_release(shop):
     def release(number):
         web = {"image": f"web:{number}", "volumes": ["files:/f"], "deploy": {"update_config": {"monitor": "1s"}}}

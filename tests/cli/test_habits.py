@@ -238,6 +238,7 @@ def test_an_exact_name_of_a_volume_wins_unless_a_project_is_stated(client: Clien
     assert run("-p shop volume backups data", 4).startswith("raftyard: shop_data ")
 
 
+@pytest.mark.release("long-tests")
 def test_run_takes_the_options_of_compose(client: Client, capfd) -> None:
     def output_of(command: str) -> str:
         return run(command) + capfd.readouterr().out

@@ -23,7 +23,7 @@ from raftyard.actors.scenarios import play, read_scenario_file, stories
 from raftyard.cli import main
 from raftyard.cli.client.remote_cluster import PAGE, Api, all_events
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 HEAD = "scenario: remote\nversion: 1\nalways: [at-most-one-leader-per-term, linearizable, raft]\nsteps:\n"
 
@@ -271,8 +271,7 @@ PLAYABLE = [
 IS_FULL = os.environ.get("RAFTYARD_CAMPAIGN") == "full"
 
 
-@pytest.mark.campaign
-@pytest.mark.live
+@pytest.mark.release("real-time")
 @pytest.mark.parametrize("name", slice_of(PLAYABLE, 8))
 def test_a_story_passes_on_a_cluster_that_has_run_for_a_while(name: str, tmp_path: Path):
     """Those of more than half a minute in full campaigns only. They promise times, and need an idle machine."""

@@ -115,7 +115,7 @@ def test_a_failure_that_cannot_be_reproduced_is_reported_and_written_unchanged(
     assert run("run", small).output.startswith("passed  a leader is found\n  seed 3")
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize(("clock", "wait", "kind"), [("virtual", "2m", "virtual"), ("live", "10ms", "real")])
 def test_a_campaign_is_played_on_the_clock_that_is_named_and_says_which(tmp_path, clock: str, wait: str, kind: str):
     of_file = {"virtual": "live", "live": "virtual"}[clock]

@@ -9,7 +9,7 @@ from yard_process import ROOT
 
 from raftyard.cli import main
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 def list_lines(text: str) -> list[str]:

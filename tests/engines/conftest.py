@@ -8,7 +8,6 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from engine_case import ENGINES, HOME, Raftyard, clear, engine_socket
 from network_hosts import skip_without_namespaces
 from shared_cluster import Lab, SharedCluster, print_logs
@@ -41,7 +40,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> None:
     """Tests of a file that follow each other share what its fixture `shared_stacks` deploys."""
     both_share = all("shared_stacks" in getattr(one, "fixturenames", ()) for one in (item, nextitem))
-    item.stash[KEEPS_STACKS] = both_share and item.path == nextitem.path and not nextitem.get_closest_marker("skipif")
+    item.stash[KEEPS_STACKS] = both_share and item.path == nextitem.path
 
 
 @pytest.fixture
@@ -127,7 +126,7 @@ def shop_hosts(lab: Lab, tmp_path: Path) -> Iterator[list[Host]]:
     lab.close()
 
 
-@pytest.fixture(params=("docker", pytest.param("podman", marks=only_in_full)))
+@pytest.fixture(params=ENGINES)
 def raftyard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Raftyard]:
     environment = os.environ | {
         "DOCKER_HOST": engine_socket(request.param),

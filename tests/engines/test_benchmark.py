@@ -3,7 +3,6 @@
 import os
 
 import pytest
-from campaign_slices import only_in_full
 from engine_case import engine_socket
 
 from benchmarks import runtimes
@@ -14,7 +13,7 @@ pytestmark = pytest.mark.engines
 @pytest.mark.skipif(
     "RAFTYARD_ENGINES" not in os.environ, reason="restarts the engine: `.ci/engines run COMMAND`"
 )
-@only_in_full
+@pytest.mark.release("long-engine-tests")
 def test_containers_are_measured_beside_the_engine_and_swarm(monkeypatch: pytest.MonkeyPatch) -> None:
     engine_socket("docker")
     monkeypatch.setattr(runtimes.proxy, "run", lambda options: {"raftyard": None, "haproxy": None})

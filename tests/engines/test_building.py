@@ -8,7 +8,12 @@ import pytest
 from engine_case import Raftyard
 from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
+pytestmark = [
+    pytest.mark.engines,
+    pytest.mark.timeout(300),
+    pytest.mark.image_store,
+    pytest.mark.release("long-engine-tests"),
+]
 
 COMPOSE = 'services: {web: {build: app, ports: ["%d:80"], stop_grace_period: 1s}}'
 DOCKERFILE = (

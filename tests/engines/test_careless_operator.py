@@ -11,7 +11,6 @@ from random import Random
 
 import docker
 import pytest
-from campaign_slices import only_in_full
 from engine_case import Raftyard
 from inside_replicas import printed
 from waiting import until
@@ -100,7 +99,7 @@ class Operator:
         assert len(self.engine.containers(filters={"volume": self.volume})) == 1
 
 
-@pytest.mark.parametrize("rounds", [1, pytest.param(4, marks=only_in_full)])
+@pytest.mark.parametrize("rounds", [1, pytest.param(4, marks=pytest.mark.extended)])
 def test_mistakes_cost_no_data(raftyard: Raftyard, tmp_path: Path, rounds: int) -> None:
     seed = int(os.environ.get("RAFTYARD_SEED", "1"))
     print(f"RAFTYARD_SEED={seed}")

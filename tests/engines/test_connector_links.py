@@ -60,6 +60,7 @@ def test_a_network_that_takes_the_number_of_another_one_leaves_nothing_of_it() -
             ip("link delete eth1")
 
 
+@pytest.mark.release("other-engines")
 def test_packets_to_other_hosts_do_not_leave_through_a_port_that_podman_has_just_added() -> None:
     skip_without_namespaces()
 

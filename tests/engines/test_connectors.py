@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from engine_case import ENGINES, HOME, clear, engine_socket, output, seen, wanted
+from engine_case import ENGINES, HOME, PODMAN, clear, engine_socket, output, seen, wanted
 from msgspec.structs import replace
 from waiting import until
 from yard_process import ROOT
@@ -160,6 +160,7 @@ def test_the_next_connector_knows_the_primary_before_raftyard_does(
         monkeypatch.setattr(connector_container, "program_of", lambda _: "the next version")
 
 
+@pytest.mark.release("long-engine-tests")
 def test_a_network_with_ipv6_does_not_take_the_default_route_of_the_connector(runtime: DockerRuntime) -> None:
     both = Network(enable_ipv6=True, subnets=(Subnet(subnet="fd00:1::/64"),))
     runtime.create(wanted(1, image="busybox:1", kind="container", networks={"back": both}))
@@ -168,6 +169,7 @@ def test_a_network_with_ipv6_does_not_take_the_default_route_of_the_connector(ru
     assert default.startswith(("default via 172.", "default via 192.168.")), "the pools of the engine, not of stacks"
 
 
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.parametrize("others", [True, False])
 def test_replicas_from_before_other_hosts_keep_running_and_find_new_ones_and_are_found(
     runtime: DockerRuntime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, others: bool
@@ -216,6 +218,7 @@ def test_replicas_from_before_other_hosts_keep_running_and_find_new_ones_and_are
     until(lambda: networks_left() == ["shop_default--10.64.0.0"])
 
 
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_network_without_replicas_at_a_restart_of_the_server_is_connected_again(
     runtime: DockerRuntime, tmp_path: Path
@@ -241,6 +244,7 @@ def test_a_network_without_replicas_at_a_restart_of_the_server_is_connected_agai
     until(lambda: bridges(restarted) == 2)
 
 
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.parametrize("engine", ENGINES)
 def test_networks_work_on_their_own_host_if_the_connector_cannot_start(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
@@ -249,6 +253,7 @@ def test_networks_work_on_their_own_host_if_the_connector_cannot_start(
     finds_itself(runtime, "its connector does not start")
 
 
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.parametrize("engine", ENGINES)
 def test_one_failed_start_of_the_connector_does_not_leave_a_network_on_its_own_host(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
@@ -276,8 +281,10 @@ def start_waiting_client(runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
     return server, client
 
 
-@pytest.mark.campaign
-@pytest.mark.parametrize(("engine", "fault"), [("docker", "stop"), ("docker", "pause"), ("podman", "stop")])
+@pytest.mark.release("long-engine-tests")
+@pytest.mark.parametrize(
+    ("engine", "fault"), [("docker", "stop"), ("docker", "pause"), pytest.param("podman", "stop", marks=PODMAN.marks)]
+)
 def test_a_frozen_connector_is_reported_and_replaced_and_connections_continue(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch, fault: str
 ) -> None:
@@ -292,7 +299,7 @@ def test_a_frozen_connector_is_reported_and_replaced_and_connections_continue(
     until(lambda: printed(runtime, client, "cat /tmp/got").split() == ["last", "word"])
 
 
-@pytest.mark.campaign
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.parametrize("engine", ["docker"])
 def test_an_updated_library_replaces_the_connector_and_connections_continue(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
@@ -313,7 +320,7 @@ def test_an_updated_library_replaces_the_connector_and_connections_continue(
     until(lambda: printed(runtime, client, "cat /tmp/got").split() == ["last", "word"])
 
 
-@pytest.mark.campaign
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.parametrize("flush", ["nft flush ruleset", "iptables -P FORWARD DROP; iptables -F"])
 def test_flushed_firewall_rules_are_reported_until_docker_restarts(
     runtime: DockerRuntime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, flush: str
@@ -331,8 +338,8 @@ def test_flushed_firewall_rules_are_reported_until_docker_restarts(
     until(lambda: not faults_of(restarted))
 
 
-@pytest.mark.campaign
-@pytest.mark.parametrize("engine", ["podman"])
+@pytest.mark.release("long-engine-tests")
+@pytest.mark.parametrize("engine", [PODMAN])
 def test_the_flushed_firewall_rules_of_podman_are_restored(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from contextlib import closing
+from itertools import permutations
 from pathlib import Path
 
 import msgspec
 import pytest
-from engine_case import HOME, clear, engine_socket, output, wanted
+from engine_case import ENGINES, HOME, PODMAN, clear, engine_socket, output, wanted
 from volume_pair import VolumePair, copy_round
 
 from raftyard.actors.runtimes.containers.access_policy import Policy
@@ -31,7 +32,9 @@ test $(du -m sparse | cut -f1) = 0 && cat same
 """
 
 
-@pytest.fixture(params=[("docker", "podman"), ("podman", "docker")], ids="-to-".join)
+@pytest.fixture(
+    params=[pytest.param(pair, marks=PODMAN.marks) for pair in permutations(("docker", "podman"))], ids="-to-".join
+)
 def runtimes(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[list[DockerRuntime]]:
     """Those of the user of the volume. The copy has others, whose engine would remove its replicas."""
     made = [DockerRuntime(engine_socket(engine), HOME, tmp_path) for engine in request.param]
@@ -65,7 +68,7 @@ def test_a_copy_has_everything_that_the_volume_has(runtimes: list[DockerRuntime]
     assert run(target, READ) == expected
 
 
-@pytest.mark.parametrize("engine", ["docker", "podman"])
+@pytest.mark.parametrize("engine", ENGINES)
 def test_anonymous_volumes_are_found_under_the_name_of_the_other_host(engine: str, tmp_path: Path) -> None:
     source, target = (DockerRuntime(engine_socket(engine), home, tmp_path) for home in (HOME, "other-home"))
     command = ("sh", "-ec", "echo text >>/own/file; cat /own/file")
@@ -83,7 +86,7 @@ def test_anonymous_volumes_are_found_under_the_name_of_the_other_host(engine: st
         target.volumes.remove_unused(target.volumes.of_slot("0", one.service, one.slot))
 
 
-@pytest.mark.parametrize("engine", ["docker", "podman"])
+@pytest.mark.parametrize("engine", ENGINES)
 def test_a_directory_of_the_host_is_found_copied_and_discarded(
     engine: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -108,7 +111,7 @@ def deny(path: str) -> str:
     raise PermissionError(path)
 
 
-@pytest.mark.parametrize("engine", ["docker", "podman"])
+@pytest.mark.parametrize("engine", ENGINES)
 def test_a_volume_that_mounts_a_drive_is_neither_sent_nor_discarded(engine: str, tmp_path: Path) -> None:
     runtime = DockerRuntime(engine_socket(engine), HOME, tmp_path)
     with runtime._api.client() as client:

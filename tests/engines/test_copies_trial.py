@@ -16,7 +16,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from campaign_slices import only_in_full
+from campaign_slices import IS_FULL
 from copied_site import (
     COPIES,
     MAX_LOST_S,
@@ -38,8 +38,9 @@ from shared_cluster import Lab, print_logs
 from raftyard.actors.copies.decisions import MAX_LAG_MS
 from raftyard.actors.copies.orders import ROUND_S
 
-CUTS, PARTITIONS = int(os.environ.get("RAFTYARD_CUTS", "50")), int(os.environ.get("RAFTYARD_PARTITIONS", "20"))
-OTHERS = int(os.environ.get("RAFTYARD_OTHER_FAULTS", "4"))
+CUTS = int(os.environ.get("RAFTYARD_CUTS", 50 if IS_FULL else 3))
+PARTITIONS = int(os.environ.get("RAFTYARD_PARTITIONS", 20 if IS_FULL else 2))
+OTHERS = int(os.environ.get("RAFTYARD_OTHER_FAULTS", 4 if IS_FULL else 1))
 FAULTS = {
     "shutdown": (OTHERS, 0.0),
     "dead server": (OTHERS, 50.0),
@@ -52,9 +53,7 @@ FAULTS = {
 """How often each happens, and how many seconds of writes it may lose. Without its server, a source sends no copies."""
 pytestmark = [
     pytest.mark.engines,
-    pytest.mark.campaign,
-    pytest.mark.live,
-    only_in_full,
+    pytest.mark.release("copies-trial"),
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(600 + 240 * sum(count for count, _ in FAULTS.values())),
 ]

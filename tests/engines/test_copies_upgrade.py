@@ -11,7 +11,6 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from copied_site import (
     COPIES,
     CopiedSite,
@@ -31,9 +30,7 @@ from benchmarks._hosts import Host
 
 pytestmark = [
     pytest.mark.engines,
-    pytest.mark.campaign,
-    pytest.mark.live,
-    only_in_full,
+    pytest.mark.release("copies-upgrade"),
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(900),
 ]

@@ -7,7 +7,7 @@ from engine_case import Raftyard
 from inside_replicas import copies_and_forwards, printed
 from waiting import until
 
-pytestmark = pytest.mark.engines
+pytestmark = [pytest.mark.engines, pytest.mark.release("long-engine-tests")]
 
 COMPOSE = """
 services:

@@ -11,7 +11,6 @@ from threading import Thread
 from typing import Any
 
 import pytest
-from campaign_slices import only_in_full
 from name_servers import KEY, PIP_SETTINGS, NameServer, bind, powerdns, skip_without_name_servers
 from network_hosts import NetworkHost
 
@@ -20,7 +19,7 @@ from raftyard.actors.dns.plans import RecordSet
 from raftyard.actors.dns.providers import PROVIDERS, read_zone
 from raftyard.actors.state.values.dns import DnsZone
 
-pytestmark = [pytest.mark.engines, only_in_full, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("dns"), pytest.mark.timeout(300)]
 ONE, TWO = "203.0.113.1", "203.0.113.2"
 
 

@@ -12,7 +12,7 @@ from restic_case import PASSWORD, repository_in
 from waiting import until
 from yard_process import ROOT
 
-pytestmark = pytest.mark.engines
+pytestmark = [pytest.mark.engines, pytest.mark.release("long-engine-tests")]
 
 RECIPE = (ROOT / "docs/backups.md").read_text().partition("\n## Database dumps")[2].partition("\n## ")[0]
 

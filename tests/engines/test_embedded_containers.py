@@ -7,12 +7,12 @@ from urllib.request import urlopen
 
 import pytest
 from click.testing import CliRunner
-from engine_case import engine_socket
+from engine_case import ENGINES, engine_socket
 
 from raftyard import Yard
 from raftyard.cli import main
 
-pytestmark = pytest.mark.engines
+pytestmark = [pytest.mark.engines, pytest.mark.release("long-engine-tests")]
 
 COMPOSE = """
 services:
@@ -26,7 +26,7 @@ services:
 """
 
 
-@pytest.mark.parametrize("engine", ["docker", "podman"])
+@pytest.mark.parametrize("engine", ENGINES)
 def test_a_site_outlives_its_yard_but_no_thread_does(engine: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setenv("DOCKER_HOST", engine_socket(engine))
     with socket.create_server(("127.0.0.1", 0)) as free:

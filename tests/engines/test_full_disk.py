@@ -11,7 +11,7 @@ from raftyard.actors.storage.reserve import LOG_MIB, RESERVE, RESERVE_MIB
 
 pytestmark = [
     pytest.mark.engines,
-    pytest.mark.campaign,
+    pytest.mark.release("disks"),
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
 ]
 

@@ -12,7 +12,7 @@ from waiting import until
 from raftyard.actors.messages.drills import HostOutage
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 
-pytestmark = [pytest.mark.engines, pytest.mark.campaign]
+pytestmark = [pytest.mark.engines, pytest.mark.release("long-engine-tests")]
 
 SERVE = "echo served >/tmp/index.html; httpd -p 8000 -h /tmp; exec httpd -f -p 80 -h /tmp"
 ADDRESSES = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from engine_case import ENGINES, engine_socket
+from engine_case import engine_socket
 from image_registry import REGISTRY, running_registry
 from image_store import KINDS, ImageStore, Registry
 
@@ -126,12 +126,17 @@ class Engine(Machine):
                 client.remove_image(id, force=True)
 
 
-REAL = [pytest.param(name, marks=[pytest.mark.engines, pytest.mark.longest]) for name in ENGINES]
+REAL = [
+    pytest.param(
+        "docker", marks=[pytest.mark.engines, pytest.mark.image_store, pytest.mark.release("long-engine-tests")]
+    ),
+    pytest.param("podman", marks=[pytest.mark.engines, pytest.mark.release("other-engines")]),
+]
 
 
 @pytest.fixture(params=[*(f"stand-in-{kind}" for kind in KINDS), *REAL])
 def machine(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Machine]:
-    if request.param in ENGINES:
+    if request.param in ("docker", "podman"):
         engine = Engine(engine_socket(request.param), tmp_path)
         yield engine
         engine.close()

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from engine_case import ENGINES, HOME, clear, engine_socket, output, wanted
+from engine_case import HOME, clear, engine_socket, output, wanted
 from image_copies import copy_image
 from image_registry import REGISTRY, running_registry
 from msgspec.structs import replace
@@ -17,7 +17,7 @@ from raftyard.actors.runtimes.interface import EngineRefused, PullProgress
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.values.registry_logins import RegistryLogin
 
-pytestmark = pytest.mark.engines
+pytestmark = [pytest.mark.engines, pytest.mark.image_store]
 
 IMAGE = f"{REGISTRY}/team/app:1"
 SAME = f"{REGISTRY}/team/busybox:1"
@@ -95,10 +95,11 @@ def has(engine: DockerRuntime, image: str) -> bool:
     return engine.images.find(image, "") is not None
 
 
+@pytest.mark.release("other-engines")
 def test_an_image_is_found_by_its_id_after_a_copy_from_docker_to_podman_and_back(
     containers: DockerRuntime, tmp_path: Path
 ):
-    other = next(engine_socket(name) for name in ENGINES if engine_socket(name) != containers.address)
+    other = next(engine_socket(name) for name in ("docker", "podman") if engine_socket(name) != containers.address)
     target = DockerRuntime(other, HOME, tmp_path / "other")
     dockerfile = f"FROM busybox:1\nLABEL made-by={tmp_path}\n"
     with containers._api.client() as client:
@@ -123,7 +124,7 @@ def test_an_image_is_found_by_its_id_after_a_copy_from_docker_to_podman_and_back
 
 
 def test_a_copy_leaves_out_the_layers_that_the_other_engine_has(containers: DockerRuntime, tmp_path: Path):
-    other = next(engine_socket(name) for name in ENGINES if engine_socket(name) != containers.address)
+    other = next(engine_socket(name) for name in ("docker", "podman") if engine_socket(name) != containers.address)
     target = DockerRuntime(other, HOME, tmp_path / "other")
     base = "FROM busybox:1\nRUN head -c 5000000 /dev/urandom >/large\n"
     sizes = []

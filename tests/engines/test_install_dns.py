@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from fresh_machine import Machine, fresh_machine
 from name_servers import KEY, WHEELS, NameServer, bind, skip_without_name_servers
 from network_hosts import PATIENCE_S, NetworkHost
@@ -16,7 +15,7 @@ from wheelhouse import pack_requirements
 
 from raftyard.cli.install.wheel import pack_wheel
 
-pytestmark = [pytest.mark.engines, only_in_full, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("dns"), pytest.mark.timeout(600)]
 ADD = "raftyard dns add shop.test --provider bind --settings-file"
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from contextlib import closing
 
 import pytest
-from campaign_slices import only_in_full
 from fresh_machine import Machine
 from installed_server import PATIENCE_S, is_well, other, server, type_in_clone, write_files
 from provider_networks import Internet
@@ -13,7 +12,7 @@ from waiting import until
 
 __all__ = ["other", "server"]
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("providers")]
 
 COMPOSE = """
 services:

@@ -12,7 +12,6 @@ from collections.abc import Iterator
 
 import pytest
 import yaml
-from campaign_slices import only_in_full
 from network_hosts import skip_without_namespaces
 from reader import Block, Told, blocks_of, commands_of, is_shown
 from rented_servers import OUTSIDE, PACKAGES, SERVERS, Rented, rented_servers
@@ -20,7 +19,7 @@ from waiting import attempts, until
 
 from raftyard.actors.projects.docker_compose import find_compose
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(900), only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(900), pytest.mark.release("tutorial")]
 
 PAGES = ONE_SERVER, THREE_SERVERS = "docs/one-server.md", "docs/tutorial.md"
 PATIENCE_S = 120.0

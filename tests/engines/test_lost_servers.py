@@ -13,13 +13,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from network_hosts import skip_without_namespaces
 from rented_servers import PACKAGES, SERVERS, Rented, rented_servers
 from waiting import until
 from yard_process import ROOT
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(1200), only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(1200), pytest.mark.release("lost-servers")]
 
 PATIENCE_S = 180.0
 FILES = ROOT / "build/engines/shop.tar"

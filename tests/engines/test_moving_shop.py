@@ -3,7 +3,7 @@
 The real one has nginx, Django, Celery, PostgreSQL and Redis, and prints how long each direction takes:
 
     tests/engines/month/build-images
-    RAFTYARD_CAMPAIGN=full .ci/engines run .venv/bin/pytest -n0 -s -m campaign tests/engines/test_moving_shop.py
+    bash .ci/long takeovers
 """
 
 from __future__ import annotations
@@ -19,7 +19,6 @@ from threading import Event, Thread
 
 import pytest
 import yaml
-from campaign_slices import only_in_full
 from engine_case import Raftyard
 from moving_project import MovingProject
 from waiting import until
@@ -102,8 +101,7 @@ def test_a_small_shop_with_an_anonymous_volume_loses_no_order(raftyard: Raftyard
     move_while_ordering(shop, document, ("web", 8000), "/cgi-bin/order", MOVES)
 
 
-@only_in_full
-@pytest.mark.campaign
+@pytest.mark.release("takeovers")
 @pytest.mark.parametrize("raftyard", ["docker"], indirect=True)
 def test_the_real_shop_loses_no_order(raftyard: Raftyard, tmp_path: Path) -> None:
     folder = shutil.copytree(MONTH / "shop", tmp_path / "store")

@@ -9,7 +9,6 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from month.events import DJANGO, Shop
 from month.faults import FAULTS, Fault, dns_server, prepare_host
 from month.visitors import summary
@@ -18,7 +17,7 @@ from waiting import until
 
 from benchmarks._hosts import Host
 
-pytestmark = [pytest.mark.engines, pytest.mark.campaign, pytest.mark.live, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("broken-hosts"), pytest.mark.timeout(1800)]
 
 LIMIT_S = 30
 CALM_ROUNDS = 5
@@ -54,7 +53,7 @@ def measure(shop: Shop, fault: Fault) -> dict[str, float | None]:
     return {"named": named_s, "served": failed[-1].time_s - began_s if failed else 0.0, "well": well_s}
 
 
-@only_in_full
+@pytest.mark.release("broken-hosts")
 def test_every_broken_part_is_named_avoided_and_forgotten(shop_hosts: list[Host], tmp_path: Path) -> None:
     for host in shop_hosts:
         prepare_host(host)

@@ -18,7 +18,7 @@ from network_cluster import replace_disk, start_cluster, view_at, wait_for_agree
 from network_hosts import PATIENCE_S, NetworkHost, network, skip_without_namespaces
 from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.campaign]
+pytestmark = [pytest.mark.engines, pytest.mark.release("host-campaigns")]
 
 
 class AnyHost:

@@ -15,7 +15,6 @@ from pathlib import Path
 from threading import Thread
 
 import pytest
-from campaign_slices import only_in_full
 from copied_site import (
     COPIES,
     MAX_LOST_S,
@@ -39,9 +38,7 @@ from raftyard.actors.copies.leases import PROMISE_MS
 
 pytestmark = [
     pytest.mark.engines,
-    pytest.mark.campaign,
-    pytest.mark.live,
-    only_in_full,
+    pytest.mark.release("copies"),
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(900),
 ]

@@ -12,14 +12,13 @@ from pathlib import Path
 from threading import Event, Thread
 
 import pytest
-from campaign_slices import only_in_full
 from domain_visitors import REPLICA, Authority, all_answer, look
 from name_servers import KEY, PIP_SETTINGS, NameServer, bind, powerdns, running, skip_without_name_servers
 from network_cluster import leader_of, start_cluster, wait_for_agreement
 from network_hosts import PATIENCE_S, NetworkHost, network
 from waiting import until
 
-pytestmark = [pytest.mark.engines, only_in_full, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("dns"), pytest.mark.timeout(900)]
 
 PAGE = """<script type=module>
 for (;;) {

@@ -14,7 +14,7 @@ from waiting import until
 
 from benchmarks._hosts import Host
 
-pytestmark = [pytest.mark.engines, pytest.mark.campaign, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("host-campaigns"), pytest.mark.timeout(600)]
 
 PATIENCE_S = 120.0
 SERVE = "echo served >/tmp/index.html; exec httpd -f -p 80 -h /tmp"

@@ -11,7 +11,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from network_cluster import (
     HostView,
     join_command,
@@ -70,7 +69,7 @@ def test_acknowledged_changes_survive_when_the_leader_is_cut_off(hosts: list[Net
     wait_for_agreement(hosts, acknowledged)
 
 
-@only_in_full
+@pytest.mark.release("long-engine-tests")
 def test_five_hosts_tolerate_one_that_hangs_and_one_that_is_cut_off(tmp_path: Path) -> None:
     skip_without_namespaces()
     with network(tmp_path, 5) as hosts:
@@ -83,6 +82,7 @@ def test_five_hosts_tolerate_one_that_hangs_and_one_that_is_cut_off(tmp_path: Pa
         wait_for_agreement(hosts, acknowledged | create(leader, "api", 2))
 
 
+@pytest.mark.release("long-engine-tests")
 def test_hosts_return_after_a_power_failure_and_with_an_empty_disk(hosts: list[NetworkHost]) -> None:
     start_cluster(hosts)
     acknowledged = create(hosts[1], "web", 4)

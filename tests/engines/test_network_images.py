@@ -8,7 +8,7 @@ import pytest
 from shared_cluster import SharedCluster
 from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(300), pytest.mark.image_store]
 
 PATIENCE_S = 120.0
 DOCKERFILE = "FROM busybox:1\nRUN head -c 3000000 /dev/urandom >/file\n"

@@ -10,14 +10,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from engine_case import engine_socket
 from shared_cluster import PATIENCE_S, Lab, SharedCluster, print_logs
 from standbys import COPY_S, Database
 from waiting import until
 from yard_process import ROOT
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(900), pytest.mark.campaign, only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(900), pytest.mark.release("major-upgrades")]
 IMAGE = "postgres:18"
 IS_NEW = "select current_setting('server_version_num')::int >= 180000"
 

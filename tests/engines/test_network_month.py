@@ -3,7 +3,7 @@
 The real one has nginx, Django, Celery, PostgreSQL and Redis, and takes ten minutes for each order of the events:
 
     tests/engines/month/build-images
-    RAFTYARD_CAMPAIGN=full .ci/engines run .venv/bin/pytest -n0 -s -m campaign tests/engines/test_network_month.py
+    bash .ci/long month
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ from random import Random
 from threading import Event, Thread
 
 import pytest
-from campaign_slices import only_in_full
 from month.events import DJANGO, EVENTS, SMALL, WITH_STANDBYS, Shop
 from month.visitors import Visit, outage_s, summary
 from released_versions import released_command
@@ -25,7 +24,7 @@ from waiting import until
 
 from benchmarks._hosts import Host
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(1800), pytest.mark.image_store]
 
 UNNOTICED_S = 15
 """The status must not say that all is well if requests have been failing for this long."""
@@ -47,11 +46,12 @@ def go_through(shop: Shop, name: str) -> list[Visit]:
     return failed
 
 
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.parametrize(
     "events",
     [
         "release restart-servers power-cut",
-        pytest.param("release hiccup restart-servers move-database power-cut", marks=only_in_full),
+        pytest.param("release hiccup restart-servers move-database power-cut", marks=pytest.mark.release("month")),
     ],
     ids=["short", "long"],
 )
@@ -89,9 +89,7 @@ def kept_failing(failed: list[Visit], at_s: float) -> bool:
     return {int((at_s - visit.time_s) // (UNNOTICED_S / 3)) for visit in failed} >= {-1, 0, 1, 2, 3}
 
 
-@only_in_full
-@pytest.mark.campaign
-@pytest.mark.live
+@pytest.mark.release("month")
 @pytest.mark.parametrize("seed", [0, 1, 2])
 def test_the_real_shop_stays_open_and_the_status_is_true(shop_hosts: list[Host], tmp_path: Path, seed: int) -> None:
     cluster = SharedCluster(shop_hosts, ALLOW_MOUNTS=str(tmp_path / "backups"))
@@ -103,9 +101,7 @@ def test_the_real_shop_stays_open_and_the_status_is_true(shop_hosts: list[Host],
             assert not any(kept_failing(failed, at_s) for at_s in said_well), f"all was well during {name}"
 
 
-@only_in_full
-@pytest.mark.campaign
-@pytest.mark.live
+@pytest.mark.release("month")
 @pytest.mark.parametrize("with_redis", [False, True])
 def test_the_real_shop_with_standbys_loses_the_host_of_its_primary(
     shop_hosts: list[Host], tmp_path: Path, with_redis: bool
@@ -134,10 +130,8 @@ def test_the_real_shop_with_standbys_loses_the_host_of_its_primary(
         assert outage_s(failed) <= 15, summary(failed)
 
 
-@only_in_full
-@pytest.mark.campaign
-@pytest.mark.live
-@pytest.mark.parametrize("release", ["9366b918", "13b3035b", "e24b1744"])
+@pytest.mark.release("upgrades")
+@pytest.mark.parametrize("release", ["9366b918", "13b3035b", "e24b1744", "0b5d9326"])
 def test_an_upgrade_with_the_real_shop_loses_no_request(shop_hosts: list[Host], tmp_path: Path, release: str) -> None:
     old = released_command(release, tmp_path)
     # 9366b918 cannot serve domains on all addresses of a machine with IPv6.

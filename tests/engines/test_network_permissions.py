@@ -4,11 +4,10 @@ import os
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from moving_project import MovingProject
 from shared_cluster import SharedCluster
 
-pytestmark = [pytest.mark.engines, only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.release("takeovers")]
 
 COMPOSE = """
 services:

@@ -11,13 +11,12 @@ from itertools import permutations
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from provider_networks import Internet
 from waiting import until
 
 from benchmarks._hosts import Host
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("providers")]
 
 PATIENCE_S = 60.0
 SERVICE = """

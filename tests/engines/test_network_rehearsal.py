@@ -20,7 +20,6 @@ from threading import Event, Thread
 from typing import Any
 
 import pytest
-from campaign_slices import only_in_full
 from inside_replicas import printed
 from month.images import MONTH, build_images, run_docker
 from month.visitors import request
@@ -30,7 +29,7 @@ from waiting import until
 from benchmarks._hosts import Host
 from raftyard.actors.rehearsal.events import CRASH_S, REBOOT_S
 
-pytestmark = [pytest.mark.engines, pytest.mark.campaign, pytest.mark.live, pytest.mark.timeout(900), only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.release("rehearsal"), pytest.mark.timeout(900)]
 
 STACKS = ("shop", "blog", "ledger")
 LEDGER = "ledger.example.com"

@@ -7,13 +7,12 @@ import os
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from month.visitors import request
 from released_site import SERVE, ReleasedSite
 from shared_cluster import PATIENCE_S, SharedCluster
 from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("takeovers")]
 
 DOMAIN = "releases.example.com"
 

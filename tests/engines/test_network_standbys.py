@@ -12,7 +12,6 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from released_versions import released_command
 from shared_cluster import MTU, PATIENCE_S, Lab, SharedCluster, print_logs
 from standbys import Database
@@ -76,8 +75,7 @@ def database(lab: Lab, tmp_path: Path) -> Iterator[Database]:
     lab.close()
 
 
-@only_in_full
-@pytest.mark.campaign
+@pytest.mark.release("standbys")
 def test_standbys_are_added_maintained_and_removed(database: Database) -> None:
     cluster, line = database.cluster, database.service.pop("x-raftyard")
     database.open()
@@ -126,8 +124,7 @@ def test_standbys_are_added_maintained_and_removed(database: Database) -> None:
     until(lambda: len(database.members()) == 1, PATIENCE_S)
 
 
-@only_in_full
-@pytest.mark.campaign
+@pytest.mark.release("standbys")
 def test_a_restore_and_the_loss_of_hosts_for_good(database: Database) -> None:
     cluster = database.cluster
     database.open()
@@ -164,8 +161,7 @@ def test_a_restore_and_the_loss_of_hosts_for_good(database: Database) -> None:
         pass
 
 
-@only_in_full
-@pytest.mark.campaign
+@pytest.mark.release("standbys")
 @pytest.mark.parametrize("new_hosts", [("postgres:15",)], indirect=True)
 def test_a_released_database_takes_writes_during_an_upgrade(new_hosts: list[Host], tmp_path: Path) -> None:
     """That version also accepted data outside the named volume, as in the stack `stray`."""

@@ -10,7 +10,7 @@ from network_cluster import start_cluster, view_at, wait_for_agreement
 from network_hosts import PATIENCE_S, NetworkHost, network, skip_without_namespaces
 from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.campaign]
+pytestmark = [pytest.mark.engines, pytest.mark.release("host-campaigns")]
 
 SHORT = """
     handover calls-without-a-leader silenced-leader isolated-leader split-brain old-leader-reads

@@ -6,14 +6,13 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from moving_project import MovingProject
 from shared_cluster import PATIENCE_S, SharedCluster
 from waiting import until
 
 from benchmarks._hosts import Host
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("takeovers")]
 
 COUNT = "redis-cli incr visits"
 

@@ -12,7 +12,6 @@ from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPConnection, HTTPException
 
 import pytest
-from campaign_slices import only_in_full
 from network_cluster import start_cluster
 from network_hosts import PATIENCE_S, NetworkHost, network, skip_without_namespaces
 from waiting import until
@@ -20,7 +19,7 @@ from yard_process import ROOT
 
 from raftyard.actors.ingress.domains.readiness import READY_PATH
 
-pytestmark = [pytest.mark.engines, pytest.mark.campaign, only_in_full, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("visitors"), pytest.mark.timeout(600)]
 FLOATING, DOMAIN = "10.0.0.100", "shop.example.com"
 
 

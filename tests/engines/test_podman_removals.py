@@ -14,6 +14,7 @@ from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import EngineRefused
 
 pytestmark = [
+    pytest.mark.release("other-engines"),
     pytest.mark.engines,
     pytest.mark.skipif("RAFTYARD_ENGINES" not in os.environ, reason="restarts Podman: `.ci/engines run COMMAND`"),
 ]

@@ -22,7 +22,11 @@ from benchmarks._hosts import Namespaces
 from raftyard.actors.runtimes.containers.copies import container
 from raftyard.actors.runtimes.interface import EngineRefused
 
-pytestmark = [pytest.mark.engines, pytest.mark.campaign, pytest.mark.skipif(not IS_POSSIBLE, reason="needs root")]
+pytestmark = [
+    pytest.mark.engines,
+    pytest.mark.release("disks"),
+    pytest.mark.skipif(not IS_POSSIBLE, reason="needs root"),
+]
 HALT = """
 import os, sys, threading
 def count_step(event, arguments):

@@ -22,7 +22,7 @@ from raftyard.actors.runtimes.leftovers import remove_unused
 from raftyard.actors.runtimes.pools import PoolContents
 from raftyard.actors.state.specs.containers import Mount, VolumeOwner
 
-pytestmark = pytest.mark.engines
+pytestmark = [pytest.mark.engines, pytest.mark.image_store]
 NewHost = Callable[[str], PoolHost]
 
 

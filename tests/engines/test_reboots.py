@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 import pytest
-from campaign_slices import only_in_full
 from installed_cluster import ADDRESSES, PATIENCE_S, InstalledCluster, installed_cluster, say
 from month.images import run_docker
 from power_cuts import IS_POSSIBLE
@@ -24,9 +23,7 @@ from raftyard.actors.copies.orders import ROUND_S
 
 pytestmark = [
     pytest.mark.engines,
-    pytest.mark.campaign,
-    pytest.mark.live,
-    only_in_full,
+    pytest.mark.release("reboots"),
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(1200),
 ]

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from engine_case import Raftyard
 from released_site import SERVE, ReleasedSite
 
@@ -41,7 +40,7 @@ def test_only_requests_to_a_bad_canary_fail(site: ReleasedSite) -> None:
     assert site.run("raftyard exec web.1 -- wget -q -O- http://web-2") == "two"
 
 
-@only_in_full
+@pytest.mark.release("takeovers")
 @pytest.mark.parametrize("raftyard", ["docker"], indirect=True)
 def test_the_successor_of_a_single_replica_gets_its_names_and_can_listen_at_that_of_the_service(
     site: ReleasedSite

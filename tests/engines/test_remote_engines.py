@@ -24,8 +24,8 @@ from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
 from raftyard.actors.state.specs.containers import Healthcheck, Mount, MountedFile
 from raftyard.actors.state.specs.service import HostPort
 
-pytestmark = pytest.mark.engines
-MODES = ("encrypted", "unencrypted") if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else ("encrypted",)
+pytestmark = [pytest.mark.engines, pytest.mark.release("other-engines")]
+MODES = ("encrypted", "unencrypted")
 
 
 @pytest.fixture(scope="module")

@@ -32,6 +32,7 @@ from raftyard.actors.state.specs.backups import Keep
 from raftyard.actors.state.specs.containers import Healthcheck, Mount
 
 pytestmark = [
+    pytest.mark.image_store,
     pytest.mark.engines,
     pytest.mark.skipif(shutil.which("restic") is None, reason="apt-get install restic"),
 ]
@@ -194,6 +195,7 @@ def test_the_keys_and_settings_of_the_user_count(containers: DockerRuntime, ssh_
     assert len(containers.volumes.back_up(task("list", f"sftp:root@nas:{repository_in(tmp_path)}"))) == 1
 
 
+@pytest.mark.release("s3")
 def test_a_volume_is_backed_up_to_s3(processes: ProcessRuntime, s3_server: str) -> None:
     start(processes, 1, "echo one >dump && sleep 1000")
     until(lambda: "shop_data" in [one.name for one in processes.volumes.list_named()])

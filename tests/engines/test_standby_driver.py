@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from driver_members import DEBIAN, NEWEST, Arbiter, Container, DriverMember, Image
 from engine_case import engine_socket
 from waiting import until
@@ -21,7 +20,7 @@ ROWS = "select string_agg(n::text, ' ' order by n) from rows"
 
 @pytest.fixture(
     scope="module",
-    params=[DEBIAN, pytest.param(NEWEST, marks=[pytest.mark.campaign, only_in_full])],
+    params=[DEBIAN, pytest.param(NEWEST, marks=pytest.mark.extended)],
     ids=lambda image: image.name,
 )
 def containers(request: pytest.FixtureRequest) -> Iterator[list[Container]]:
@@ -59,10 +58,6 @@ def arbiter(members: list[DriverMember]) -> Arbiter:
     return made
 
 
-def long(test):
-    return pytest.mark.campaign(only_in_full(test))
-
-
 def copies(member: DriverMember) -> int:
     return member.container.logs().count("raftyard: copying")
 
@@ -85,7 +80,7 @@ def test_a_standby_takes_over_with_all_rows_and_the_plain_image_starts_on_its_da
 # -- founding
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_the_image_creates_a_new_database_with_the_users_settings(
     members: list[DriverMember], tmp_path: Path
 ) -> None:
@@ -109,7 +104,7 @@ def test_the_image_creates_a_new_database_with_the_users_settings(
     assert not any(arbiter.password in member.container.logs() for member in members)
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_crashed_database_is_adopted_and_serves_alone_also_after_a_restart(members: list[DriverMember]) -> None:
     founder, second, _ = members
     founder.run_plain()
@@ -129,7 +124,7 @@ def test_a_crashed_database_is_adopted_and_serves_alone_also_after_a_restart(mem
     assert copies(second) == 1
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_new_group_begins_with_the_data_of_a_crashed_standby(arbiter: Arbiter) -> None:
     arbiter.replace_primary(*arbiter.members)
     arbiter.primary.sql("insert into rows values (2)")
@@ -149,7 +144,7 @@ def test_a_new_group_begins_with_the_data_of_a_crashed_standby(arbiter: Arbiter)
     assert not {report.disk for report in before} & {member.report.disk for member in arbiter.members}
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_the_data_of_another_database_is_never_replaced(members: list[DriverMember]) -> None:
     founder, stranger, _ = members
     stranger.run_plain()
@@ -164,7 +159,7 @@ def test_the_data_of_another_database_is_never_replaced(members: list[DriverMemb
     assert stranger.sql(ROWS) == "7"
 
 
-@long
+@pytest.mark.release("standby-driver")
 @pytest.mark.parametrize(
     ("variable", "advice"),
     [
@@ -180,7 +175,7 @@ def test_an_unsuitable_container_says_what_to_do(members: list[DriverMember], va
     assert advice in last_line(members[0])
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_data_of_another_major_version_is_refused(members: list[DriverMember]) -> None:
     members[0].run()
     members[0].sh('mkdir -p "$PGDATA" && echo 14 >"$PGDATA/PG_VERSION"')
@@ -189,14 +184,14 @@ def test_data_of_another_major_version_is_refused(members: list[DriverMember]) -
     assert "use an image of version 14" in last_line(members[0])
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_settings_that_rule_out_standbys_are_refused(members: list[DriverMember]) -> None:
     members[0].run("-c", "max_wal_senders=1")
     Arbiter(members).order(members[0], "found")
     assert "set max_wal_senders to at least 4" in last_line(members[0])
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_data_outside_the_named_volume_is_refused(members: list[DriverMember]) -> None:
     members[0].environment.append("RAFTYARD_VOLUME=/var/lib")
     members[0].run()
@@ -207,7 +202,7 @@ def test_data_outside_the_named_volume_is_refused(members: list[DriverMember]) -
 # -- changing the primary
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_handovers_need_no_copy(arbiter: Arbiter) -> None:
     before = [copies(member) for member in arbiter.members]
     for row in (2, 3, 4):
@@ -218,7 +213,7 @@ def test_handovers_need_no_copy(arbiter: Arbiter) -> None:
     assert [copies(member) for member in arbiter.members] == before
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_primary_admits_no_client_until_a_standby_has_confirmed_it(arbiter: Arbiter) -> None:
     arbiter.seal(*arbiter.members)
     arbiter.elect(*arbiter.members)
@@ -230,7 +225,7 @@ def test_a_primary_admits_no_client_until_a_standby_has_confirmed_it(arbiter: Ar
     arbiter.expect(primary, "serving")
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_primary_whose_backend_crashes_is_sealed_and_does_not_lead_again(arbiter: Arbiter) -> None:
     primary = arbiter.primary
     checkpointer = primary.sql("select pid from pg_stat_activity where backend_type = 'checkpointer'")
@@ -240,7 +235,7 @@ def test_a_primary_whose_backend_crashes_is_sealed_and_does_not_lead_again(arbit
     assert (primary.report.state, primary.report.line) == ("sealed", arbiter.line)
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_primary_that_is_left_behind_stops_and_gives_up_its_unconfirmed_rows(arbiter: Arbiter) -> None:
     former, others, before = arbiter.primary, arbiter.others(), copies(arbiter.primary)
     arbiter.seal(*others)
@@ -251,7 +246,7 @@ def test_a_primary_that_is_left_behind_stops_and_gives_up_its_unconfirmed_rows(a
     assert (former.try_sql(ROWS), copies(former)) == ("1", before + 1)
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_standby_forgets_an_epoch_of_which_it_has_no_record(arbiter: Arbiter) -> None:
     """It has the new timeline's history, and a part of its first segment, when the power fails."""
     before = arbiter.line
@@ -280,7 +275,7 @@ def test_a_standby_forgets_an_epoch_of_which_it_has_no_record(arbiter: Arbiter) 
     assert [member.try_sql(ROWS) for member in arbiter.members] == ["1 2"] * 3
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_container_ends_if_its_postmaster_hangs(arbiter: Arbiter) -> None:
     arbiter.primary.sh('kill -STOP "$(head -n 1 "$PGDATA/postmaster.pid")"')
     assert "does not respond" in last_line(arbiter.primary)
@@ -289,7 +284,7 @@ def test_a_container_ends_if_its_postmaster_hangs(arbiter: Arbiter) -> None:
 # -- following
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_standby_says_whether_it_hears_from_an_idle_primary(arbiter: Arbiter) -> None:
     standby = arbiter.others()[0]
     assert all("streams=1" in report.words for report in standby.wait_for_reports(12))
@@ -300,7 +295,7 @@ def test_a_standby_says_whether_it_hears_from_an_idle_primary(arbiter: Arbiter) 
     standby.expect(lambda report: "streams=1" in report.words)
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_standby_makes_a_copy_if_the_wal_that_it_needs_is_gone(arbiter: Arbiter) -> None:
     primary, late = arbiter.primary, arbiter.others()[0]
     before = copies(late)
@@ -314,7 +309,7 @@ def test_a_standby_makes_a_copy_if_the_wal_that_it_needs_is_gone(arbiter: Arbite
     assert (late.try_sql("select count(*) from rows"), copies(late)) == ("12", before + 1)
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_copy_replaces_data_on_which_the_server_cannot_start(arbiter: Arbiter) -> None:
     damaged = arbiter.others()[0]
     damaged.alter_volume('rm "$PGDATA/global/pg_filenode.map" && rm -r "$PGDATA/pg_wal"')
@@ -323,7 +318,7 @@ def test_a_copy_replaces_data_on_which_the_server_cannot_start(arbiter: Arbiter)
     assert damaged.try_sql(ROWS) == "1"
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_copies_that_keep_failing_are_reported_until_one_succeeds(members: list[DriverMember]) -> None:
     founder, second, _ = members
     founder.run()
@@ -338,7 +333,7 @@ def test_copies_that_keep_failing_are_reported_until_one_succeeds(members: list[
     assert any("copies=1" in report.words for report in second.reports)
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_standbys_take_the_higher_limits_of_a_new_primary_and_say_so(arbiter: Arbiter) -> None:
     larger = arbiter.others()[0]
     larger.end("TERM")
@@ -373,7 +368,7 @@ def open_savepoints(arbiter: Arbiter) -> None:
         standby.try_sql("checkpoint")
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_members_that_admit_no_session_know_their_exact_position_and_continue(arbiter: Arbiter) -> None:
     open_savepoints(arbiter)
     former, standbys = arbiter.primary, arbiter.others()
@@ -394,7 +389,7 @@ def test_members_that_admit_no_session_know_their_exact_position_and_continue(ar
     assert arbiter.line.endswith(":" + arbiter.primary.sql(f"select '{fork}'::pg_lsn - '0/0'"))
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_standby_that_admits_no_session_streams_and_takes_over(arbiter: Arbiter) -> None:
     open_savepoints(arbiter)
     former, (closed, other) = arbiter.primary, arbiter.others()
@@ -410,7 +405,7 @@ def test_a_standby_that_admits_no_session_streams_and_takes_over(arbiter: Arbite
     assert (arbiter.primary, closed.sql(ROWS)) == (closed, "1 2 3")
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_member_whose_wal_was_deleted_reports_no_position_before_it_has_a_copy(arbiter: Arbiter) -> None:
     damaged = arbiter.others()[0]
     damaged.alter_volume('rm "$PGDATA"/pg_wal/????????????????????????')
@@ -431,7 +426,7 @@ def hand_over(arbiter: Arbiter) -> None:
     arbiter.expect(arbiter.primary, "serving")
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_the_drivers_database_and_roles_are_repaired(arbiter: Arbiter) -> None:
     primary, standby = arbiter.primary, arbiter.others()[0]
     for damage in (
@@ -449,7 +444,7 @@ def test_the_drivers_database_and_roles_are_repaired(arbiter: Arbiter) -> None:
     assert arbiter.primary.sql(ROWS) == "1"
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_the_users_settings_and_prepared_transactions_do_not_hinder_a_handover(members: list[DriverMember]) -> None:
     for member in members:
         member.run("-c", "max_prepared_transactions=2")
@@ -467,7 +462,7 @@ def test_the_users_settings_and_prepared_transactions_do_not_hinder_a_handover(m
     assert arbiter.primary.sql(f"{allow}; commit prepared 'open'; {ROWS}") == "1 2"
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_the_driver_needs_no_other_superuser_to_undo_a_lockout(arbiter: Arbiter) -> None:
     primary = arbiter.primary
     primary.sh('sed -i "1i local all all reject" "$PGDATA/pg_hba.conf"')
@@ -478,7 +473,7 @@ def test_the_driver_needs_no_other_superuser_to_undo_a_lockout(arbiter: Arbiter)
     hand_over(arbiter)
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_standby_copies_a_primary_whose_clients_have_taken_all_connections(members: list[DriverMember]) -> None:
     founder, second, _ = members
     for member in (founder, second):
@@ -488,7 +483,7 @@ def test_a_standby_copies_a_primary_whose_clients_have_taken_all_connections(mem
     arbiter.follow(second)
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_former_primary_keeps_no_wal_for_the_users_slots(arbiter: Arbiter) -> None:
     former = arbiter.primary
     former.sql("alter system set wal_level = logical")
@@ -498,7 +493,7 @@ def test_a_former_primary_keeps_no_wal_for_the_users_slots(arbiter: Arbiter) -> 
     assert former.try_sql("select count(*) from pg_replication_slots") == "0"
 
 
-@long
+@pytest.mark.release("standby-driver")
 @pytest.mark.parametrize("command", ["stop --mode smart --no-wait", "restart --timeout 3"])
 def test_a_primary_is_sealed_after_pg_ctl(arbiter: Arbiter, command: str) -> None:
     arbiter.primary.sh(f"/usr/bin/setpriv --reuid=postgres pg_ctl {command} --log /tmp/rival || :")
@@ -508,7 +503,7 @@ def test_a_primary_is_sealed_after_pg_ctl(arbiter: Arbiter, command: str) -> Non
     assert arbiter.primary.sql(ROWS) == "1"
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_mistake_in_a_configuration_file_does_not_stop_the_primary(arbiter: Arbiter) -> None:
     primary = arbiter.primary
     primary.sh('cd "$PGDATA" && echo "wrok_mem = 8MB" >>postgresql.conf && echo "# edited" >>pg_hba.conf')
@@ -516,7 +511,7 @@ def test_a_mistake_in_a_configuration_file_does_not_stop_the_primary(arbiter: Ar
     until(lambda: primary.sql(stored) == "t")
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_tablespaces_reach_the_standbys_and_their_copies(arbiter: Arbiter) -> None:
     primary, replaced = arbiter.primary, arbiter.others()[0]
     for name, place in (("inside", f"{primary.container.image.volume}/my space"), ("outside", "/tmp/space")):
@@ -539,7 +534,7 @@ def test_tablespaces_reach_the_standbys_and_their_copies(arbiter: Arbiter) -> No
     assert [one.try_sql("select * from inside, outside") for one in arbiter.members] == ["1|1"] * 3
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_the_next_primary_has_the_edited_client_rules(arbiter: Arbiter) -> None:
     former = arbiter.primary
     former.sh('sed -i "1i host template1 all all reject" "$PGDATA/pg_hba.conf"')
@@ -549,7 +544,7 @@ def test_the_next_primary_has_the_edited_client_rules(arbiter: Arbiter) -> None:
     assert arbiter.primary.sql(ROWS) == "1"
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_primary_whose_heartbeat_waits_says_so_and_continues(arbiter: Arbiter) -> None:
     primary = arbiter.primary
     session = primary.sql("select min(pid) from pg_stat_activity where application_name = 'raftyard_standbys'")
@@ -563,7 +558,7 @@ def test_a_primary_whose_heartbeat_waits_says_so_and_continues(arbiter: Arbiter)
     standby.expect(lambda report: report.words == ("streams=1",))
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_primary_waits_for_standbys_that_are_too_slow_to_stay_connected(arbiter: Arbiter) -> None:
     receivers = {one: one.try_sql("select pid from pg_stat_wal_receiver") for one in arbiter.others()}
     for standby, receiver in receivers.items():
@@ -573,7 +568,7 @@ def test_a_primary_waits_for_standbys_that_are_too_slow_to_stay_connected(arbite
     assert all(any("in_touch=1" in report.words for report in one.reports) for one in receivers)
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_small_disks_are_filled_neither_by_wal_nor_by_copies(members: list[DriverMember]) -> None:
     for member in members:
         member.container.limit_volume(600)
@@ -597,7 +592,7 @@ def test_small_disks_are_filled_neither_by_wal_nor_by_copies(members: list[Drive
     until(lambda: late.try_sql(ROWS) == "23")
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_a_rebuilt_standby_is_a_new_disk_that_ignores_the_same_order(arbiter: Arbiter) -> None:
     standby = arbiter.others()[0]
     order = f"{arbiter.group} {standby.report.disk} {standby.number} {{}} rebuild - - {arbiter.password}"
@@ -612,7 +607,7 @@ def test_a_rebuilt_standby_is_a_new_disk_that_ignores_the_same_order(arbiter: Ar
     assert standby.try_sql(ROWS) == "1"
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_members_with_the_released_driver_are_replaced_in_turn(members: list[DriverMember], tmp_path: Path) -> None:
     shown = subprocess.run(["git", "-C", ROOT, "show", RELEASED], capture_output=True, check=False)
     if shown.returncode:
@@ -640,7 +635,7 @@ def test_members_with_the_released_driver_are_replaced_in_turn(members: list[Dri
 # -- orders and reports
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_the_newest_listener_gets_the_reports_and_the_database_needs_none(arbiter: Arbiter) -> None:
     primary = arbiter.primary
     primary.connect()
@@ -651,7 +646,7 @@ def test_the_newest_listener_gets_the_reports_and_the_database_needs_none(arbite
     assert primary.sql(f"insert into rows values (2); {ROWS}") == "1 2"
 
 
-@long
+@pytest.mark.release("standby-driver")
 def test_orders_for_other_disks_or_earlier_epochs_and_malformed_ones_are_ignored(arbiter: Arbiter) -> None:
     primary, group, password = arbiter.primary, arbiter.group, arbiter.password
     me = f"{primary.report.disk} {primary.number}"

@@ -14,7 +14,7 @@ from contextlib import suppress
 from random import Random
 
 import pytest
-from campaign_slices import only_in_full
+from campaign_slices import IS_FULL
 from driver_members import DEBIAN, NEWEST
 from power_cuts import IS_POSSIBLE
 from shared_cluster import PATIENCE_S, Lab, SharedCluster, print_logs
@@ -25,11 +25,10 @@ from yard_process import ROOT
 
 from benchmarks._hosts import Host, share_processors
 
-FAULTS = int(os.environ.get("RAFTYARD_FAULTS", "100"))
+FAULTS = int(os.environ.get("RAFTYARD_FAULTS", 100 if IS_FULL else 15))
 pytestmark = [
     pytest.mark.engines,
-    pytest.mark.campaign,
-    only_in_full,
+    pytest.mark.release("standby-trial"),
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(600 + 120 * FAULTS),
 ]

@@ -9,7 +9,6 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from engine_case import Raftyard
 from moving_project import MovingProject
 
@@ -75,7 +74,7 @@ def test_a_failed_takeover_starts_the_same_containers_again(notes: MovingProject
     notes.run("docker compose exec app ping -c 1 db")
 
 
-@only_in_full
+@pytest.mark.release("takeovers")
 @pytest.mark.parametrize("commands", [["raftyard up"], ["raftyard down", "docker compose up -d"]], ids=["on", "back"])
 @on_docker
 def test_an_interrupted_takeover_is_undone_and_a_killed_one_can_be_ended(notes: MovingProject, commands) -> None:
@@ -94,7 +93,7 @@ def test_an_interrupted_takeover_is_undone_and_a_killed_one_can_be_ended(notes: 
     assert "handover" not in str(notes.compose_containers())
 
 
-@only_in_full
+@pytest.mark.release("takeovers")
 def test_refusals_leave_compose_running_and_their_advice_helps(notes: MovingProject, tmp_path: Path) -> None:
     notes.write("services: {app: {environment: {MODE: live}}}", "live.yaml")
     notes.run("docker compose -f compose.yaml -f live.yaml --profile tools up -d")
@@ -120,7 +119,7 @@ def test_refusals_leave_compose_running_and_their_advice_helps(notes: MovingProj
     assert notes.run(COUNT) == "2"
 
 
-@only_in_full
+@pytest.mark.release("takeovers")
 def test_a_takeover_without_an_exported_variable_is_refused_until_it_is_in_the_dotenv(notes: MovingProject) -> None:
     notes.write(EVERYTHING)
     notes.write("MODE=fast", "settings.conf")
@@ -139,7 +138,7 @@ def test_a_takeover_without_an_exported_variable_is_refused_until_it_is_in_the_d
     assert notes.run("raftyard exec db redis-cli --no-auth-warning -a s3cret ping") == "PONG"
 
 
-@only_in_full
+@pytest.mark.release("takeovers")
 @on_docker
 def test_anonymous_data_follows_the_project_through_every_command(notes: MovingProject) -> None:
     steps = (
@@ -157,7 +156,7 @@ def test_anonymous_data_follows_the_project_through_every_command(notes: MovingP
     assert notes.compose_containers() == []
 
 
-@only_in_full
+@pytest.mark.release("takeovers")
 def test_a_stack_that_was_deployed_beside_compose_gets_its_data(notes: MovingProject) -> None:
     notes.run("docker compose up -d")
     assert notes.run(COUNT) == "1"
@@ -169,7 +168,7 @@ def test_a_stack_that_was_deployed_beside_compose_gets_its_data(notes: MovingPro
     assert notes.run(COUNT) == "3"
 
 
-@only_in_full
+@pytest.mark.release("takeovers")
 def test_compose_that_was_started_by_habit_does_not_replace_the_data(notes: MovingProject) -> None:
     notes.write("services: {db: {image: 'redis:7', network_mode: none}}")
     notes.run("raftyard stack deploy notes --wait")
@@ -180,7 +179,7 @@ def test_compose_that_was_started_by_habit_does_not_replace_the_data(notes: Movi
     assert notes.run("raftyard exec db redis-cli incr visits") == "2"
 
 
-@only_in_full
+@pytest.mark.release("takeovers")
 def test_data_under_another_name_is_mentioned_and_only_deleted_on_request(notes: MovingProject) -> None:
     before = set(notes.run("docker volume ls -q").split())
     notes.write(COMPOSE.replace("restart: always", "volumes: [db:/data, /cache]") + "volumes: {db: }")
@@ -199,7 +198,7 @@ def test_data_under_another_name_is_mentioned_and_only_deleted_on_request(notes:
     assert set(notes.run("docker volume ls -q").split()) <= before
 
 
-@only_in_full
+@pytest.mark.release("takeovers")
 def test_stack_deploy_says_how_to_get_the_anonymous_data_of_compose(notes: MovingProject) -> None:
     notes.run("docker compose up -d")
     assert notes.run(COUNT) == "1"

@@ -2,7 +2,7 @@
 
 `docs/from-docker.md` lists the intended differences. The long form has all events:
 
-    RAFTYARD_CAMPAIGN=full .ci/engines run .venv/bin/pytest -n0 tests/engines/test_twin.py
+    bash .ci/long twin
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
 
 import pytest
-from campaign_slices import only_in_full
 from twin_project import (
     PATIENCE_S,
     TwinProject,
@@ -292,18 +291,18 @@ def test_a_day_is_the_same_as_under_compose(twins: list[User]) -> None:
     play(twins, compose_up_out_of_habit)
 
 
-@only_in_full
+@pytest.mark.release("twin")
 def test_habits_are_as_harmless_as_under_compose(twins: list[User]) -> None:
     play(twins, takeover, adding_a_domain, compose_up_after_an_edit, down_and_up_out_of_habit, leaving)
 
 
-@only_in_full
+@pytest.mark.release("twin")
 def test_changes_are_the_same_as_under_compose(twins: list[User]) -> None:
     play(twins, takeover, quick_restart, stop_and_up, new_image, scaling, dump_of_a_later_database)
     play(twins, shared_network, down_with_volumes)
 
 
-@only_in_full
+@pytest.mark.release("twin")
 @pytest.mark.usefixtures("without_live_restore")
 def test_reboots_are_the_same_as_under_compose(server: TwinServer, twins: list[User]) -> None:
     play(twins, takeover)

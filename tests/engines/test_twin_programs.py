@@ -21,7 +21,7 @@ from twin_project import PATIENCE_S, TwinProject, TwinServer, play
 from waiting import until
 from yard_process import ROOT
 
-pytestmark = [pytest.mark.engines, pytest.mark.campaign, pytest.mark.compose, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("twin"), pytest.mark.compose, pytest.mark.timeout(1200)]
 
 SITES = ("blog", "shop")
 PROXY = """

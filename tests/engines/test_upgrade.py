@@ -1,6 +1,6 @@
 """A cluster of a released version with running stacks is upgraded host by host, as docs/install.md says.
 
-    RAFTYARD_CAMPAIGN=full .ci/engines run .venv/bin/pytest -n0 -m campaign tests/engines/test_upgrade.py
+    bash .ci/long upgrades
 """
 
 from __future__ import annotations
@@ -14,7 +14,6 @@ from pathlib import Path
 from threading import Event, Thread
 
 import pytest
-from campaign_slices import only_in_full
 from released_versions import released_command
 from waiting import until
 
@@ -23,9 +22,8 @@ from benchmarks._hosts import Host
 
 pytestmark = [
     pytest.mark.engines,
-    pytest.mark.campaign,
+    pytest.mark.release("upgrades"),
     pytest.mark.timeout(900),
-    only_in_full,
 ]
 
 RELEASED = "aec7f83"

@@ -5,14 +5,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
 from driver_members import DEBIAN, NEWEST, Arbiter, Container, DriverMember
 from engine_case import engine_socket
 from yard_process import ROOT
 
 from raftyard.actors.runtimes.containers.members import driver_script
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(300), pytest.mark.campaign, only_in_full]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(300), pytest.mark.release("major-upgrades")]
 NETWORK = "upgrade-driver"
 LIKE_SQL = "ALTER TABLE ONLY t ALTER COLUMN n SET (pg_attver=1);"
 CONTENT = rf"""

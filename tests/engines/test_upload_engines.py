@@ -22,7 +22,12 @@ from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.projects import build
 from raftyard.projects.images.saved_image import save_image
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(300)]
+pytestmark = [
+    pytest.mark.engines,
+    pytest.mark.timeout(300),
+    pytest.mark.image_store,
+    pytest.mark.release("long-engine-tests"),
+]
 
 
 def docker(runtime: DockerRuntime, *words: str) -> str:

@@ -14,6 +14,8 @@ from benchmarks._host_cluster import HostCluster
 from benchmarks._hosts import Host
 
 pytestmark = [
+    pytest.mark.image_store,
+    pytest.mark.release("containerd-store"),
     pytest.mark.engines,
     pytest.mark.timeout(900),
     pytest.mark.skipif(os.environ.get("RAFTYARD_IMAGE_STORE") != "containerd", reason="needs the containerd store"),

@@ -4,17 +4,16 @@ import shutil
 from pathlib import Path
 
 import pytest
-from campaign_slices import only_in_full
-from engine_case import engine_socket
+from engine_case import ENGINES, engine_socket
 from reader import Block
 from walker import Walker, part
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(600)]
 
-ENGINES = ("docker", pytest.param("podman", marks=only_in_full))
 GUIDE = "docs/laptop.md"
 
 
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.parametrize("engine", ENGINES)
 def test_containers_do_what_the_guide_shows(engine: str, tmp_path: Path) -> None:
     engine_socket(engine)
@@ -37,6 +36,7 @@ def test_processes_do_what_the_guide_shows(tmp_path: Path) -> None:
     Walker(tmp_path, "").follow_blocks(part(GUIDE, "Without Docker"))
 
 
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.skipif(shutil.which("pgrep") is None, reason="pgrep is not installed")
 def test_processes_are_replaced_and_updated_like_containers(tmp_path: Path) -> None:
     Walker(tmp_path, "").follow_blocks(part("tests/engines/process_walkthrough.md", "Processes"))

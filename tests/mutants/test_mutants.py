@@ -18,7 +18,7 @@ from standby_mutants import STANDBYS
 from status_mutants import STATUS
 from volume_mutants import VOLUMES
 
-pytestmark = pytest.mark.campaign
+pytestmark = pytest.mark.release("mutants")
 
 ALL: dict[str, Mutant] = {**MUTANTS, **STORAGE, **CODE_VERSIONS, **VOLUMES, **NOTIFICATIONS, **OUTAGES}
 ALL |= CARELESS

@@ -28,7 +28,7 @@ from raftyard.actors.state.tasks import plan_execution
 from raftyard.actors.state.values.task_states import TaskState
 from raftyard.actors.storage.simulated import SimulatedStorage
 
-pytestmark = pytest.mark.campaign
+pytestmark = pytest.mark.release("mutants")
 
 Patch = pytest.MonkeyPatch
 Case = tuple[str, Callable[[Patch], None], str, str, str]

@@ -15,7 +15,7 @@ from raftyard.actors.requests import ChangeStack, DescribeMachines
 
 playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
 expect = playwright.expect
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.release("long-tests")]
 
 
 def row(page: Any, name: str) -> Any:

@@ -43,6 +43,7 @@ def test_a_service_shows_all_variables_and_is_stopped_and_started(visit_real, re
     expect(page.get_by_role("table")).to_contain_text(re.compile("store started by admin.*store stopped by admin"))
 
 
+@pytest.mark.release("long-tests")
 def test_a_cron_service_is_run_now_and_shows_its_last_result(visit_real, real, tmp_path):
     real.call("PUT", f"{SERVICES}/report", {"command": ["sh", "-c", f"mkdir {tmp_path}/once || exit 7"], **YEARLY})
     page = visit_real("0/services/report")
@@ -55,6 +56,7 @@ def test_a_cron_service_is_run_now_and_shows_its_last_result(visit_real, real, t
     expect(schedule).to_contain_text("failed with exit code 7")
 
 
+@pytest.mark.release("long-tests")
 def test_the_logs_of_a_stack_name_replicas_and_versions(visit_real, real):
     def deploy(text: str) -> None:
         services = {"web": {"command": saying(text)}, "db": {"command": saying("ready")}}
@@ -80,6 +82,7 @@ def test_the_logs_of_a_stack_name_replicas_and_versions(visit_real, real):
     assert re.search("blog_db.1 v1 ready\n.*blog_web.1 v2 new\n", saved.value.path().read_text("utf-8"), re.DOTALL)
 
 
+@pytest.mark.release("long-tests")
 def test_one_button_rolls_back_to_any_version(visit_real, real):
     for seconds in ("601", "602", "603"):
         real.call("PUT", f"{SERVICES}/web", {"command": ["sleep", seconds], "replicas": 0})
@@ -94,6 +97,7 @@ def test_one_button_rolls_back_to_any_version(visit_real, real):
     expect(page.locator(".facts")).to_contain_text("sleep 601")
 
 
+@pytest.mark.release("long-tests")
 def test_a_crash_loop_is_one_line_of_the_history(visit_real, real):
     restart = {"condition": "any", "delay_s": 0, "max_attempts": 2}
     real.call("PUT", f"{SERVICES}/mailer", {"command": ["sh", "-c", "exit 3"], "restart": restart})
@@ -107,6 +111,7 @@ def test_a_crash_loop_is_one_line_of_the_history(visit_real, real):
     expect(history.get_by_text("Replica 1 of mailer exited with code 3")).to_have_count(3)
 
 
+@pytest.mark.release("long-tests")
 def test_a_read_only_token_changes_nothing_and_signs_out_of_all_tabs(visit, visit_real, real):
     token = real.call("POST", "/tokens", {"name": "viewer", "rights": ["read"]})[1]["token"]
     real.call("PUT", f"{SERVICES}/report", {"command": ["true"], **YEARLY})

@@ -42,6 +42,7 @@ def killed_afterwards(folder, port):
         print(yard.stop()[1])
 
 
+@pytest.mark.release("long-tests")
 def test_the_server_answers_the_original_calls_and_keeps_its_data_when_it_is_killed(tmp_path):
     port = str(free_base())
     url = ("--url", f"http://localhost:{port}")

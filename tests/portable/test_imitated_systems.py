@@ -30,7 +30,7 @@ def test_commands_load_and_a_cluster_runs_with_the_names_of_windows(tmp_path, mo
     assert "events sha256:" in ran.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_a_process_answers_on_its_published_port_with_the_names_of_macos(tmp_path):
     (tmp_path / "index.html").write_text("hello")
     settings = {"RUNTIME": "process", "NODES": "1", "TOKEN": "secret", "TMPDIR": str(tmp_path)}

@@ -13,7 +13,6 @@ from random import Random
 from typing import NamedTuple
 
 import pytest
-from campaign_slices import only_in_full
 from pattern_costs import costly_text
 
 pytestmark = pytest.mark.slow
@@ -98,7 +97,7 @@ def test_costly_patterns_are_recognized(pattern: str, how: str, is_costly: bool)
     assert bool(costly_text(re.compile(pattern), how, Random(0), 20)) == is_costly
 
 
-@pytest.mark.parametrize("tries", [30, pytest.param(300, marks=[pytest.mark.campaign, only_in_full])])
+@pytest.mark.parametrize("tries", [30, pytest.param(300, marks=pytest.mark.extended)])
 def test_no_text_makes_a_pattern_slower_than_linear(tries: int) -> None:
     print(f"replay: RAFTYARD_SEED={SEED}")
     files = sorted([path for folder in ("actors", "api", "cli", "raftyard") for path in (ROOT / folder).rglob("*.py")])

@@ -1,4 +1,4 @@
-"""The quick tests cannot grow back: pytest runs small suites with the `conftest.py` of this one."""
+"""Markers select tests, and the quick ones stay quick. pytest runs small suites with the `conftest.py` of this one."""
 
 import shutil
 import subprocess
@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from project_paths import ROOT
 
 pytestmark = pytest.mark.slow
 
@@ -33,15 +34,17 @@ def _usual_seeds(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def run(folder: Path, tests: str, *options: str) -> tuple[int, str]:
-    for name in ("conftest.py", "support/longest.txt", "support/linux_only.py", "support/tiers.py"):
-        shutil.copy(Path(__file__).parents[1] / name, folder)
-    (folder / "pytest.ini").write_text('[pytest]\naddopts = -m "not campaign"\nmarkers =\n slow\n browser\n campaign')
+    for name in ("linux_only", "campaign_slices", "quick_limits", "shared_runs", "tiers"):
+        shutil.copy(ROOT / f"tests/support/{name}.py", folder)
+    shutil.copy(ROOT / "tests/conftest.py", folder)
+    (folder / "pytest.ini").write_text("[pytest]\nmarkers =\n slow\n browser\n campaign\n release\n extended")
     (folder / "test_some.py").write_text(HEAD + tests)
     command = [sys.executable, "-m", "pytest", "-p", "no:schemathesis", *options]
     ran = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
     return ran.returncode, ran.stdout
 
 
+@pytest.mark.release("long-tests")
 def test_a_test_with_too_much_work_fails_unless_it_is_marked(tmp_path: Path) -> None:
     tests = """
 def test_quick(): simulate(25_000)
@@ -67,3 +70,44 @@ def test_server(number): subprocess.run(["true", "run.py"])
     code, printed = run(tmp_path, tests, "-n2")
     assert (code, "2 passed" in printed) == (1, True)
     assert "2 servers (limit: 1)" in printed
+
+
+STAGED = """
+pytestmark = [
+    pytest.mark.release("copies"),
+]
+def test_of_the_file(): pass
+@pytest.mark.slow
+def test_not_earlier(): pass
+@pytest.mark.release("twin")
+@pytest.mark.parametrize(
+    "case",
+    [0, pytest.param(1, marks=pytest.mark.campaign), pytest.param(2, marks=pytest.mark.extended)],
+)
+def test_cases(case): pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("option", "tests"),
+    [
+        ("--all", []),
+        ("--stage=copies", ["test_of_the_file", "test_not_earlier"]),
+        ("--stage=campaign-slice", ["test_cases[1]"]),
+        ("test_some.py", ["test_of_the_file", "test_not_earlier", "test_cases[0]"]),
+    ],
+)
+def test_the_latest_and_closest_marker_decides_the_stage(tmp_path: Path, option: str, tests: list[str]) -> None:
+    _, printed = run(tmp_path, STAGED, "--collect-only", "-q", option)
+    assert [line.partition("::")[2] for line in printed.splitlines() if "::" in line] == tests
+
+
+def test_runs_that_share_their_tests_take_each_file_once(tmp_path: Path) -> None:
+    (tmp_path / "taken").mkdir()
+    (tmp_path / "taken/test_some").touch()
+    (tmp_path / "test_other.py").write_text("def test_first(): pass\ndef test_second(): assert False")
+
+    code, printed = run(tmp_path, "def test_taken(): pass", "--share=taken")
+    assert (code, "1 failed, 1 passed" in printed) == (1, True)
+    code, printed = run(tmp_path, "def test_taken(): pass", "--share=taken")
+    assert (code, "no tests ran" in printed) == (0, True)

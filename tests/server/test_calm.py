@@ -42,8 +42,7 @@ def terms(it: Program) -> list[tuple[str, int, str]]:
     return sorted((stats["state"], stats["term"], str(stats["leader"])) for stats in shown)
 
 
-@pytest.mark.campaign
-@pytest.mark.live
+@pytest.mark.release("real-time")
 @pytest.mark.timeout(LIVE_S + 120)
 def test_an_idle_cluster_holds_no_election_while_the_machine_is_busy(tmp_path: Path) -> None:
     """The real program, its five nodes durable, beside as many busy processes as there are cores."""

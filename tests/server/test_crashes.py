@@ -67,8 +67,7 @@ def test_nothing_acknowledged_is_lost_or_applied_twice_when_the_program_is_kille
     run(tmp_path, len(FAULTS))
 
 
-@pytest.mark.campaign
-@pytest.mark.live
+@pytest.mark.release("real-time")
 @pytest.mark.timeout(3_600)
 def test_the_same_again_and_again(tmp_path: Path) -> None:
     """15 faults in the slice; 200 in all, which take 10 minutes, most of them waiting."""

@@ -24,7 +24,7 @@ from raftyard.actors import RaftyardError
 from raftyard.actors.scenarios.checkers.linearizability import check
 from raftyard.actors.scenarios.histories import History, Operation
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 pytest.importorskip("zmq", reason="pip install -e '.[test]'")
 
@@ -280,8 +280,7 @@ def test_a_new_version_of_the_state_machine_waits_for_the_last_process_and_loses
     assert [process.ask("read", "new") for process in group.processes.values()] == [""] * 3
 
 
-@pytest.mark.campaign
-@pytest.mark.live
+@pytest.mark.release("real-time")
 def test_the_same_again_and_again(group: Group) -> None:
     """RAFTYARD_SEED repeats the order of the faults, not what the machine makes of them."""
     seed = int(os.environ.get("RAFTYARD_SEED", "0"))

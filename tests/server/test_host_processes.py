@@ -73,6 +73,7 @@ def test_hosts_can_have_ipv6_addresses(hosts: HostProcesses) -> None:
     assert [host["address"] for host in listed] == [f"[::1]:{hosts.yards[name].base - 1}" for name in "ab"]
 
 
+@pytest.mark.release("long-tests")
 def test_all_hosts_can_have_new_addresses_if_one_is_told_to_the_others(hosts: HostProcesses) -> None:
     hosts.start("a", "init")
     hosts.start("b", *hosts.join_command("a"))
@@ -91,6 +92,7 @@ def test_all_hosts_can_have_new_addresses_if_one_is_told_to_the_others(hosts: Ho
     until(lambda: ports() == [hosts.yards[name].base + 1 for name in "ab"])
 
 
+@pytest.mark.release("long-tests")
 def test_further_and_nested_clusters_are_on_all_hosts_and_outlive_their_creator(hosts: HostProcesses) -> None:
     hosts.begin()
     assert hosts.yards["b"].call("POST", "/clusters", {"id": "extra", "nodes": 3}).status == 201
@@ -114,6 +116,7 @@ def test_further_and_nested_clusters_are_on_all_hosts_and_outlive_their_creator(
     until(lambda: [hosts.yards["b"].get(path).status for path in paths] == [200, 200])
 
 
+@pytest.mark.release("long-tests")
 def test_processes_are_upgraded_one_after_the_other_while_clients_go_on(hosts: HostProcesses) -> None:
     """The new version has a command that the old one cannot read."""
     hosts.begin()

@@ -7,7 +7,7 @@ import pytest
 from program import Program, program
 from yard_process import raftyard
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 INNER = "0.inner"
 NESTED = {"container": {"name": "inner", "replicas": 3, "slots": 20, "cluster": {}}}

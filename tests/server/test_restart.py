@@ -95,6 +95,7 @@ def test_a_full_disk_hinders_nobody_to_lock_the_data_and_to_let_go_of_it(
     data.unlock()
 
 
+@pytest.mark.release("long-tests")
 def test_a_node_whose_file_is_damaged_stays_out_and_is_mended_by_adding_it_again(tmp_path: Path) -> None:
     with program(tmp_path) as it:
         it.start()
@@ -143,6 +144,7 @@ def test_a_cluster_whose_file_is_damaged_fails_alone_and_can_be_removed(tmp_path
         assert it.call("GET", "/clusters")[1]["metadata"]["count"] == 1
 
 
+@pytest.mark.release("long-tests")
 def test_a_backup_of_a_running_program_brings_everything_back(tmp_path: Path) -> None:
     with program(tmp_path / "one") as it:
         it.start()

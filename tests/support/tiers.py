@@ -1,126 +1,98 @@
-"""Selects the quick tests, and keeps them quick. The limits count work, because times differ between machines."""
+"""A plugin of pytest that puts each test into one stage of one gate, by its marker, and selects stages.
+
+| marker             | stage                 | gate                           |
+| ------------------ | --------------------- | ------------------------------ |
+| none               | `quick`               | a plain `pytest`, and .ci/run  |
+| `slow`, `browser`  | `slow`                | .ci/run                        |
+| `engines`          | `engines`             | .ci/run                        |
+| `campaign`         | `campaign-slice`      | .ci/long release               |
+| `release("STAGE")` | STAGE                 | .ci/long release               |
+| `extended`         | `extended`            | .ci/long                       |
+
+A marker on a test or parameter can postpone what the file says. Of two stages of a release, the closer one counts.
+"""
 
 from __future__ import annotations
 
-import os
 import re
-import subprocess
-from collections import Counter
-from collections.abc import Generator, Iterable
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from raftyard.actors.system import Virtual
+CI_STAGES = ("quick", "slow", "engines")
+FILE_WITHOUT_QUICK_TESTS = re.compile(
+    r"^pytestmark = (\[\n)?.*mark\.(slow|browser|engines|campaign|release|extended)\b", re.MULTILINE
+)
 
-EACH = {"messages": 25_000, "programs": 15, "servers": 1}
-TOGETHER = {"messages": 350_000, "programs": 80, "servers": 1}
-"""What a quick test may do, and all of them together. Messages are those in virtual time."""
-ALSO_SLOW = ("browser", "campaign", "engines")
-SLOW_FILE = re.compile(rf"^pytestmark = .*mark\.({'|'.join(('slow', *ALSO_SLOW))})\b", re.MULTILINE)
-SERVER = re.compile(r"\brun\.py\b|raftyard\W+(serve|init|join)\b")
-LONGEST = re.findall(r"^\w\S+", Path(__file__).with_name("longest.txt").read_text("utf-8"), re.MULTILINE)
-EVERYTHING = ".venv/bin/pip install -e '.[test-all]' && .venv/bin/pytest --all"
+
+def stage_of(item: pytest.Item) -> str:
+    """Return the name of the stage that runs a test."""
+    of_parameters = item.callspec.marks if hasattr(item, "callspec") else []
+    closest_first = [*of_parameters, *item.iter_markers()]
+    names = {marker.name for marker in closest_first}
+    if "extended" in names:
+        return "extended"
+    for marker in closest_first:
+        if marker.name == "release":
+            return marker.args[0]
+        if marker.name == "campaign":
+            return "campaign-slice"
+    if "engines" in names:
+        return "engines"
+    return "slow" if names & {"slow", "browser"} else "quick"
 
 
 def few_quick(cases: Iterable[object], count: int = 1) -> list[Any]:
-    """Parameters for a test of which only the first cases are quick."""
+    """Return parameters for a test of which only the first cases are quick."""
     return [pytest.param(case, marks=[pytest.mark.slow] * (place >= count)) for place, case in enumerate(cases)]
 
 
 def is_quick_run(config: pytest.Config) -> bool:
     """Whether no tests were named or selected."""
     option = config.option
-    return not (option.all or option.file_or_dir or option.keyword) and option.markexpr == "not campaign"
+    return not (option.all or option.stages or option.file_or_dir or option.keyword or option.markexpr)
 
 
 def is_left_out(file: Path, config: pytest.Config) -> bool:
-    """Importing a file takes longer than most of its tests, so a quick run skips files without quick tests."""
-    return is_quick_run(config) and file.match("test_*.py") and bool(SLOW_FILE.search(file.read_text("utf-8")))
+    """Whether a quick run skips a file without quick tests. Importing a file takes longer than most of its tests."""
+    if not is_quick_run(config) or not file.match("test_*.py"):
+        return False
+    return bool(FILE_WITHOUT_QUICK_TESTS.search(file.read_text("utf-8")))
 
 
-def excess(work: Counter[str], limits: dict[str, int]) -> str:
-    """The limits that are exceeded, if any."""
-    return ", ".join(f"{work[kind]:,} {kind} (limit: {most:,})" for kind, most in limits.items() if work[kind] > most)
+def is_selected(stage: str, config: pytest.Config) -> bool:
+    """Whether a run includes the tests of a stage. Naming a file is not enough to start campaigns."""
+    option = config.option
+    if option.stages:
+        return stage in option.stages or "any" in option.stages
+    if option.markexpr:
+        return stage != "extended" or "extended" in option.markexpr
+    if option.file_or_dir or option.keyword:
+        return stage not in ("campaign-slice", "extended")
+    return stage in CI_STAGES if option.all else stage == "quick"
 
 
-class Tiers:
-    """A plugin of pytest."""
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--all", action="store_true", help="run all tests of .ci/run, not only the quick ones")
+    parser.addoption(
+        "--stage",
+        action="append",
+        dest="stages",
+        metavar="NAME",
+        help="run the tests of this stage of .ci/run or .ci/long, or of `any`; can be repeated",
+    )
 
-    def __init__(self, config: pytest.Config) -> None:
-        self._config = config
-        self._cells: list[Any] = []
-        self._programs: list[str] = []
-        self._work: dict[str, Counter[str]] = {}
-        make_context, start = Virtual._make_context, subprocess.Popen.__init__
 
-        def note_actor(system: Virtual, cell: Any) -> Any:
-            self._cells.append(cell)
-            return make_context(system, cell)
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    return is_left_out(collection_path, config) or None
 
-        def note_program(process: Any, args: Any, *more: Any, **options: Any) -> None:
-            self._programs.append(str(args))
-            start(process, args, *more, **options)
 
-        self._counting = {(Virtual, "_make_context"): note_actor, (subprocess.Popen, "__init__"): note_program}
-
-    def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
-        return is_left_out(collection_path, self._config) or None
-
-    @pytest.hookimpl(tryfirst=True)
-    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        for item in items:
-            if any(item.get_closest_marker(name) for name in ALSO_SLOW):
-                item.add_marker(pytest.mark.slow)
-            if item.get_closest_marker("slow") and item.nodeid.removeprefix("tests/").startswith(tuple(LONGEST)):
-                item.add_marker(pytest.mark.longest)
-        if is_quick_run(self._config):
-            self._config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("slow")])
-            items[:] = [item for item in items if not item.get_closest_marker("slow")]
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
-        """A quick test is counted together with the fixtures that it sets up. The limits are for the usual seeds."""
-        with pytest.MonkeyPatch.context() as patch:
-            if not item.get_closest_marker("slow") and "RAFTYARD_SEED" not in os.environ:
-                for (owner, name), counting in self._counting.items():
-                    patch.setattr(owner, name, counting)
-            try:
-                return (yield)
-            finally:
-                self._cells.clear()
-                self._programs.clear()
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
-        yield
-        work = Counter(
-            messages=sum(cell.handled for cell in dict.fromkeys(self._cells)),
-            programs=len(self._programs),
-            servers=sum(bool(SERVER.search(command)) for command in self._programs),
-        )
-        item.user_properties.append(("work", dict(+work)))
-        if too_much := excess(work, EACH):
-            pytest.fail(f"too much for a quick test: {too_much}. Add @pytest.mark.slow", pytrace=False)
-
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if work := dict(report.user_properties).get("work"):
-            self._work[report.nodeid] = Counter(work)
-
-    def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        if self._too_much() and session.exitstatus == pytest.ExitCode.OK:
-            session.exitstatus = pytest.ExitCode.TESTS_FAILED
-
-    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        if too_much := self._too_much():
-            terminalreporter.write_line(f"The quick tests have too much work: {too_much}. Mark some as slow:", red=True)
-            for kind in TOGETHER:
-                costs = Counter({test: work[kind] for test, work in self._work.items() if work[kind]})
-                for test, count in costs.most_common(5):
-                    terminalreporter.write_line(f"  {count:,} {kind}: {test}")
-        if is_quick_run(self._config):
-            terminalreporter.write_line(f"These were the quick tests. To include the slow ones: {EVERYTHING}")
-
-    def _too_much(self) -> str:
-        return excess(sum(self._work.values(), Counter()), TOGETHER)
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items: list[pytest.Item], config: pytest.Config) -> None:
+    selected, left_out = [], []
+    for item in items:
+        (selected if is_selected(stage_of(item), config) else left_out).append(item)
+    config.hook.pytest_deselected(items=left_out)
+    items[:] = selected

@@ -26,7 +26,7 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.system import Live, Virtual
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 @pytest.fixture(params=["virtual", "live"])

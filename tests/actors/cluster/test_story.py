@@ -22,7 +22,7 @@ def test_a_random_story_ends_with_every_call_executed_once_and_every_replica_run
     play(seed)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("seed", [5024, 5050, 5361, 5799, 914433])
 def test_a_story_that_once_went_wrong_ends_well(seed):
     """A job that waits for another service was said to wait although there is room; of two voters one was lost; a
@@ -40,14 +40,14 @@ def test_many_random_stories_keep_every_promise(part):
         play(seed)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("shuffle_seed", [1, 2])
 def test_a_story_ends_well_whatever_the_order_of_what_happens_at_once(shuffle_seed):
     for seed in range(SEED, SEED + 2):
         play(seed, shuffle_seed=shuffle_seed)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_a_story_leaves_nothing_running():
     assert play(SEED, steps=20).system.names() == ()
 
@@ -61,22 +61,22 @@ def told(seed: int, **virtual) -> tuple[str, bytes]:
     return system.digest(), system.events.lines()
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_equal_seeds_tell_equal_stories_byte_for_byte():
     assert told(SEED) == told.__wrapped__(SEED)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_another_seed_tells_another_story():
     assert told(SEED)[0] != told(SEED + 1)[0]
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_messages_that_were_encoded_and_decoded_tell_the_same_story():
     assert told(SEED) == told(SEED, codec_check=True)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_a_story_is_the_same_in_any_process_whatever_the_hash_seed():
     program = "from test_story import told; import sys; print(told(int(sys.argv[1]))[0])"
     digests = {

@@ -66,7 +66,7 @@ def test_a_source_without_its_server_stops_before_the_heir_starts(fault):
         shop.until(shop.is_protected)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_frozen_servers_stop_nothing():
     with copied_shop() as shop:
         shop.sim.break_part([*shop.targets, *shop.others], "server", "frozen", for_=45)
@@ -78,7 +78,7 @@ def test_frozen_servers_stop_nothing():
         assert shop.count_starts() == 2
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_a_host_without_its_server_does_not_count_for_the_majority():
     with copied_shop() as shop:
         shop.sim.deploy({"stack": "site", "services": {"web": {"image": "web", "deploy": {"mode": "global"}}}})
@@ -92,7 +92,7 @@ def test_a_host_without_its_server_does_not_count_for_the_majority():
         assert shop.is_running(shop.source)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("has_server", [True, False])
 def test_a_closed_fence_is_reported_and_opens_by_itself(has_server):
     with copied_shop() as shop:

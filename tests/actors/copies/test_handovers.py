@@ -31,6 +31,7 @@ def test_a_shutdown_hands_the_stack_over_at_once_and_leaves_nothing():
         assert "All is well" in str(shop.sim.status())
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("is_drained", [False, True])
 def test_hosts_reboot_in_turn_without_loss(is_drained):
     with copied_shop() as shop:
@@ -64,6 +65,7 @@ def test_a_source_that_is_off_before_it_learns_of_the_handover_keeps_no_data():
         assert shop.lost_s() == 0 and not shop.engine(first).volumes.named
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("ending", ["return", "accept-loss"])
 def test_without_a_last_copy_the_stack_waits_for_its_host(ending):
     with copied_shop() as shop:
@@ -86,6 +88,7 @@ def test_without_a_last_copy_the_stack_waits_for_its_host(ending):
         shop.check_nothing_is_deleted()
 
 
+@pytest.mark.release("long-tests")
 def test_a_replica_that_does_not_stop_delays_a_shutdown_for_a_limited_time():
     with copied_shop() as shop:
         shop.deploy(slow={"image": "db", "volumes": ["more:/data"], "stop_grace_period": "10m"})
@@ -102,6 +105,7 @@ def test_a_replica_that_does_not_stop_delays_a_shutdown_for_a_limited_time():
         assert (shop.source, shop.lost_s()) == (first, 0)
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("is_target_first", [False, True])
 def test_after_a_shutdown_without_a_leader_the_stack_waits_too(is_target_first):
     with copied_shop(hosts=5) as shop:

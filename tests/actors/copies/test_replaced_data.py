@@ -97,6 +97,7 @@ def test_a_migration_that_a_takeover_undoes_runs_again_first_and_is_reported():
         assert not shop.state.service_table().known("shop_migrate").rerun
 
 
+@pytest.mark.release("long-tests")
 def test_a_migration_that_is_in_the_copy_does_not_run_again_although_the_leader_is_lost():
     with copied_shop(**release(1)) as shop:
         assert shop.source == shop.sim.view.leader
@@ -109,6 +110,7 @@ def test_a_migration_that_is_in_the_copy_does_not_run_again_although_the_leader_
         assert not shop.pool.takeover.jobs and shop.state.service("shop_migrate").completed
 
 
+@pytest.mark.release("long-tests")
 def test_a_migration_that_an_automatic_restore_undoes_runs_again_first_and_is_reported():
     with copied_shop(copies=1, data=RESTORED, **release(1)) as shop:
         shop.sim.backup("shop_data", within="30s")
@@ -171,6 +173,7 @@ def slow_down(shop, node, transfer_s):
     pools.receive = receive
 
 
+@pytest.mark.release("long-tests")
 def test_behind_a_slow_link_all_is_only_well_once_the_copy_would_take_over_again(monkeypatch):
     monkeypatch.setattr(keeper, "PAUSE_S", 0.5)
     with copied_shop() as shop:
@@ -190,6 +193,7 @@ def test_behind_a_slow_link_all_is_only_well_once_the_copy_would_take_over_again
         shop.check_takeover_once_well()
 
 
+@pytest.mark.release("long-tests")
 def test_a_stack_that_stays_unprotected_is_never_well_and_gets_a_warning_after_a_minute():
     with copied_shop() as shop:
         shop.sim.remove(*shop.others)
@@ -203,6 +207,7 @@ def test_a_stack_that_stays_unprotected_is_never_well_and_gets_a_warning_after_a
         assert problem["severity"] == "warning" and "no majority" in problem["reason"]
 
 
+@pytest.mark.release("long-tests")
 def test_after_a_takeover_an_idle_host_gets_a_copy_at_once_and_both_of_two_takeovers_are_reported():
     with copied_shop(hosts=5) as shop:
         first, [second] = shop.source, shop.targets
@@ -220,6 +225,7 @@ def test_after_a_takeover_an_idle_host_gets_a_copy_at_once_and_both_of_two_takeo
         assert "shop continues on" in newer["sentence"] and "shop continued on" in older["sentence"]
 
 
+@pytest.mark.release("long-tests")
 def test_requests_that_failed_before_a_takeover_are_not_reported_after_it():
     with copied_shop(db=PUBLISHED) as shop:
         [second] = shop.targets

@@ -100,6 +100,7 @@ def test_a_server_that_restarts_without_a_leader_still_closes_the_fence():
         assert not shop.running(first)
 
 
+@pytest.mark.release("long-tests")
 def test_losing_the_other_hosts_one_after_the_other_stops_nothing():
     with copied_shop() as shop:
         for node in (*shop.others, *shop.targets):
@@ -109,6 +110,7 @@ def test_losing_the_other_hosts_one_after_the_other_stops_nothing():
         assert shop.is_running() and shop.count_starts() == 2
 
 
+@pytest.mark.release("long-tests")
 def test_an_heir_that_only_the_source_cannot_reach_is_demoted():
     with copied_shop(hosts=5) as shop:
         shop.sim.break_part(shop.source, "path", to=shop.targets[0])
@@ -118,6 +120,7 @@ def test_an_heir_that_only_the_source_cannot_reach_is_demoted():
         assert shop.is_running() and shop.count_starts() == 2
 
 
+@pytest.mark.release("long-tests")
 def test_a_lost_target_stops_nothing_and_is_replaced_after_five_minutes():
     with copied_shop() as shop:
         [target], [third] = shop.targets, shop.others
@@ -132,6 +135,7 @@ def test_a_lost_target_stops_nothing_and_is_replaced_after_five_minutes():
         assert not shop.engine(*shop.others).pools.all
 
 
+@pytest.mark.release("long-tests")
 def test_stopped_servers_cause_no_takeover_no_stop_and_no_full_copy():
     with copied_shop() as shop:
         first, others = shop.source, [*shop.targets, *shop.others]
@@ -146,6 +150,7 @@ def test_stopped_servers_cause_no_takeover_no_stop_and_no_full_copy():
         assert (shop.source, shop.count_starts(), shop.count_full_copies()) == (first, 2, 1)
 
 
+@pytest.mark.release("long-tests")
 def test_an_old_copy_only_takes_over_if_a_user_accepts_the_loss():
     with copied_shop() as shop:
         first, [second] = shop.source, shop.targets
@@ -180,6 +185,7 @@ def test_a_takeover_by_hand_waits_for_the_fence():
         assert not shop.running(first)
 
 
+@pytest.mark.release("long-tests")
 def test_a_source_that_has_lost_its_pool_does_not_overwrite_the_copy():
     with copied_shop() as shop:
         first, [second] = shop.source, shop.targets
@@ -196,6 +202,7 @@ def test_a_source_that_has_lost_its_pool_does_not_overwrite_the_copy():
         assert shop.source == second and shop.lost_s() <= 11
 
 
+@pytest.mark.release("long-tests")
 def test_of_two_heirs_the_one_with_the_newer_copy_takes_over():
     with copied_shop(copies=3) as shop:
         behind, ahead = shop.targets
@@ -270,6 +277,7 @@ def test_copies_outlive_their_stack_until_its_volumes_are_removed():
         assert not any(host.engine.pools.all or host.engine.volumes.named for host in shop.sim.hosts.hosts)
 
 
+@pytest.mark.release("long-tests")
 def test_cleaning_up_after_a_lost_source_does_not_delete_the_copy():
     with copied_shop() as shop:
         first, [second] = shop.source, shop.targets
@@ -288,6 +296,7 @@ def test_cleaning_up_after_a_lost_source_does_not_delete_the_copy():
         assert shop.lost_s() == 0
 
 
+@pytest.mark.release("long-tests")
 def test_a_copy_is_preferred_to_a_backup_and_backups_continue_after_the_takeover():
     with copied_shop(data=BACKUP | {"on_loss": {"restore_after": "5s"}}) as shop:
         [second] = shop.targets
@@ -302,6 +311,7 @@ def test_a_copy_is_preferred_to_a_backup_and_backups_continue_after_the_takeover
         shop.until(shop.is_protected)
 
 
+@pytest.mark.release("long-tests")
 def test_a_copy_is_kept_if_the_stack_continues_with_other_data():
     with copied_shop(data=BACKUP) as shop:
         [second], epoch = shop.targets, shop.pool.epoch
@@ -316,6 +326,7 @@ def test_a_copy_is_kept_if_the_stack_continues_with_other_data():
         shop.until(lambda: "data-kept" in shop.list_problems())
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("hosts", [1, 2])
 def test_without_a_third_host_there_is_no_fence(hosts):
     with copied_shop(hosts=hosts) as shop:

@@ -4,7 +4,6 @@ import json
 from typing import Any
 
 import pytest
-from campaign_slices import only_in_full
 from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard
 from yard import Yard
@@ -90,12 +89,12 @@ def crash_loop(phase_s: float) -> None:
         assert len({one["id"] for one in receiver.got}) == 2
 
 
+@pytest.mark.release("long-tests")
 def test_a_crash_loop_with_two_changes_of_leaders_is_two_messages() -> None:
     crash_loop(1.6 * MINUTE_S)
 
 
 @pytest.mark.campaign
-@only_in_full
 def test_an_hour_of_crashes_is_two_messages() -> None:
     crash_loop(20 * MINUTE_S)
 

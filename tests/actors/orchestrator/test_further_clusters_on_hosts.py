@@ -22,7 +22,7 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.transport.host_table import HostTable
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 def request(hosts: ClusterHosts, name: str, message: Any) -> None:

@@ -30,7 +30,7 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.system import Virtual
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 @pytest.fixture

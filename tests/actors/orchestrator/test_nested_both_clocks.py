@@ -14,7 +14,7 @@ from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.simulated import DiskFaults
 from raftyard.actors.system import Live, System, Virtual
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 def a_system(clock: str, seed: int = 1) -> System:

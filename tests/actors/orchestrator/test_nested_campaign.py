@@ -16,7 +16,7 @@ from raftyard.actors.messages import ORCHESTRATOR, StartNode, agent_actor, clust
 from raftyard.actors.requests import RebalanceRequest, UpdateNodeRequest
 from raftyard.actors.system import ActorError, Virtual
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 STEPS = 12
 DEEP = "0.inner.deep"

@@ -20,7 +20,7 @@ from raftyard.actors.requests import (
     UpdateNodeRequest,
 )
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 INNER = "0.inner"
 

@@ -62,7 +62,7 @@ def test_the_same_seed_gives_the_same_history() -> None:
     assert history(seed) == history(seed)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_the_chaos_reaches_what_it_is_meant_to_reach() -> None:
     """Each kind of fault and of work has its effect, often: else the seeds prove nothing."""
     least = {

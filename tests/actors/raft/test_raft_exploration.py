@@ -5,7 +5,7 @@ import os
 import pytest
 from raft_exploration import Exploration, Limits
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 FULL = os.environ.get("RAFTYARD_CAMPAIGN") == "full"
 FEW = Limits(timeouts=2, crashes=1, doubles=0, proposals=1, heartbeats=0)

@@ -25,7 +25,7 @@ from raftyard.actors.scenarios import Simulation, as_yaml, read_scenario
 from raftyard.actors.scenarios.campaign import QUIET
 from raftyard.actors.scenarios.running import play_step
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 SHOP = """
 services:

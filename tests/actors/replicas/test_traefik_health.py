@@ -57,6 +57,7 @@ def test_the_old_container_leaves_traefik_after_the_new_one_is_ready_and_before_
         assert yard.running_ids() == yard.routed() != [old]
 
 
+@pytest.mark.release("long-tests")
 def test_a_release_that_never_listens_is_undone_without_getting_requests():
     with TraefikYard() as yard:
         old = yard.routed()

@@ -16,7 +16,7 @@ from simulated_hosts import GroupHosts
 from raftyard.actors import ApplyCommand, LinkPolicy, Promise, RaftyardError, Replicated
 from raftyard.actors.messages import RestoreLink, SetLinkPolicy, link_actor
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 class Client:

@@ -23,7 +23,7 @@ from raftyard.actors.replicated.group_members import AwaitRemoval
 from raftyard.actors.scenarios.checkers.linearizability import check
 from raftyard.actors.scenarios.histories import Operation
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 LEASE_MS = 1_500
 

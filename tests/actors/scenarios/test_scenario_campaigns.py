@@ -23,7 +23,7 @@ from raftyard.actors.scenarios import (
 )
 from raftyard.actors.scenarios.campaign import play_batch
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 # Who leads is chance, so it is node_0 on one seed of five.
 SHORT = "scenario: short\nversion: 1\nsteps:\n  - wait: 1s\n"

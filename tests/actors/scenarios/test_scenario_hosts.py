@@ -148,6 +148,7 @@ def test_all_hosts_reboot_and_a_lost_one_is_replaced(sim: Simulation) -> None:
     sim.settle()
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize(
     ("part", "fault", "stays_served"),
     [

@@ -8,7 +8,7 @@ import pytest
 
 from raftyard.actors.scenarios import ScenarioFailed, Simulation, StepFailed, WrongScenario, read_scenario
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 INNER = "0.inner"
 ALWAYS = ("raft", "no-replica-lost", "no-replica-twice", "capacity-never-exceeded", "calls-executed-once")

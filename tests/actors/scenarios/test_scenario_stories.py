@@ -38,7 +38,9 @@ def editor() -> jsonschema.Draft202012Validator:
     return jsonschema.Draft202012Validator(json_schema())
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.slow] * (name in LONG)) for name in NAMES])
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=[pytest.mark.release("long-tests")] * (name in LONG)) for name in NAMES]
+)
 def test_a_story_passes(name: str):
     outcome = play(read_scenario_file(stories()[name]), seed=SEED)
     assert outcome.passed and not outcome.warnings, told(outcome)
@@ -54,8 +56,7 @@ def test_a_story_passes_on_many_seeds(name: str):
         assert outcome.passed, told(outcome)
 
 
-@pytest.mark.campaign
-@pytest.mark.live
+@pytest.mark.release("real-time")
 def test_every_story_passes_on_the_live_clock(caplog: pytest.LogCaptureFixture):
     """Several at a time, because they mostly wait. They promise times, and need an idle machine."""
     caplog.set_level(logging.CRITICAL, "raftyard")  # what is killed on purpose says so
@@ -71,7 +72,7 @@ def test_every_story_passes_on_the_live_clock(caplog: pytest.LogCaptureFixture):
     assert not failed, "\n".join(failed)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_there_are_twenty_and_each_says_what_happens():
     described = describe_stories()
     assert len(described) >= 20
@@ -96,7 +97,7 @@ def test_an_editor_that_knows_the_schema_finds_no_mistake_in_a_story(name: str):
     editor().validate(yaml.safe_load(stories()[name].read_text()))
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_the_schema_is_a_json_schema():
     editor().check_schema(json_schema())
 

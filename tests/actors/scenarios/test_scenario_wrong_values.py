@@ -162,7 +162,7 @@ def test_the_full_file_says_everything_and_is_right():
     read_scenario(as_text(FULL), "full.yaml")
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_a_wrong_value_about_hosts_is_refused_with_its_place_and_never_an_exception():
     listed = [{verb: argument} for verb, arguments in ON_HOSTS.items() for argument in arguments]
     file = {"scenario": "t", "version": 1, "cluster": HOSTS | {"start_times": {"web": "1s"}}, "steps": listed}
@@ -179,7 +179,7 @@ def test_a_wrong_value_about_hosts_is_refused_with_its_place_and_never_an_except
 PARTS = 4
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize(
     ("wrong", "part"),
     [

@@ -5,7 +5,7 @@ from scheduling_storm import Storm
 
 from raftyard.actors.state.forks import fork
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 @pytest.mark.parametrize("seed", range(30))

@@ -76,7 +76,7 @@ def story(seed, profile, *, steps=120, forgets=False):
     return placer, there, answers
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("profile", PROFILES)
 def test_no_node_and_no_device_holds_more_than_it_has(profile):
     for seed in range(25):
@@ -94,7 +94,7 @@ def test_no_node_and_no_device_holds_more_than_it_has(profile):
         assert min(fleet.free.min(), fleet.gpu_free.min(initial=0)) >= 0, f"seed {seed}"
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_a_whole_gpu_is_a_device_that_nobody_else_uses_and_a_share_stays_on_one():
     for seed in range(25):
         _, there, _ = story(seed, "mixed")
@@ -105,7 +105,7 @@ def test_a_whole_gpu_is_a_device_that_nobody_else_uses_and_a_share_stays_on_one(
         assert all(sum(milli) <= 1000 and (1000 not in milli or milli == [1000]) for milli in users.values())
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("profile", PROFILES)
 def test_kept_scores_change_nothing_and_the_same_story_ends_the_same(profile):
     for seed in range(25):
@@ -114,7 +114,7 @@ def test_kept_scores_change_nothing_and_the_same_story_ends_the_same(profile):
         assert story(seed, profile, forgets=True)[2] == answers, f"seed {seed}"
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("profile", PROFILES)
 def test_a_replica_waits_only_where_no_open_node_has_room_and_every_node_is_told_why(profile):
     for seed in range(25):
@@ -222,7 +222,7 @@ class Oracle:
         return sum(a * b for a, b in zip(have, want, strict=True)) / sqrt(size) if size else 0
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_mixed_chooses_what_the_slow_oracle_chooses():
     for seed in range(50):
         rng = random.Random(seed)

@@ -171,7 +171,7 @@ class StackStorm(Storm):
             self.do(c.PutStack(name=name, services=tuple(services), version=version))
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("seed", range(20))
 def test_a_cluster_with_stacks_left_alone_reaches_what_is_desired(seed):
     print(f"seed {seed}")

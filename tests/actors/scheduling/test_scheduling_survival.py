@@ -89,7 +89,7 @@ def small_tables(monkeypatch):
     monkeypatch.setattr("raftyard.actors.state.tables.tasks.SPARE_ROWS", 2)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_the_report_is_what_the_plans_of_all_losses_say(small_tables):
     proven = 0
     for seed in range(SEED, SEED + 60):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from database_hosts import SERVICE, VOLUME, DatabaseHosts, in_full, shop, variants
+from database_hosts import SERVICE, VOLUME, DatabaseHosts, shop, variants
 from msgspec.structs import replace
 from served_database import served_database
 
@@ -89,7 +89,7 @@ def test_an_upgrade_keeps_all_writes_refuses_outdated_files_and_can_be_reverted(
             hosts.request(edited())
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_the_old_data_can_be_removed_and_an_outdated_file_stays_refused():
     with served_database() as served:
         hosts = served.hosts
@@ -115,7 +115,7 @@ def test_a_cancelled_upgrade_leaves_the_old_version_and_no_new_volume(phase):
         assert_nothing_is_lost(hosts)
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_a_deployment_only_ends_an_upgrade_if_it_changes_the_database():
     with DatabaseHosts() as hosts:
         upgrade_until(hosts, "copying")
@@ -127,7 +127,7 @@ def test_a_deployment_only_ends_an_upgrade_if_it_changes_the_database():
         assert_nothing_is_lost(hosts)
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 @pytest.mark.parametrize("phase", [*PHASES, "completed"])
 @pytest.mark.parametrize("host", "ab")
 @pytest.mark.parametrize(("fault", "seconds"), FAULTS)
@@ -141,7 +141,7 @@ def test_no_fault_during_an_upgrade_loses_a_write(phase, host, fault, seconds):
         assert_nothing_is_lost(hosts)
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_a_revert_can_use_another_copy_if_the_last_primary_is_lost():
     with served_database() as served:
         hosts = served.hosts
@@ -157,7 +157,7 @@ def test_a_revert_can_use_another_copy_if_the_last_primary_is_lost():
         hosts.until_written()
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_a_restored_cluster_deletes_nothing_of_an_upgrade():
     with DatabaseHosts() as hosts:
         upgrade_until(hosts, "copying")
@@ -167,7 +167,7 @@ def test_a_restored_cluster_deletes_nothing_of_an_upgrade():
         assert not state.volume_table().moving.leftovers
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_a_primary_with_an_older_driver_keeps_serving_and_is_upgraded_after_a_restart(monkeypatch):
     take = SimulatedMember._take
     monkeypatch.setattr(SimulatedMember, "_take", lambda member, order: order.verb == "share" or take(member, order))
@@ -181,7 +181,7 @@ def test_a_primary_with_an_older_driver_keeps_serving_and_is_upgraded_after_a_re
         upgrade_until(hosts, "completed")
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_a_database_that_has_never_run_can_get_any_version():
     with DatabaseHosts() as hosts:
         hosts.deploy(image="postgres:18")

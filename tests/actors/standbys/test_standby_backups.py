@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from database_hosts import VOLUME, DatabaseHosts, back_up, in_full, variants
+from database_hosts import VOLUME, DatabaseHosts, back_up, variants
 
 from raftyard.actors.requests import BackUpVolume, RestoreVolume
 from raftyard.actors.runtimes.simulated.database_data import begins_with
@@ -22,7 +22,7 @@ def test_backups_follow_the_primary() -> None:
             assert node == hosts.node_of(hosts.primary()) and begins_with(records, told)
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_a_pause_for_a_backup_causes_no_failover() -> None:
     with DatabaseHosts() as hosts:
         primary = hosts.protect(backup={"pause": True})
@@ -34,7 +34,7 @@ def test_a_pause_for_a_backup_causes_no_failover() -> None:
         ) and hosts.longest_pause_s > 33
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_a_primary_that_dies_during_a_backup_is_replaced() -> None:
     with DatabaseHosts() as hosts:
         first = hosts.protect(backup={"pause": False})

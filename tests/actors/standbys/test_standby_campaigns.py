@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 
 import pytest
-from campaign_slices import only_in_full
 from standby_model import MUTANTS, first_failure
 from standby_story import StandbyStory
 
@@ -29,15 +28,13 @@ def test_the_protocol_keeps_its_promises_in_many_worlds() -> None:
     )
 
 
-@pytest.mark.campaign
-@only_in_full
+@pytest.mark.release("simulated-standbys")
 @pytest.mark.parametrize("mutant", MUTANTS)
 def test_each_rule_of_the_protocol_is_needed(mutant: str) -> None:
     assert first_failure(mutant, range(5_000), UNSAFE)
 
 
-@pytest.mark.campaign
-@only_in_full
+@pytest.mark.release("simulated-standbys")
 def test_a_member_that_cannot_lead_has_to_be_barred() -> None:
     assert first_failure("nobody is barred", range(5_000), ["stuck"])
 

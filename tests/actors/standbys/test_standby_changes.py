@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from database_hosts import SERVICE, VOLUME, DatabaseHosts, in_full, shop, variants
+from database_hosts import SERVICE, VOLUME, DatabaseHosts, shop, variants
 
 from raftyard.actors.errors import Conflict
 from raftyard.actors.requests import (
@@ -20,7 +20,7 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.runtimes.simulated.member import SimulatedMember
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 def fail_over(hosts: DatabaseHosts) -> str:
@@ -134,7 +134,7 @@ def test_an_update_that_fails_leaves_the_primary_alone(failure: dict[str, Any], 
         assert hosts.longest_pause_s < 0.5
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_an_update_waits_while_a_standby_is_missing() -> None:
     with DatabaseHosts() as hosts:
         hosts.protect()

@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 from cluster_hosts import identity
-from database_hosts import VOLUME, DatabaseHosts, in_full, variants
+from database_hosts import VOLUME, DatabaseHosts, variants
 
 from raftyard.actors.errors import Conflict
 from raftyard.actors.requests import RemoveHost, UseVolume
@@ -97,7 +97,7 @@ def test_a_member_that_has_lost_its_disk_gets_a_new_copy(is_primary: bool) -> No
         assert hosts.network.copies == copies + 1 and hosts.longest_pause_s < 4
 
 
-@in_full
+@pytest.mark.release("simulated-standbys")
 def test_without_two_members_it_stops_until_one_returns() -> None:
     with DatabaseHosts(5) as hosts:
         hosts.replace_after(1)

@@ -17,7 +17,7 @@ from raftyard.actors.rollouts import progress
 from raftyard.actors.runtimes.simulated.database_data import DatabaseData
 from raftyard.cli.client.replica_names import running_replica
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 def test_the_primary_and_a_missing_standby_are_shown():

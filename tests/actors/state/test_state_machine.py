@@ -198,7 +198,7 @@ def test_assignments_have_a_version_that_changes_only_with_them():
     assert log.state.assignments("n9").version == 0
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_the_invariants_hold_for_any_plan_and_any_report():
     for seed in range(60):
         rng = random.Random(seed)
@@ -255,7 +255,7 @@ def test_a_report_of_another_node_an_older_incarnation_or_an_unknown_state_chang
     assert log.state.tasks_of("n0") == before
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_task_states_only_move_forward_whatever_is_reported():
     for seed in range(60):
         rng = random.Random(seed)

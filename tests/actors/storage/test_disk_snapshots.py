@@ -28,7 +28,7 @@ from raftyard.actors.storage.simulated import DiskFaults
 from raftyard.actors.storage.sqlite import SqliteStorage
 from raftyard.actors.system import Live
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 SMALL = RaftConfig(
     snapshot_entries=5, keep_entries=3, snapshot_chunk_bytes=200, max_snapshot_inflight_bytes=400

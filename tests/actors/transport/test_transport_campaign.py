@@ -78,8 +78,7 @@ def relayed(address: str, seen: bytearray, take: socket.socket) -> None:
                 server.sendall(data)
 
 
-@pytest.mark.campaign
-@pytest.mark.live
+@pytest.mark.release("real-time")
 @pytest.mark.timeout(600)
 def test_strangers_are_refused_counted_and_logged_once_and_disturb_nobody(
     start: Callable[..., Process], addresses: tuple[str, str, str], caplog: pytest.LogCaptureFixture
@@ -159,8 +158,7 @@ class HostCopies:
             host.close()
 
 
-@pytest.mark.campaign
-@pytest.mark.live
+@pytest.mark.release("real-time")
 @pytest.mark.timeout(1_200)
 def test_a_copied_host_notices_the_original_whoever_starts_first() -> None:
     """And a host that has only moved is not taken for a copy."""

@@ -7,7 +7,6 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from campaign_slices import only_in_full
 from cluster_hosts import ClusterHosts, identity
 
 from raftyard.actors.requests import BackUpVolume, ChangeSettings, ChangeStack, UpdateNodeRequest
@@ -39,14 +38,9 @@ def shop(
     return {"services": {"db": service} | (more or {}), "volumes": {"data": volume}}
 
 
-def in_full(test: Any) -> Any:
-    """Leaves a test to the complete campaigns."""
-    return pytest.mark.campaign(only_in_full(test))
-
-
 def variants(first: Any, *others: Any) -> list[Any]:
-    """Parameters, of which only the complete campaigns take the others."""
-    return [first, *[pytest.param(one, marks=[pytest.mark.campaign, only_in_full]) for one in others]]
+    """Parameters, of which all but the first wait for a release."""
+    return [first, *[pytest.param(one, marks=pytest.mark.release("simulated-standbys")) for one in others]]
 
 
 class DatabaseHosts(ClusterHosts):

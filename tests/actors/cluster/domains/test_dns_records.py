@@ -23,7 +23,7 @@ from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.state.values.dns import DnsZone, WebHost
 from raftyard.actors.transport.host_table import HostTable
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 SHOP = "shop.example.com"
 PUBLIC = {"a": "192.0.2.1", "b": "192.0.2.2", "c": "192.0.2.3", "x": "192.0.2.99"}
 INNER = {"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}

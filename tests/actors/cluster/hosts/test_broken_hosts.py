@@ -82,6 +82,7 @@ def test_a_host_that_boots_without_its_engine_loses_its_replicas(hosts):
         assert hosts.record("b") == ("down", "broken")
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("order", ["start-first", "stop-first"])
 def test_a_release_goes_around_a_broken_host(hosts, order):
     hosts.freeze_engine("b")

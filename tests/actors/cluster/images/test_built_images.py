@@ -80,6 +80,7 @@ def apart() -> Iterator[Shop]:
         yield made
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("has_mark", [True, False], ids=["built by a deployment", "built by the user"])
 def test_every_version_returns_with_its_own_build(shop: Shop, has_mark: bool) -> None:
     versions = {number: shop.release(number, has_mark=has_mark) for number in (1, 2, 3, 4)}

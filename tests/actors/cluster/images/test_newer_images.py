@@ -19,7 +19,7 @@ from raftyard.actors.requests import (
 from raftyard.actors.runtimes.simulated.images import SimulatedRegistry
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 NAME = "app:latest"
 

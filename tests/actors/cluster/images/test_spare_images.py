@@ -25,7 +25,7 @@ from raftyard.actors.runtimes.simulated.images import SimulatedImages
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 from raftyard.actors.state.tables.services import EARLIER_KEPT
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 NAME, FIRST, SECOND = "missing", "sha256:1", "sha256:2"
 

@@ -15,7 +15,6 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from campaign_slices import only_in_full
 from project_paths import HARNESSES
 from yard import Yard
 
@@ -26,7 +25,7 @@ from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.requests import SubmitServiceCall
 from raftyard.actors.system import Probe
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 MIB = 1 << 20
 OFFERED = 1024
@@ -125,7 +124,7 @@ def test_p34_an_isolated_leader_that_is_offered_1_gb_stays_bounded_and_refuses(a
 
 
 @pytest.mark.parametrize(
-    "story", ["front door", pytest.param("front door, 1 GB", marks=[pytest.mark.campaign, only_in_full])]
+    "story", ["front door", pytest.param("front door, 1 GB", marks=pytest.mark.extended)]
 )
 def test_p34_a_front_door_without_a_leader_takes_no_more_than_its_queue_and_refuses(story: str) -> None:
     found = told(story)

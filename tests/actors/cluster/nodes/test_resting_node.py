@@ -110,7 +110,7 @@ def test_the_leader_of_three_hosts_rests() -> None:
         assert count_ticks(hosts.node("a", "node_0"), hosts.run, 30) < 25
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("phase_s", [0.0, 0.6, 20.0, 20.7, 21.4])
 def test_a_leader_at_rest_notices_a_lost_host_in_time(phase_s: float) -> None:
     with RestingHosts() as hosts:

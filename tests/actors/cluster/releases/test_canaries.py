@@ -142,6 +142,7 @@ def test_a_paused_release_keeps_its_canary_and_the_old_replica():
             assert shop.visit() == versions
 
 
+@pytest.mark.release("long-tests")
 def test_ten_services_wait_for_their_canaries_at_the_same_time():
     def services(image):
         return {f"web{number}": web(image, ports=[f"{8080 + number}:80"]) for number in range(10)}

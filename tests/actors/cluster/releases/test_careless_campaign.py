@@ -20,7 +20,7 @@ IS_FULL = os.environ.get("RAFTYARD_CAMPAIGN") == "full"
 ACTIONS = ("rollback", "pause")
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_a_careless_operator_loses_neither_data_nor_guards() -> None:
     CarelessStory(FIRST).tell()
 
@@ -31,7 +31,7 @@ def test_a_careless_operator_loses_nothing_in_many_stories(seed: int) -> None:
     CarelessStory(seed).tell()
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_no_order_of_rollbacks_changes_a_guard() -> None:
     for seed in range(FIRST, FIRST + (2_000 if IS_FULL else 20)):
         print(f"seed {seed}")

@@ -49,6 +49,7 @@ def end(yard, service, exit_code):
     yard.until(kill)
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("is_update", [False, True], ids=["first", "update"])
 @pytest.mark.parametrize(
     "more",

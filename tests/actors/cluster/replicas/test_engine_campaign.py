@@ -269,7 +269,7 @@ def nobody_waits_for_the_proxy(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(ServingReplicas, "may_stop", lambda self, seen, now_ns: True)
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize(
     ("bug", "told"),
     [

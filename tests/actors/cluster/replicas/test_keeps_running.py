@@ -14,7 +14,7 @@ from raftyard.actors.requests import ChangeStack, DescribeService, RollBackServi
 from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 def shown(yard: EngineYard, service: str = "web") -> dict[str, Any]:

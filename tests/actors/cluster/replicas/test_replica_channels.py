@@ -212,6 +212,7 @@ def test_a_temporary_service_ends_with_its_channel() -> None:
         assert [one["name"] for one in yard.ask(DescribeServices())["results"]] == ["web"]
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("ends", ["runs", "has ended", "cannot start"])
 def test_a_temporary_service_without_a_client_is_removed_in_the_end(
     ends: str, monkeypatch: pytest.MonkeyPatch

@@ -22,7 +22,7 @@ from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.system import Live, Virtual
 from raftyard.actors.units import NS_PER_S
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 AUTO = {"max": 10, "metric": "requests", "target": 50}
 QUICK = AUTO | {"every_s": 0.2, "stabilisation_s": {"down": 1.0}}

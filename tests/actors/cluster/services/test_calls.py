@@ -80,7 +80,7 @@ def test_a_call_for_a_global_service_fails_with_what_to_do_and_holds_nothing_up(
     assert yard.submit(wait_s=5.0, web=5)["status"] == "executed"
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 def test_a_burst_of_200_calls_is_executed_whole_and_in_order(yard: Yard):
     yard.promises.with_states = False  # the states of 800 entries with 200 services take long to compare
     calls = [yard.submit(wait_s=None, **{f"s{n}": 1})["service_id"] for n in range(200)]

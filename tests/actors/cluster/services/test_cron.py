@@ -17,7 +17,7 @@ from raftyard.actors.system import Live, Virtual
 from raftyard.actors.system.virtual import EPOCH_NS
 from raftyard.actors.system.wall import ms_of
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 CRON = {"mode": "cron", "schedule": "* * * * *", "simulate": {"run_s": 5}}
 

@@ -13,7 +13,7 @@ from backup_story import BackupStory
 from volume_story import seeds
 
 
-@pytest.mark.slow
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("seed", seeds(1))
 def test_no_data_is_lost_that_a_backup_could_have_kept(seed: int) -> None:
     BackupStory(seed).tell(steps=15)

@@ -96,6 +96,7 @@ def test_while_the_target_is_down_the_database_continues_where_it_was(hosts: Clu
     hosts.until(lambda: where(hosts, other) == [address(target)], 30)
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("phase", PHASES)
 @pytest.mark.parametrize("end", ["source", "target"])
 def test_a_move_survives_a_restart_of_either_host(hosts: ClusterHosts, phase: str, end: str) -> None:
