@@ -55,6 +55,10 @@ __all__ = [
     "UnknownStack",
 ]
 
+UPGRADE_ALL_HOSTS = "upgrade all hosts"
+"""The hint of the Conflict that says that a host is too old. Every release has it and clients rely on it, so it never
+changes."""
+
 
 class RaftyardError(Exception):
     """The base class: `str(error)` says what happened, and `hint` what to do. A traceback shows both. If the hint is

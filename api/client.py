@@ -18,7 +18,7 @@ import warnings
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from functools import wraps
+from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, TypeVar, Unpack, cast
 from urllib.parse import quote
 
@@ -31,6 +31,7 @@ from raftyard.actors.errors import (
     TimedOut,
     UnknownService,
 )
+from raftyard.actors.polling import poll_until_timeout
 from raftyard.actors.rollouts.waiting import Verdict, drain_error, poll_rollout, rollout_error, versions_in
 
 from .calling.arguments import Within as Within, listed, path_of, seconds
@@ -63,6 +64,7 @@ POLL_S = 0.05
 Changed = Mapping[str, Any] | Sequence[Mapping[str, Any]]
 """What a verb has returned."""
 _Change = TypeVar("_Change", bound=Mapping[str, Any])
+_Result = TypeVar("_Result")
 _Verb = TypeVar("_Verb", bound=Callable[..., Any])
 
 
@@ -324,8 +326,8 @@ class Client(OutputVerbs):
         plan = self._ask("POST", "rebalance", order)
         if dry_run or within is None or plan["state"] == "even":
             return plan
-        self._wait_for("rebalance", within, lambda: self._ask("GET", "rebalance")["state"] != "running")
-        return self._ask("GET", "rebalance")
+        read = partial(self._ask, "GET", "rebalance")
+        return self._wait_for("rebalance", within, read, lambda rebalance: rebalance["state"] != "running") or plan
 
     # -- internals
 
@@ -399,14 +401,20 @@ class Client(OutputVerbs):
 
         self._wait_for("remove", within, have_left)
 
-    def _wait_for(self, verb: str, within: Within, is_done: Callable[[], bool]) -> None:
+    def _wait_for(
+        self, verb: str, within: Within, read: Callable[[], _Result], is_done: Callable[[_Result], bool] = bool
+    ) -> _Result | None:
+        """Poll `read` until its result is done, and return that result. Without `within`, do not wait."""
         if within is None:
-            return
-        end = self._now_s() + seconds(within)
-        while not is_done():
-            if self._now_s() >= end:
-                raise TimedOut(f"{verb}: not done within {seconds(within):g} s", hint="it continues")
-            self._sleep(POLL_S)
+            return None
+        within_s = seconds(within)
+        results = poll_until_timeout(
+            lambda _: read(), within_s, now=self._now_s, sleep=self._sleep, choose_pause_s=lambda _: POLL_S
+        )
+        for result in results:
+            if is_done(result):
+                return result
+        raise TimedOut(f"{verb}: not done within {within_s:g} s", hint="it continues")
 
 
 def _directions(link: str, names: list[str]) -> list[tuple[str, str]]:

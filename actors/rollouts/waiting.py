@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ..errors import RolloutFailed, RolloutStuck, Unavailable
+from ..polling import poll_until_timeout
 
 if TYPE_CHECKING:
     from ..responses import ChangedService, DrainView, RolloutView
@@ -35,23 +36,20 @@ def poll_rollout(
 ) -> Iterator[Verdict]:
     """Yield the results of `ask(max_monitor_s)` until one is final, or the time is up. The time limit also ends the
     monitoring of new services. Raises Unavailable if there is no answer at the end, and no failure is known."""
-    began_s, has_failed = now(), False
-    while True:
-        is_last = now() - began_s >= timeout_s - 1e-6
-        try:
-            rollout = ask(0.0 if is_last else max_monitor_s)
-        except Unavailable:
-            # During an election there is no answer, but the change is already in the log.
-            if is_last and not has_failed:
-                raise
-        else:
-            yield rollout
-            has_failed = rollout["state"] == "failed"
-            is_last |= rollout["is_final"]
-        if is_last:
-            return
-        passed_s = now() - began_s
-        sleep(max(0.0, min(choose_pause_s(passed_s), timeout_s - passed_s)))
+
+    def read(is_last: bool) -> Verdict:
+        return ask(0.0 if is_last else max_monitor_s)
+
+    has_failed = False
+    try:
+        for verdict in poll_until_timeout(read, timeout_s, now=now, sleep=sleep, choose_pause_s=choose_pause_s):
+            yield verdict
+            if verdict["is_final"]:
+                return
+            has_failed = verdict["state"] == "failed"
+    except Unavailable:
+        if not has_failed:
+            raise
 
 
 def choose_pause_s(passed_s: float) -> float:

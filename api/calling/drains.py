@@ -1,4 +1,4 @@
-"""Asks a server whether nodes are drained. For clusters that are too old to say, the same rules run here."""
+"""Asks a server whether nodes are drained."""
 
 from __future__ import annotations
 
@@ -6,15 +6,14 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, cast
 
-from raftyard.actors.errors import RaftyardError, Unavailable
+from raftyard.actors.errors import Unavailable
 
-from .http_client import HttpClient
-from .rollouts import is_too_old
+from .http_client import HttpClient, TooOld
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import DrainView
 
-    from .older_drains import OlderDrains
+    from .older_servers.drains import OlderDrains
 
 
 class DrainReader:
@@ -39,13 +38,11 @@ class DrainReader:
         path = f"clusters/{self._client.cluster}/drains"
         try:
             return cast("DrainView", self._client.ask_server("GET", path, nodes=",".join(nodes) or None))
-        except RaftyardError as error:
-            if not is_too_old(error):
-                raise
-        return None
+        except TooOld:
+            return None
 
     def _read_older(self) -> OlderDrains:
-        from .older_drains import OlderDrains
+        from .older_servers.drains import OlderDrains
 
         self._older = self._older or OlderDrains(self._client)
         return self._older

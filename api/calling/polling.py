@@ -7,12 +7,12 @@ import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
-from raftyard.actors.errors import Unavailable
+from raftyard.actors.polling import poll_until_timeout
 
 Result = TypeVar("Result")
 MAX_SILENCE_S = 120.0
 """Enough for an election, or for the restart of a server."""
-_FIRST_PAUSE_S, _PAUSE_GROWTH = 0.03, 1.2
+_FIRST_PAUSE_S, _PAUSE_SHARE = 0.03, 0.2
 
 
 def poll(read: Callable[[], Result], timeout_s: float = math.inf, *, max_pause_s: float = 0.25) -> Iterator[Result]:
@@ -21,22 +21,18 @@ def poll(read: Callable[[], Result], timeout_s: float = math.inf, *, max_pause_s
     During an election there is no answer, but what the command waits for continues. So Unavailable is only raised if
     it has lasted for MAX_SILENCE_S, or until the time is up.
     """
-    until_s, pause_s = time.monotonic() + timeout_s, _FIRST_PAUSE_S
-    give_up_s = math.inf
-    while True:
-        try:
-            result = read()
-        except Unavailable:
-            give_up_s = min(give_up_s, time.monotonic() + MAX_SILENCE_S, until_s)
-            if time.monotonic() >= give_up_s:
-                raise
-        else:
-            give_up_s = math.inf
-            yield result
-            if time.monotonic() >= until_s:
-                return
-        time.sleep(pause_s)
-        pause_s = min(pause_s * _PAUSE_GROWTH, max_pause_s)
+
+    def choose_pause_s(passed_s: float) -> float:
+        return min(_FIRST_PAUSE_S + passed_s * _PAUSE_SHARE, max_pause_s)
+
+    return poll_until_timeout(
+        lambda _: read(),
+        timeout_s,
+        now=time.monotonic,
+        sleep=time.sleep,
+        choose_pause_s=choose_pause_s,
+        max_silence_s=MAX_SILENCE_S,
+    )
 
 
 def wait_until(is_done: Callable[[], bool], timeout_s: float = math.inf) -> bool:

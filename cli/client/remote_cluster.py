@@ -14,12 +14,12 @@ from threading import Event, Thread
 from typing import Any
 
 from raftyard.actors import requests as m
-from raftyard.actors.errors import NotFound, NotPermitted, RaftyardError, UnknownService
+from raftyard.actors.errors import NotPermitted, RaftyardError, UnknownService
 from raftyard.actors.messages import cluster_actor
 from raftyard.actors.scenarios.client import CLIENT, ReadService
 from raftyard.actors.system import Actor, Promise, System
 from raftyard.api.calling.drains import DrainReader
-from raftyard.api.calling.http_client import PAGE, HttpClient
+from raftyard.api.calling.http_client import PAGE, HttpClient, TooOld
 from raftyard.api.calling.rollouts import RolloutReader, read_removal
 
 PATIENCE_S = 10.0
@@ -51,7 +51,7 @@ class Api(HttpClient):
         """Return the node of each host that has one node and a name of its own, by that name."""
         try:
             hosts = self.ask("GET", "hosts")["results"]
-        except (NotFound, NotPermitted):
+        except (TooOld, NotPermitted):
             return {}
         names = Counter(host.get("hostname") for host in hosts)
         single = [host for host in hosts if host.get("hostname") and len(host["nodes"]) == 1]

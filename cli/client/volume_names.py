@@ -12,10 +12,10 @@ from raftyard.actors.errors import NotFound, NotPermitted, nearest_word
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.specs.directories import is_directory
 from raftyard.actors.state.specs.volumes import name_of
+from raftyard.api.calling.older_servers.volumes import list_volumes
 from raftyard.api.client import Client
 
 from .stated_project import stated_sources
-from .volume_list import list_volumes
 
 
 def full_volume_name(client: Client, name: str, project: str, *, is_stated: bool) -> str:

@@ -7,11 +7,10 @@ from urllib.parse import quote
 
 import click
 
-from raftyard.actors.errors import NotFound
 from raftyard.actors.problems.words import some, span
 from raftyard.actors.state.specs.directories import is_directory, normalized
 from raftyard.actors.state.specs.volumes import is_anonymous
-from raftyard.api.calling.http_client import Rejected
+from raftyard.api.calling.older_servers.volumes import ask_choice_dangers
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, accept_loss, name_of, shown_as, with_client
@@ -126,12 +125,7 @@ def _preview_choice(client: Client, known: Any, node: str) -> tuple[str, list[An
     """Return the ID of a node, and the dangers of continuing with its data."""
     if all(node != one["id"] for one in client.nodes()):
         node = client.node(node)["id"]  # It is another name of its machine.
-    try:
-        return node, client.ask("GET", f"{_path(known['name'])}/nodes/{node}")["dangers"]
-    except (NotFound, Rejected):  # Older servers do not say.
-        from raftyard.actors.problems.dangers import list_choice_dangers
-
-        return node, list_choice_dangers(known, node)
+    return node, ask_choice_dangers(client, _path(known["name"]), known, node)
 
 
 @volume.command("move")

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from raftyard.actors.errors import NotFound, NotPermitted
+from raftyard.actors.errors import NotPermitted
 from raftyard.actors.problems.words import counted
-from raftyard.api.calling.http_client import Rejected
+from raftyard.api.calling.http_client import TooOld
+from raftyard.api.calling.older_servers.health import unknown_health
 from raftyard.api.client import Client
 
 from .printing import Answer, Rows
@@ -14,23 +15,14 @@ from .tables import NODES, SERVICES_OF_STATS
 
 EXIT_CODES = {"ok": 0, "changing": 0, "warning": 1, "error": 2}
 """Those of monitoring plugins."""
-_TOO_OLD = {
-    "level": "warning",
-    "headline": "The server has an older version of Raftyard, which does not report problems.",
-    "details": "Upgrade it.",
-    "problems": [],
-    "problem_count": 0,
-}
 
 
 def ask_health(client: Client) -> Answer:
-    """The server's answer. Older versions have none."""
+    """Ask the server whether all is well. Raises RaftyardError."""
     try:
         return client.ask("GET", "health")
-    except (NotFound, Rejected) as error:
-        if isinstance(error, Rejected) and error.status != 404:
-            raise
-        return _TOO_OLD
+    except TooOld:
+        return unknown_health()
 
 
 def ask_status(client: Client) -> Answer:

@@ -9,9 +9,9 @@ from typing import Any
 
 import click
 
-from raftyard.actors.errors import NotFound
+from raftyard.actors.errors import UnknownService
 from raftyard.actors.runtimes.containers.compose_containers import ADOPTS, COMPOSE, OFFER, PLACEHOLDER
-from raftyard.api.calling.http_client import Rejected
+from raftyard.api.calling.http_client import TooOld
 from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
 from raftyard.projects.local_engine import LocalEngine
@@ -31,7 +31,7 @@ def remove_stack(
     `hands_over`, placeholders keep their anonymous volumes. Raises RaftyardError."""
     name = stack["name"]
     unconfirmed: list[str] = []
-    with suppress(NotFound, Rejected):  # Older servers cannot stop services, but removing them does, too.
+    with suppress(TooOld, UnknownService):  # The removal also stops the services that are left.
         unconfirmed = stop_services(client, stack["services"], is_quiet=is_quiet)
     if engine is not None and hands_over:
         hand_back_volumes(engine, name, [service["name"] for service in stack["services"]])

@@ -8,15 +8,16 @@ from typing import Any
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.sources import Sources
+from raftyard.api.calling.older_servers.ties import adapt_to_server
 from raftyard.api.client import Client
 
 from .build import prepare_images
 from .direct_ports import publish_directly
 from .host_access import prepare_access
 from .images.delivery import DeliveryOptions
-from .older_servers import adapt_to_server
 from .options import AccessOptions
 from .project_home import load_with_project_home
+from .server_facts import deployed_services
 from .server_port import free_server_port
 from .service_choice import ALL_SERVICES, ServiceChoice
 from .unset_variables import check_unset_variables
@@ -47,5 +48,5 @@ def compose_document(
     free_server_port(client, loaded.document, access)
     for note in publish_directly(client, name, loaded.document) if access.is_up else ():
         access.tell(f"{sources.label}: {note}")
-    adapt_to_server(client, name, loaded.document)
+    adapt_to_server(client, name, loaded.document, deployed_services(client, name))
     return loaded.document, imports

@@ -47,3 +47,38 @@ def test_a_verb_that_waits_for_its_change_also_waits_for_a_leader(monkeypatch):
 def test_other_clients_fail_at_once():
     with pytest.raises(NoLeader):
         DuringAnElection().ask("GET", "services")
+
+
+class WithLongElections(Client):
+    """Accepts a change. After that, it has no leader for 90 s, and again after each answer."""
+
+    def __init__(self):
+        super().__init__()
+        self.now_s, self.elected_s = 0.0, 0.0
+
+    def _now_s(self):
+        return self.now_s
+
+    def _sleep(self, for_s):
+        self.now_s += max(for_s, 5)
+
+    def ask_server(self, method, path, body=None, **query):
+        if self.now_s < self.elected_s:
+            raise NoLeader("no leader")
+        if path.endswith("/services"):
+            return {}
+        self.elected_s = self.now_s + 90
+        nodes = [{"id": "new", "address": "new", "accessible": True}]
+        state = "running" if method == "POST" else "ended"
+        return {"id": "new", "state": state, "results": nodes, "metadata": {"count": 1}}
+
+
+def test_waiting_for_nodes_and_rebalances_outlasts_an_election():
+    assert WithLongElections().add(within="5m") == "new"
+    assert WithLongElections().remove("old", within="5m")
+    assert WithLongElections().rebalance(within="5m")["state"] == "ended"
+
+
+def test_an_election_that_outlasts_the_wait_is_the_error():
+    with pytest.raises(NoLeader):
+        WithLongElections().add(within="80s")

@@ -19,7 +19,7 @@ DB = {"image": "db", "volumes": [{"source": "data", "target": "/data"}]}
 @pytest.fixture(params=["current", "older"])
 def served(request, monkeypatch):
     def refuse(*_):
-        raise Conflict("a host has an older version")
+        raise Conflict("a host has an older version", hint="upgrade all hosts")
 
     if request.param == "older":
         monkeypatch.setattr(drains, "check_has_verdicts", refuse)

@@ -10,13 +10,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from raftyard.actors.errors import InvalidRequest, NotFound
+from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.projects.docker_compose import DockerCompose
 from raftyard.actors.runtimes.containers.images.upload_archives import UploadArchive, find_stored_layers
 from raftyard.actors.runtimes.image_uploads import digest_of, read_upload
 from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.api.calling import polling
-from raftyard.api.calling.http_client import NoServer
+from raftyard.api.calling.http_client import NoServer, UnknownPath
 from raftyard.projects import build
 from raftyard.projects.images import delivery, upload
 from raftyard.projects.images.delivery import DeliveryOptions
@@ -145,7 +145,7 @@ class Server:
         if path == "stacks/shop":
             return {"services": [{"name": "shop_web", "spec": {"image": "sha256:deployed"}}]}
         if not self.plan:
-            raise NotFound("no such path")
+            raise UnknownPath("no such path")
         return {"platform": "linux/arm64", "is_named": False, "is_present": False} | self.plan
 
 

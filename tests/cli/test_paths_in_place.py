@@ -13,8 +13,9 @@ from waiting import until
 
 from raftyard.actors import InvalidRequest
 from raftyard.actors.projects.server_host import ServerHost
+from raftyard.api.calling.older_servers import ties
 from raftyard.cli.stacks import deployment, reading
-from raftyard.projects import older_servers, server_port
+from raftyard.projects import server_port
 from raftyard.projects.server_facts import services_elsewhere
 
 pytestmark = pytest.mark.slow
@@ -79,7 +80,7 @@ def test_an_older_server_is_sent_labels_with_every_deployment(project: Project, 
     sent = []
     put_stack = deployment._put_stack
     monkeypatch.setattr(deployment, "_put_stack", lambda *given: sent.append(given[2]) or put_stack(*given))
-    monkeypatch.setattr(older_servers, "_is_older", lambda client: True)
+    monkeypatch.setattr(ties, "_is_older", lambda client: True)
     project.write(nginx={"volumes": ["./data:/data"], "ports": [{"mode": "ingress", "published": "81", "target": 80}]})
 
     project.run(UP)

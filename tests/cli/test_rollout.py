@@ -7,7 +7,7 @@ from problem_examples import EXAMPLES
 
 from raftyard.actors import NoLeader
 from raftyard.actors.problems.kinds import problem
-from raftyard.api.calling.http_client import Rejected
+from raftyard.api.calling.http_client import UnknownPath
 from raftyard.api.calling.rollouts import RolloutReader
 from raftyard.cli.output import rollout
 from raftyard.cli.output.rollout import follow
@@ -111,7 +111,7 @@ class Answers:
         self.cluster = "0"
 
     def ask_server(self, method, path, body):
-        raise Rejected("no such route", status=404)
+        raise UnknownPath("no such route")
 
     def all(self, path):
         return self.ask("GET", path)

@@ -27,12 +27,12 @@ LAYERS = """
     messages  parsing
     scheduling
     standbys  copies  faults
-    raft  state  system
+    raft  state  system  polling
     errors  units  programs  portable  causes  crashes
 """
 HEIGHTS = {name: -line for line, names in enumerate(LAYERS.splitlines()) for name in names.split()}
 # What api/ may use of actors/: the requests that it sends, and what it is answered.
-INTERFACE = ("errors", "messages", "portable", "requests", "responses", "rollouts", "units")
+INTERFACE = ("errors", "messages", "polling", "portable", "requests", "responses", "rollouts", "units")
 INTERFACE += ("parsing.errors", "parsing.wrong_types")  # It words invalid bodies as the actors do.
 CHANCE = tuple("time datetime random numpy.random secrets uuid threading asyncio multiprocessing".split())
 WORLD = (*CHANCE, *"os sys io socket concurrent subprocess signal pathlib shutil sqlite3 logging".split())
@@ -141,6 +141,8 @@ def breach(path: str, module: str, relative: bool) -> str | None:
     if is_in(module, ("numpy",)) and not path.startswith(tuple(f"actors/{name}" for name in ARRAYS.split())):
         return "only tables and kernels calculate with arrays; see ARRAYS"
     interface = tuple(f"raftyard.actors.{name}" for name in INTERFACE)
+    if path.startswith("api/calling/older_servers/"):  # It applies the rules that these servers lack.
+        interface += ("raftyard.actors.problems", "raftyard.actors.projects", "raftyard.actors.state.specs")
     if top == "api" and is_in(module, ("raftyard.actors", "raftyard.cli")) and not is_in(module, interface):
         return "api knows the actors' messages, but no actor"
     return breach_in_actors(rest[0].removesuffix(".py"), module) if top == "actors" else None

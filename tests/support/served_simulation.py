@@ -16,7 +16,8 @@ from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape, EngineShape
 from raftyard.actors.system import Promise
 from raftyard.api import Client, create_server
-from raftyard.api.calling import http_client, older_drains, polling, rollouts
+from raftyard.api.calling import http_client, polling
+from raftyard.api.calling.older_servers import drains as older_drains, rollouts as older_rollouts
 from raftyard.cli import main
 from raftyard.cli.output import rollout
 from raftyard.server.rest_to_actors import ActorClusters
@@ -100,7 +101,7 @@ def serve_simulation(sim: Simulation, proxy: VisitedProxy | None = None) -> Iter
         server.start()
         served.url = f"http://localhost:{server.open(0)}"
         patch.setenv("RAFTYARD_API", served.url)
-        for module in (http_client, older_drains, polling, rollout, rollouts):
+        for module in (http_client, older_drains, older_rollouts, polling, rollout):
             patch.setattr(module, "time", served)
         try:
             yield served

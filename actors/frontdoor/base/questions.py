@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple, TypeVar, overload
 
-from ...errors import Conflict, NoLeader, RaftyardError
+from ...errors import UPGRADE_ALL_HOSTS, Conflict, NoLeader, RaftyardError
 from ...leader.answers.kinds import TypedQuestion
 from ...messages import DescribeState, Message, NodeAnswer, node_actor
 from ...system import Promise, Timer
@@ -152,7 +152,7 @@ class Questions:
             answer = answers.result().get(leader)
             if answer is not None and answer.is_too_new:
                 older = f"{leader} leads, and its host has an older version of Raftyard, which cannot answer this"
-                promise.fail(Conflict(older, hint="upgrade all hosts"))
+                promise.fail(Conflict(older, hint=UPGRADE_ALL_HOSTS))
             elif answer is not None and answer.error is None:
                 promise.keep(answer.value)
             elif self._door.context.now() < until:

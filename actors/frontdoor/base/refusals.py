@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from ...causes.stored import split_last_advice
 from ...errors import (
+    UPGRADE_ALL_HOSTS,
     Conflict,
     InvalidRequest,
     NotFound,
@@ -126,7 +127,7 @@ def check_has_verdicts(view: LeaderView | None, claims: Claims) -> None:
     if view is None:
         raise claims.no_leader()
     if view.rules < Rules.DRAINS_ARE_RECORDED:
-        raise Conflict("a host has an older version of Raftyard, which cannot answer this", hint="upgrade all hosts")
+        raise Conflict("a host has an older version of Raftyard, which cannot answer this", hint=UPGRADE_ALL_HOSTS)
 
 
 def check_not_nested(spec: ClusterSpec, why: str, how: str, command: str = "") -> None:

@@ -7,6 +7,7 @@ import re
 import msgspec
 
 from ...errors import (
+    UPGRADE_ALL_HOSTS,
     Conflict,
     InvalidRequest,
     NotFound,
@@ -105,7 +106,7 @@ class Channels(Part):
         record = self._directory.hosts.hosts.find(host) if host else None
         if record is not None and record.rules < Rules.CHANNELS:
             older = f"the replica is on {record.address}, which has an older version of Raftyard without this function"
-            raise Conflict(older, hint="upgrade all hosts")
+            raise Conflict(older, hint=UPGRADE_ALL_HOSTS)
 
         def message(ref: int, name: str) -> StartChannel:
             return StartChannel(

@@ -12,12 +12,12 @@ from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.projects.sources import Sources
 from raftyard.actors.state.specs.directories import is_directory
 from raftyard.actors.state.specs.volumes import is_anonymous, slot_with
+from raftyard.api.calling.older_servers.volumes import list_volumes
 from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
 from raftyard.projects.local_engine import LocalEngine, find_local_engine
 
 from ...client.declaring import with_client
-from ...client.volume_list import list_volumes
 from ...errors import Failed
 from ...output.printing import Answer
 from ..lifecycle import MAX_OVERTIME_S

@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import urlsplit
 
-from raftyard.actors.errors import InvalidRequest, NotFound, Unavailable
+from raftyard.actors.errors import InvalidRequest, Unavailable
 from raftyard.actors.portable.ip_addresses import is_own
 from raftyard.actors.runtimes.containers.images.names import (
     build_mark,
@@ -17,7 +17,7 @@ from raftyard.actors.runtimes.containers.images.names import (
     is_in_containerd,
     is_official_name,
 )
-from raftyard.api.calling.http_client import Answer, NoServer
+from raftyard.api.calling.http_client import Answer, NoServer, TooOld
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 from raftyard.server.user_engine import user_engine
@@ -54,9 +54,7 @@ class ImageDelivery:
         """None if the server is too old."""
         try:
             return str(self._ask_plan({})["platform"])
-        except NotFound as error:
-            if type(error) is not NotFound:
-                raise
+        except TooOld:
             return None
         except Unavailable as error:
             # Its nodes may have engines of their own, and a preview needs none.

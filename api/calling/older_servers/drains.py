@@ -1,4 +1,4 @@
-"""Gathers the facts about drains from a cluster with hosts before version 0.4, which has no verdict of its own."""
+"""Judges drains in the client, by the server's rules, from the lists of a cluster. Needed up to release 0.3.0."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import cast
 
-from raftyard.actors.errors import NotFound, NotPermitted, Unavailable
+from raftyard.actors.errors import NotPermitted, Unavailable
 from raftyard.actors.responses import DnsList, DrainView
 from raftyard.actors.rollouts.drain_facts import DisplacedService, DrainProgress, ServiceOnNode
 from raftyard.actors.rollouts.drains import Drain, Voter, judge_drains
 from raftyard.actors.rollouts.visitors import LeavingVisitors, Visitors
 
-from .http_client import Answer, HttpClient
+from ..http_client import Answer, HttpClient, TooOld
 
 
 class OlderDrains:
@@ -55,7 +55,7 @@ class OlderDrains:
 
     def _read_dns(self) -> DnsList | None:
         """Only cluster 0 decides whether a host takes visitors."""
-        with suppress(NotFound):  # The server has no managed DNS yet.
+        with suppress(TooOld):  # The server has no managed DNS yet.
             return cast("DnsList", self._client.ask_server("GET", "dns")) if self._client.cluster == "0" else None
         return None
 

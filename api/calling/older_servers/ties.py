@@ -1,4 +1,4 @@
-"""Spells out ties and direct ports for servers before version 0.4, which neither know these fields nor keep them."""
+"""Spells out ties and direct ports for servers that neither know nor keep these fields. Needed up to release 0.3.0."""
 
 from __future__ import annotations
 
@@ -8,25 +8,25 @@ from typing import Any
 
 import msgspec
 
-from raftyard.actors.errors import NotFound, NotPermitted
+from raftyard.actors.errors import NotPermitted
 from raftyard.actors.projects.host_ties import add_fields
 from raftyard.actors.projects.services import read_specs
 from raftyard.actors.state.specs.direct_ports import DIRECT_LABEL
 from raftyard.actors.state.specs.kept_settings import in_older_notation, keep_settings
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.specs.ties import TIE_LABEL
-from raftyard.api.client import Client
 
-from .server_facts import deployed_services
+from ..http_client import HttpClient, TooOld
 
 
-def adapt_to_server(client: Client, stack: str, document: dict[str, Any]) -> None:
-    """Rewrite the document if it needs that, unless the server is known to be newer."""
-    deployed = {name: service["spec"] for name, service in deployed_services(client, stack).items()}
+def adapt_to_server(client: HttpClient, stack: str, document: dict[str, Any], services: Mapping[str, Any]) -> None:
+    """Rewrite the document if it needs that, unless the server is known to be newer. `services` are those that the
+    stack has now, by their names in the document."""
+    deployed = {name: service["spec"] for name, service in services.items()}
     if any(map(_has_fields, deployed.values())):
         return
-    ours = {name: one.get("x-raftyard") for name, one in document["services"].items() if isinstance(one, dict)}
-    stating = [name for name, fields in ours.items() if _has_fields(fields)]
+    wanted = {name: service for name, service in document["services"].items() if isinstance(service, dict)}
+    stating = [name for name, service in wanted.items() if _has_fields(service.get("x-raftyard"))]
     labelled = [name for name, spec in deployed.items() if spec.get("labels", {}).keys() & {TIE_LABEL, DIRECT_LABEL}]
     if not stating and not labelled:
         return
@@ -45,10 +45,10 @@ def _has_fields(spec: object) -> bool:
     return False
 
 
-def _is_older(client: Client) -> bool:
+def _is_older(client: HttpClient) -> bool:
     try:
         machines = client.ask("GET", "machines")["results"]
-    except NotFound:
+    except TooOld:
         return True
     return any(re.match(r"0\.[0-3]\.", machine["version"]) for machine in machines)
 

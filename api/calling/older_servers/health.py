@@ -1,0 +1,16 @@
+"""Stands in for the status of a server that does not report problems. Needed up to release 0.1.0."""
+
+from __future__ import annotations
+
+from ..http_client import Answer
+
+
+def unknown_health() -> Answer:
+    """Return a status whose warning is that the server cannot say whether all is well."""
+    return {
+        "level": "warning",
+        "headline": "The server has an older version of Raftyard, which does not report problems.",
+        "details": "Upgrade it.",
+        "problems": [],
+        "problem_count": 0,
+    }
