@@ -19,7 +19,7 @@ class Bind(NamedTuple):
 
 
 def binds_in(document: dict[str, Any]) -> list[Bind]:
-    """Those that the services list themselves. InvalidRequest ones are left to the server."""
+    """Those that the services list themselves. Invalid ones are left to the server."""
     return [
         bind
         for name, service in document["services"].items()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from raftyard.actors.errors import NotPermitted
 from raftyard.actors.problems.hostnames import distinct, labelled
@@ -11,12 +11,15 @@ from raftyard.api.client import Client
 from ..output.printing import Answer
 from ..output.tables import NODES
 
+if TYPE_CHECKING:
+    from raftyard.actors.responses import NodeView
+
 
 def with_node_names(client: Client, answer: Any, *, for_sentences: bool = False) -> Any:
     """The response with the names of nodes instead of their addresses. Other commands accept both. On several hosts,
     the hostname precedes each name `for_sentences`, and is otherwise added to objects that are on a node."""
     try:
-        nodes = client.all("nodes")["results"]
+        nodes = client.nodes()
     except NotPermitted:
         return answer
     names = dict(zip((node["address"] for node in nodes), NODES.names(nodes), strict=True))
@@ -27,8 +30,8 @@ def with_node_names(client: Client, answer: Any, *, for_sentences: bool = False)
     def named(value: Any) -> Any:
         match value:
             case dict():
-                found: dict[Any, Any] = {names.get(key, key): named(item) for key, item in value.items()}
-                return found | _hostname(found, hostnames) if hostnames else found
+                renamed: dict[Any, Any] = {names.get(key, key): named(item) for key, item in value.items()}
+                return renamed | _hostname(renamed, hostnames) if hostnames else renamed
             case list():
                 return [named(item) for item in value]
             case str():
@@ -38,14 +41,14 @@ def with_node_names(client: Client, answer: Any, *, for_sentences: bool = False)
     return named(answer)
 
 
-def hostnames_of(nodes: list[Answer]) -> dict[str, str]:
+def hostnames_of(nodes: list[NodeView]) -> dict[str, str]:
     """By the names of these nodes, as far as hostnames tell their hosts apart."""
     names = distinct({node.get("host_id", ""): node.get("hostname", "") for node in nodes})
     return {node["id"]: names[node["host_id"]] for node in nodes if node.get("host_id") in names}
 
 
-def _hostname(found: Answer, hostnames: dict[str, str]) -> Answer:
+def _hostname(renamed: Answer, hostnames: dict[str, str]) -> Answer:
     """For a replica, which has a `node`, or the copy of a volume, which has `nodes`."""
-    nodes = found.get("nodes")
-    node = nodes[0] if nodes and isinstance(nodes, list) else found.get("node")
+    nodes = renamed.get("nodes")
+    node = nodes[0] if nodes and isinstance(nodes, list) else renamed.get("node")
     return {"hostname": hostnames[node]} if isinstance(node, str) and node in hostnames else {}

@@ -30,8 +30,8 @@ def service_and_slot(client: Client, name: str) -> tuple[str, int | None]:
     if replica is None or find_service(client, name):
         return name, None
     service, slot = full_service_name(client, replica["service"]), int(replica["slot"])
-    shown = (find_service(client, service) if slot == 1 else None) or {}
-    return service, None if shown.get("has_canary") and shown["replicas"] == 1 else slot
+    shown = find_service(client, service) if slot == 1 else None
+    return service, None if shown and shown.get("has_canary") and shown["replicas"] == 1 else slot
 
 
 def running_replica(client: Client, name: str) -> Answer:

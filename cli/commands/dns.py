@@ -39,17 +39,19 @@ def _describe_addresses(host: Answer) -> str:
     return ", ".join([f"{at} ({host['states'][at]})" if at in host["states"] else at for at in host["addresses"]])
 
 
-_ZONES = Table(
+_ZONES: Table[Answer] = Table(
     Column("Zone", "name"), Column("Provider", "provider"), Column("Problem", "problem", is_note=True, is_rare=True)
 )
-_RECORDS = Table(
+_RECORDS: Table[Answer] = Table(
     Column("Name", "name"),
     Column("Type", "type"),
     Column("TTL", "ttl_s", is_rare=True),
     Column("Addresses", lambda record: ", ".join(record["addresses"])),
     Column("State", _describe_state, is_note=True),
 )
-_HOSTS = Table(Column("Host of", lambda host: ", ".join(host["nodes"])), Column("Addresses", _describe_addresses))
+_HOSTS: Table[Answer] = Table(
+    Column("Host of", lambda host: ", ".join(host["nodes"])), Column("Addresses", _describe_addresses)
+)
 
 
 def _lay_out(answer: Answer) -> list[Rows | str]:

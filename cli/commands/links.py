@@ -12,7 +12,7 @@ from raftyard.api.client import Client
 from ..client.declaring import Commands, name_of, shown_as, with_client
 from ..output.printing import Answer, Column, Rows, Table
 
-LINKS = Table(
+LINKS: Table[Answer] = Table(
     Column("Link", lambda link: f"{link['from']}->{link['to']}"),
     Column("State", lambda link: "connected" if link["connected"] else "cut"),
     Column("Delay", "delay"),

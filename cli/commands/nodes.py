@@ -42,7 +42,7 @@ def _list(client: Client) -> Answer:
     return client.all("nodes")
 
 
-_MORE = Table(
+_MORE: Table[Answer] = Table(
     Column("Resources", "resources"),
     Column("In use", "taken"),
     Column("GPUs", "gpus"),

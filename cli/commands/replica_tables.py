@@ -2,33 +2,38 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import click
 
 from raftyard.api.client import Client
 
 from ..client.declaring import name_of, shown_as, with_client
-from ..client.lookups import list_replicas_here, replicas_of
+from ..client.lookups import list_all_replicas, list_replicas_here, read_stack, replicas_of
 from ..client.node_names import with_node_names
 from ..client.stated_project import stated_project
 from ..output.past_usage import past_usage
-from ..output.printing import Answer, Rows
+from ..output.printing import Rows
 from ..output.screen import keep_showing
 from ..output.tables import TASKS, USAGE
 from ..stacks.options import with_selection
 from ..stacks.selection import Selection
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import TaskList
 
 
 @click.command("ps")
 @with_selection()
 @click.option("-a", "--all", "is_all", is_flag=True, help="List all services, also in a project's directory.")
 @shown_as(TASKS, has_addresses=True)
-def ps(client: Client, selection: Selection, is_all: bool) -> Answer:
+def ps(client: Client, selection: Selection, is_all: bool) -> TaskList:
     """List the replicas of services or stacks.
 
     The default is the project in this directory if it is deployed, and otherwise all services.
     """
     if not (selection.names or selection.project):
-        return client.all("tasks") if is_all else list_replicas_here(client)
+        return list_all_replicas(client) if is_all else list_replicas_here(client)
     return replicas_of(client, [match.service["name"] for match in selection.resolve_services(client)])
 
 
@@ -40,15 +45,15 @@ def ps(client: Client, selection: Selection, is_all: bool) -> Answer:
 def stats(client: Client, names: tuple[str, ...], no_stream: bool, since: str | None) -> None:
     """Show the CPU and memory usage of replicas until q or Ctrl-C is pressed. 100 % is one core."""
     if not names and (project := stated_project()):
-        names = tuple([service["name"] for service in client.ask("GET", f"stacks/{project}")["services"]])
+        names = tuple([service["name"] for service in read_stack(client, project)["services"]])
     if since is not None:
         for line in past_usage(client, names, since).lines(None):
             click.echo(line)
         return
 
     def render(_height: int = 0) -> list[str]:
-        found = with_node_names(client, _replicas(client, names))
-        return Rows(USAGE, found["results"]).lines(None)
+        replicas = with_node_names(client, _replicas(client, names))
+        return Rows(USAGE, replicas["results"]).lines(None)
 
     if not no_stream:
         keep_showing(render)
@@ -56,5 +61,5 @@ def stats(client: Client, names: tuple[str, ...], no_stream: bool, since: str | 
         click.echo(line)
 
 
-def _replicas(client: Client, names: tuple[str, ...]) -> Answer:
-    return replicas_of(client, names) if names else client.all("tasks")
+def _replicas(client: Client, names: tuple[str, ...]) -> TaskList:
+    return replicas_of(client, names) if names else list_all_replicas(client)

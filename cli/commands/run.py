@@ -122,7 +122,7 @@ def _read_variables(files: tuple[Path, ...]) -> list[str]:
 def _warn_of_stopped_dependencies(client: Client, spec: Answer) -> None:
     """Docker Compose would start them."""
     for name in spec.get("depends_on", ()):
-        if (find_service(client, name) or {}).get("is_stopped"):
+        if (service := find_service(client, name)) and service.get("is_stopped"):
             click.echo(f"raftyard: {name} is stopped; if the command needs it, run: raftyard start {name}", err=True)
 
 

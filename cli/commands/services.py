@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 import click
 
@@ -27,6 +28,9 @@ from ..stacks.commands.logs import logs
 from ..stacks.commands.rollback import undo_service_changes
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
 from .standbys import rebuild_standby, revert_upgrade, switchover, upgrade
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import TaskList
 
 _SCALED = re.compile(r"(?P<name>.+)=(?P<replicas>\d{1,9})", re.ASCII)
 
@@ -96,7 +100,7 @@ def _inspect(client: Client, name: str) -> Answer:
 @service.command("ps", hidden=True)
 @name_of("services", "names", nargs=-1, required=True)
 @shown_as(TASKS, has_addresses=True)
-def _ps(client: Client, names: tuple[str, ...]) -> Answer:
+def _ps(client: Client, names: tuple[str, ...]) -> TaskList:
     """List the replicas of services."""
     return replicas_of(client, names)
 

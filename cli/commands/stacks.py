@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -20,6 +20,9 @@ from ..stacks.commands.rollback import roll_back_stack
 from ..stacks.deployment import deploy_stack
 from ..stacks.deployment_request import Deployment
 from ..stacks.options import with_sources
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import TaskList
 
 
 @click.group("stack", cls=Commands)
@@ -83,7 +86,7 @@ def _services(client: Client, name: str) -> Answer:
 @stack.command("ps", hidden=True)
 @name_of("stacks")
 @shown_as(TASKS, has_addresses=True)
-def _ps(client: Client, name: str) -> Answer:
+def _ps(client: Client, name: str) -> TaskList:
     """List the replicas of a stack."""
     return replicas_of(client, [service["name"] for service in client.ask("GET", f"stacks/{name}")["services"]])
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -12,15 +12,18 @@ from raftyard.api.client import Client
 
 from ..client.declaring import shown_as
 from ..output.health import EXIT_CODES, ask_status, describe_status, summary
-from ..output.printing import Answer, Rows
+from ..output.printing import Rows
 from ..output.tables import SERVICES
 from ..stacks.options import with_selection
 from ..stacks.selection import Selection
 
+if TYPE_CHECKING:
+    from ..output.health import Status
+
 _LEVEL = "raftyard.level"
 
 
-def _describe(answer: Answer) -> Iterator[str | Rows]:
+def _describe(answer: Status) -> Iterator[str | Rows]:
     if "selected" in answer:
         yield from summary(answer["health"])
         yield ""
@@ -51,7 +54,7 @@ def _with_exit_code(command: Callable[..., None]) -> Callable[..., None]:
 @with_selection()
 @_with_exit_code
 @shown_as(_describe)
-def status(client: Client, selection: Selection) -> Answer:
+def status(client: Client, selection: Selection) -> Status:
     """Show the cluster's health, its problems, and how to fix them.
 
     With the NAME of a stack or service, also list its services. The health is always that of the whole cluster.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from datetime import datetime
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -17,6 +18,9 @@ from ..output.health import ask_health, summary
 from ..output.printing import Answer, Table
 from ..output.screen import keep_showing
 from ..output.tables import NODES, SERVICES_WITH_USAGE, leader_of
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import HealthView
 
 EVENTS = 200
 MOST_NODES = 1_000
@@ -50,7 +54,7 @@ def _render(client: Client, height: int, *, scrolls: bool = False) -> list[str]:
 
 
 def overview(
-    stats: Answer, health: Answer, events: list[Answer], height: int, *, scrolls: bool = False
+    stats: Answer, health: HealthView, events: list[Answer], height: int, *, scrolls: bool = False
 ) -> list[str]:
     """The overview of a cluster in about `height` lines, with as many of the newest events as fit.
 
@@ -81,7 +85,7 @@ def _leader(stats: Answer) -> list[str]:
     return [f"{leader} leads {counted(stats['node_count'], 'node')} in term {max(terms)}."] if leader and terms else []
 
 
-def _some(noun: str, table: Table, items: list[Answer], count: int, room: int) -> list[str]:
+def _some(noun: str, table: Table[Any], items: list[Answer], count: int, room: int) -> list[str]:
     shown = items[:room]
     lines, more = table.lines(shown, is_wide=table is NODES), count - len(shown)
     return [*lines, f"and {counted(more, f'more {noun}')}"] if more > 0 else lines

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 import click
@@ -23,6 +24,9 @@ from .here import install_here
 from .machine import check_machine
 from .program import prepare_program
 from .remote import install_there, prepare_there
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ProblemView
 
 WELL_S = 300.0
 
@@ -105,20 +109,20 @@ def _ready(client: Client) -> set[str]:
     return {node["id"] for node in client.nodes() if node["status"] == "ready"}
 
 
-def _problems(client: Client) -> list[Answer]:
+def _problems(client: Client) -> list[ProblemView]:
     return [one for one in ask_health(client)["problems"] if one["severity"] != "notice"]
 
 
-def _is_same_problem(old: Answer, new: Answer) -> bool:
+def _is_same_problem(old: ProblemView, new: ProblemView) -> bool:
     """A warning stays the same if its figures change, or if the new version words it differently."""
     is_same_subject = all(old.get(field) == new.get(field) for field in ("cluster", "service", "nodes", "about"))
     is_same_warning = is_same_subject and old["severity"] == new["severity"] == "warning"
     return bool(old["kind"] == new["kind"] and (is_same_warning or old["sentence"] == new["sentence"]))
 
 
-def _wait_until_well(client: Client, host: Answer, before: list[Answer]) -> None:
+def _wait_until_well(client: Client, host: Answer, before: list[ProblemView]) -> None:
     """Until the host runs this version, and there are no new problems. Raises Failed."""
-    new: list[Answer] = []
+    new: list[ProblemView] = []
 
     def is_well() -> bool:
         new[:] = [one for one in _problems(client) if not any(_is_same_problem(old, one) for old in before)]

@@ -3,8 +3,9 @@ failure of a host would stop."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import click
@@ -17,20 +18,22 @@ from raftyard.actors.problems.words import answering_at
 from raftyard.api.client import Client
 
 from .health import described
-from .printing import Answer
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ProblemView
 
 _ADDRESSES = ("answers-here", "answers-others")
 
 
 def finish(
     client: Client,
-    changed: Answer,
+    changed: Mapping[str, Any],
     follow: Callable[[], int] | None = None,
     is_new: Callable[[str], bool] = lambda _: True,
 ) -> None:
     """Print the notes on a changed service or stack, and end with the exit code of `follow`, if the command waits.
     Refusals are then reported by that. Notices are left out unless they are new, or say what answers."""
-    notes = changed.get("notes", [])
+    notes: list[ProblemView] = changed.get("notes", [])
     if follow is not None:
         code = follow()
         if code:
@@ -45,7 +48,7 @@ def finish(
             click.echo(line, err=note["severity"] != "notice")
 
 
-def seen_from_here(note: Answer, url: str) -> Answer:
+def seen_from_here(note: ProblemView, url: str) -> ProblemView:
     """The note with addresses that work on this machine, which reaches the server at `url`. For the server,
     `localhost` and `this machine` mean itself."""
     host = urlsplit(url).hostname or "localhost"
@@ -66,7 +69,7 @@ def _local_port(address: str) -> str:
     return port if host == "localhost" else ""
 
 
-def _renewed(client: Client, changed: Answer, note: Answer) -> Answer:
+def _renewed(client: Client, changed: Mapping[str, Any], note: ProblemView) -> ProblemView:
     """The volumes that an image declares are only known once it has been pulled."""
     if note["kind"] == "stops-with-host":
         from raftyard.actors.problems.single_hosts import (
@@ -75,10 +78,10 @@ def _renewed(client: Client, changed: Answer, note: Answer) -> Answer:
 
         with suppress(RaftyardError):
             now = client.ask("GET", f"{'stacks' if 'services' in changed else 'services'}/{changed['name']}")
-            return dict(single_host_note(now.get("services", [now])) or note)
+            return single_host_note(now.get("services", [now])) or note
     return note
 
 
-def _lines(note: Answer) -> Iterator[str]:
+def _lines(note: ProblemView) -> Iterator[str]:
     for number, line in enumerate(described(note)):
         yield ("raftyard: " if not number and note["severity"] != "notice" else "") + printable(line)

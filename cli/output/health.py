@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import TYPE_CHECKING, NotRequired, cast
 
 from raftyard.actors.errors import NotPermitted
 from raftyard.actors.problems.words import counted
@@ -10,62 +11,74 @@ from raftyard.api.calling.http_client import TooOld
 from raftyard.api.calling.older_servers.health import unknown_health
 from raftyard.api.client import Client
 
-from .printing import Answer, Rows
+from .printing import Rows
 from .tables import NODES, SERVICES_OF_STATS
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ClusterView, HealthView, NodeView, ProblemView, ServiceSummary
+
+    class Status(ClusterView):
+        """What `status` shows. A token for single stacks only gets `health` and `selected`."""
+
+        health: HealthView
+        selected: NotRequired[list[ServiceSummary]]
+
 
 EXIT_CODES = {"ok": 0, "changing": 0, "warning": 1, "error": 2}
 """Those of monitoring plugins."""
 
 
-def ask_health(client: Client) -> Answer:
+def ask_health(client: Client) -> HealthView:
     """Ask the server whether all is well. Raises RaftyardError."""
     try:
-        return client.ask("GET", "health")
+        return cast("HealthView", client.ask("GET", "health"))
     except TooOld:
         return unknown_health()
 
 
-def ask_status(client: Client) -> Answer:
+def ask_status(client: Client) -> Status:
     """Return the figures of the cluster with its `health`."""
     try:
         stats = client.ask("GET", "stats", limit=1000)
     except NotPermitted:
         stats = {}  # A token for single stacks only gets their health.
-    return stats | {"health": ask_health(client)}
+    return cast("Status", stats | {"health": ask_health(client)})
 
 
-def _needs_attention(node: Answer) -> bool:
+def _needs_attention(node: NodeView) -> bool:
     is_unwell = node["status"] == "down" or "health" in node
     return is_unwell or not node["accessible"] or node["stats"].get("availability") != "active"
 
 
-def describe_status(stats: Answer) -> Iterator[str | Rows]:
+def describe_status(stats: Status) -> Iterator[str | Rows]:
     """Yield the summary, and tables of the services and nodes that need attention."""
     yield from summary(stats["health"])
-    if "services" not in stats:
+    if stats.get("services") is None:
         return
     if stats["leader"] and not stats["services"]:
         yield "Create a service, for example: raftyard service create web --replicas 3"
     services = [service for service in stats["services"] if service["pending"] or service.get("reason")]
     nodes = [node for node in stats["nodes"] if _needs_attention(node)]
-    for table, rows in ((SERVICES_OF_STATS, services), (NODES, nodes)):
-        if rows:
-            yield ""
-            yield Rows(table, rows)
+    if services:
+        yield ""
+        yield Rows(SERVICES_OF_STATS, services)
+    if nodes:
+        yield ""
+        yield Rows(NODES, nodes)
 
 
-def summary(health: Answer) -> Iterator[str]:
-    """The headline, then every problem that it does not contain, with what helps."""
-    problems = [one for one in health["problems"] if one["severity"] != "notice"]
+def summary(health: HealthView) -> Iterator[str]:
+    """Yield the headline, and then every problem that it does not contain, with its advice."""
+    problems = [problem for problem in health["problems"] if problem["severity"] != "notice"]
     yield " ".join(filter(None, (health["headline"], health["details"])))
     if len(problems) == 1 and problems[0]["sentence"] == health["headline"]:
         yield from _help(problems[0])
         return
-    for one in problems:
-        if one["sentence"] == health["headline"]:
-            yield from _help(one)
+    for problem in problems:
+        if problem["sentence"] == health["headline"]:
+            yield from _help(problem)
             continue
-        first, *help = described(one)
+        first, *help = described(problem)
         yield f"- {first}"
         yield from help
     missing = health["problem_count"] - len(health["problems"])
@@ -73,13 +86,13 @@ def summary(health: Answer) -> Iterator[str]:
         yield f"and {counted(missing, 'more problem')}"
 
 
-def described(problem: Answer) -> Iterator[str]:
-    """The sentence of a problem with its reason, the last output, and the command that helps."""
+def described(problem: ProblemView) -> Iterator[str]:
+    """Yield the sentence of a problem with its reason, the last output, and the command that helps."""
     yield " ".join(filter(None, (problem["sentence"], problem["reason"])))
     yield from _help(problem)
 
 
-def _help(problem: Answer) -> Iterator[str]:
+def _help(problem: ProblemView) -> Iterator[str]:
     for line in problem.get("output", "").split("\n"):
         if line:
             yield f"  | {line}"

@@ -72,7 +72,7 @@ def _highest(samples: Samples) -> float:
     return max(_known(samples), default=0.0)
 
 
-_TABLE = Table(
+_TABLE: Table[Answer] = Table(
     Column("Service", "name"),
     Column("CPU", lambda row: _cpu(_mean(row["cpu"]))),
     Column("Highest", lambda row: _cpu(_highest(row["cpu"]))),

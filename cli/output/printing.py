@@ -6,18 +6,23 @@ import json
 import os
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from raftyard.actors.parsing.printable import printable
 
 Answer = dict[str, Any]
+"""An answer whose fields nothing checks. Prefer the types in `actors/responses.py`, and import them only for type
+checkers: at run time, they would double the time of a short command."""
+Cell = str | float | Mapping[str, Any] | Sequence[Any] | None
+Row = TypeVar("Row", bound=Mapping[str, Any], contravariant=True)
 
 
-class Column(NamedTuple):
-    """A column of a table. `value` is a path into the row, such as `spec.image`, or a function of the row."""
+class Column(NamedTuple, Generic[Row]):
+    """A column of a table. `value` is a path into the row, such as `spec.image`, or a function of the row, whose
+    fields mypy can check."""
 
     title: str
-    value: str | Callable[[Answer], Any]
+    value: str | Callable[[Row], Cell]
     is_wide: bool = False
     """Whether only `-o wide` includes it."""
     is_note: bool = False
@@ -25,28 +30,28 @@ class Column(NamedTuple):
     is_rare: bool = False
     """Whether it is left out while it is empty in all rows."""
 
-    def of(self, row: Answer) -> Any:
+    def of(self, row: Row) -> Any:
         """The value of this column in a row. Empty if there is none."""
         if callable(self.value):
             return _readable(self.value(row))
-        found: Any = row
+        value: Any = row
         for key in self.value.split("."):
-            found = found.get(key) if isinstance(found, Mapping) else None
-        return _readable(found)
+            value = value.get(key) if isinstance(value, Mapping) else None
+        return _readable(value)
 
 
-class Table:
+class Table(Generic[Row]):
     """The columns for one kind of object, shared by all commands that list it. The first one that is always shown
     contains the name."""
 
-    def __init__(self, *columns: Column) -> None:
+    def __init__(self, *columns: Column[Row]) -> None:
         self.columns = columns
 
-    def without(self, *titles: str) -> Table:
+    def without(self, *titles: str) -> Table[Row]:
         """A copy of the table without these columns."""
         return Table(*(column for column in self.columns if column.title not in titles))
 
-    def lines(self, rows: Iterable[Answer], *, is_wide: bool = False, width: int | None = None) -> list[str]:
+    def lines(self, rows: Iterable[Row], *, is_wide: bool = False, width: int | None = None) -> list[str]:
         """The titles, and one line for each row. If they do not fit into `width`, notes follow below their rows."""
         rows = [*rows]
         columns = [
@@ -54,10 +59,10 @@ class Table:
             for column in self.columns
             if (is_wide or not column.is_wide) and (not column.is_rare or any(column.of(row) for row in rows))
         ]
-        found = _aligned(columns, rows)
+        complete = _aligned(columns, rows)
         notes = [column for column in columns if column.is_note]
-        if width is None or not notes or max(map(len, found)) <= width:
-            return found
+        if width is None or not notes or max(map(len, complete)) <= width:
+            return complete
         import textwrap  # Imported here, because most tables fit.
 
         head, *short = _aligned([column for column in columns if not column.is_note], rows)
@@ -69,19 +74,19 @@ class Table:
                 lines += textwrap.wrap(note, max(width, 40), initial_indent="    ", subsequent_indent="    ")
         return lines
 
-    def names(self, rows: Iterable[Answer]) -> list[str]:
+    def names(self, rows: Iterable[Row]) -> list[str]:
         """The name of each row."""
         name = next(column for column in self.columns if not column.is_rare)
         return [str(name.of(row)) for row in rows]
 
-    def details(self, row: Answer) -> list[str]:
+    def details(self, row: Row) -> list[str]:
         """One line for each column that has a value."""
         values = [(column.title, str(column.of(row))) for column in self.columns]
         width = max(len(title) for title, _ in values) + 1
         return [f"{f'{title}:'.ljust(width)}  {value}" for title, value in values if value]
 
 
-def _aligned(columns: Sequence[Column], rows: Iterable[Answer]) -> list[str]:
+def _aligned(columns: Sequence[Column[Row]], rows: Iterable[Row]) -> list[str]:
     return table([column.title.upper() for column in columns], [[column.of(row) for column in columns] for row in rows])
 
 
@@ -100,8 +105,8 @@ def terminal_size() -> os.terminal_size:
 class Rows(NamedTuple):
     """Rows of a table as a part of the output of a command."""
 
-    table: Table
-    rows: Sequence[Answer]
+    table: Table[Any]
+    rows: Sequence[Mapping[str, Any]]
     is_single: bool = False
     """Whether there is one row, which is shown with a line for each column."""
 
@@ -114,7 +119,7 @@ class Rows(NamedTuple):
         return self.table.lines(self.rows, is_wide=output == "wide", width=terminal_width())
 
 
-Layout = Table | Callable[[Any], Iterable[str | Rows]]
+Layout = Table[Any] | Callable[[Any], Iterable[str | Rows]]
 """A table for the `results` of a response, or a function that returns its lines and rows."""
 
 
@@ -134,7 +139,7 @@ def _readable(value: Any) -> Any:
     if value is None:
         return ""
     if isinstance(value, Mapping):
-        return ",".join(f"{name}={one}" for name, one in value.items())
+        return ",".join(f"{name}={text}" for name, text in value.items())
     return ",".join(map(str, value)) if isinstance(value, list | tuple) else value
 
 

@@ -9,7 +9,7 @@ import math
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 import msgspec
@@ -23,6 +23,9 @@ from raftyard.api.client import Client
 from .health import described
 from .printing import terminal_size
 from .screen import interruptible
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ProblemView, ServiceRollout, StackDetail
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
@@ -38,6 +41,10 @@ class Standing(msgspec.Struct, frozen=True, kw_only=True):
     text: str
     left_s: int = 0
     """For how long it will stay so, if that is known."""
+
+    def format_line(self, name_width: int) -> str:
+        countdown = f" ({self.left_s} s left)" if self.left_s > 0 else ""
+        return f"{self.service.ljust(name_width)}  {self.text}{countdown}"
 
 
 def with_wait(command: _Command) -> _Command:
@@ -68,7 +75,7 @@ def wait_options(summary: str, *, by_default: bool = False) -> Callable[[_Comman
 
 def follow(
     client: Client,
-    deployed: dict[str, Any],
+    deployed: StackDetail,
     timeout_s: float,
     *,
     is_quiet: bool = False,
@@ -98,7 +105,7 @@ def _follow(
     max_monitor_s: float | None = None,
     is_new: Callable[[str], bool] = lambda _: True,
 ) -> int:
-    """`prefix` is omitted from the names."""
+    """Print the progress until the verdict is final, and return the exit code. `prefix` is omitted from names."""
     screen, monitored_until_s = Screen(), math.inf
 
     def sleep(pause_s: float) -> None:
@@ -124,17 +131,17 @@ def _follow(
     return LATE if late else 0
 
 
-def _standing_of(name: str, service: Mapping[str, Any]) -> Standing:
+def _standing_of(name: str, service: ServiceRollout) -> Standing:
     return Standing(service=name, text=service["progress"], left_s=math.ceil(_monitoring_left_s(service)))
 
 
-def _monitoring_left_s(service: Mapping[str, Any]) -> float:
+def _monitoring_left_s(service: ServiceRollout) -> float:
     return float(service.get("canary_s") or service.get("monitor_left_s", 0))
 
 
-def _is_known_warning(problem: Mapping[str, Any], is_new: Callable[[str], bool]) -> bool:
+def _is_known_warning(problem: ProblemView, is_new: Callable[[str], bool]) -> bool:
     """Sentences can contain times, so a warning is recognized by its subject."""
-    subject = [problem.get(field) for field in ("kind", "service", "nodes", "about")]
+    subject = [problem["kind"], problem.get("service"), problem.get("nodes"), problem.get("about")]
     return problem["severity"] == "warning" and not is_new(str(subject))
 
 
@@ -143,16 +150,16 @@ def follow_removal(client: Client, paths: Sequence[str], timeout_s: float) -> in
     """Print the progress until the replicas of `services/NAME` or `stacks/NAME` have ended. Returns the exit code."""
     screen = Screen()
     for removal in poll_rollout(lambda _: read_removal(client, paths), time.monotonic, time.sleep, timeout_s):
-        screen.show(tuple([Standing(service=one["name"], text=one["progress"]) for one in removal["services"]]))
+        screen.show(tuple([_standing_of(service["name"], service) for service in removal["services"]]))
     _report_problems([service["problem"] for service in removal["services"] if "problem" in service])
     if removal["state"] == "in-progress":
         click.echo(f"raftyard: replicas still run after {timeout_s:g} s; the removal continues", err=True)
     return {"succeeded": 0, "failed": FAILED}.get(removal["state"], LATE)
 
 
-def _report_problems(problems: Sequence[Mapping[str, Any]]) -> None:
+def _report_problems(problems: Sequence[ProblemView]) -> None:
     """Describe each problem once, in the words of `raftyard status`."""
-    for text in dict.fromkeys(["\n".join(described(dict(problem))) for problem in problems]):
+    for text in dict.fromkeys(["\n".join(described(problem)) for problem in problems]):
         click.echo("raftyard: " + "\n".join(map(printable, text.split("\n"))), err=True)
 
 
@@ -167,19 +174,16 @@ class Screen:
         """Print the current progress of the services."""
         if standings == self._shown or not standings:
             return
-        width = max(len(one.service) for one in standings)
-        lines = [
-            f"{one.service.ljust(width)}  {one.text}" + (f" ({one.left_s} s left)" if one.left_s > 0 else "")
-            for one in standings
-        ]
+        width = max(len(standing.service) for standing in standings)
+        lines = [standing.format_line(width) for standing in standings]
         if self._is_terminal:
             columns = terminal_size().columns - 1
             # Move up to the first line, and rewrite each line.
             up = f"\x1b[{len(self._shown)}F" if self._shown else ""
             click.echo(up + "\n".join(f"{line[:columns]}\x1b[K" for line in lines) + "\x1b[J", color=True)
         else:
-            before = {one.service: one.text for one in self._shown}
-            for one, line in zip(standings, lines, strict=True):
-                if before.get(one.service) != one.text:
+            before = {standing.service: standing.text for standing in self._shown}
+            for standing, line in zip(standings, lines, strict=True):
+                if before.get(standing.service) != standing.text:
                     click.echo(line)
         self._shown = standings

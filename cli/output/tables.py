@@ -2,86 +2,94 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING, Any
+
 from raftyard.actors.problems.words import mebibytes, span
 
 from .printing import Answer, Column, Table
 
+if TYPE_CHECKING:
+    from raftyard.actors.responses import NodeView, ServiceLoad, ServiceSummary, TaskView
 
-def _state(task: Answer) -> str:
+
+def _state(task: TaskView) -> str:
     if task.get("is_unknown"):
         return "unknown (node does not respond)"
     health = f" ({task['health']})" if "health" in task else ""
     return f"{task['state'].lower()}{health}"
 
 
-def _last_exit(task: Answer) -> str:
+def _last_exit(task: TaskView) -> str:
     """How the last task in this slot ended, with the last line of its output."""
-    reason = task.get("last_exit", {}).get("reason") or ""
-    how, *output = reason.splitlines() or [""]
+    reason = task["last_exit"]["reason"] if "last_exit" in task else ""
+    how, *output = reason.splitlines() if reason else [""]
     return f"{how}: {output[-1]}" if output else how
 
 
-def _image(service: Answer) -> str:
+def _image(service: ServiceSummary) -> str:
     """An ID is shortened, as by Docker."""
     image: str = service.get("spec", {}).get("image", "")
     return image[: len("sha256:") + 12] if image.startswith("sha256:") else image
 
 
-def _cpu(task: Answer) -> str:
-    return f"{task['usage']['cpu_milli'] / 10:.0f} %" if "usage" in task else ""
+def _cpu(task: TaskView) -> str:
+    usage = task.get("usage")
+    return f"{usage['cpu_milli'] / 10:.0f} %" if usage else ""
 
 
-def _memory(task: Answer) -> str:
-    return f"{task['usage']['memory_mib']:.0f} MiB" if "usage" in task else ""
+def _memory(task: TaskView) -> str:
+    usage = task.get("usage")
+    return f"{usage['memory_mib']:.0f} MiB" if usage else ""
 
 
-def _total_cpu(service: Answer) -> str:
+def _total_cpu(service: ServiceLoad) -> str:
     used = service.get("usage", {}).get("cpu_milli")
     return "" if used is None else f"{used['total'] / 10:.0f} %"
 
 
-def _total_memory(service: Answer) -> str:
+def _total_memory(service: ServiceLoad) -> str:
     used = service.get("usage", {}).get("memory_mib")
     return "" if used is None else mebibytes(round(used["total"]))
 
 
-_HOSTNAME = Column("Hostname", "hostname", is_rare=True)
+_HOSTNAME: Column[Any] = Column("Hostname", "hostname", is_rare=True)
 
-SERVICES = Table(
-    Column("Service", "name"),
-    Column("Mode", "mode"),
-    Column("Runtime", "runtime"),
-    Column("Replicas", "replicas"),
-    Column("Running", "running"),
-    Column("Pending", "pending"),
-    Column("Version", "version", is_wide=True),
-    Column("Stack", "stack", is_wide=True),
-    Column("Image", _image),
-    Column("Why", "reason", is_note=True),
+_SERVICE_FIGURES: tuple[Column[ServiceSummary | ServiceLoad], ...] = (
+    Column("Service", lambda service: service["name"]),
+    Column("Mode", lambda service: service.get("mode")),
+    Column("Runtime", lambda service: service.get("runtime")),
+    Column("Replicas", lambda service: service["replicas"]),
+    Column("Running", lambda service: service["running"]),
+    Column("Pending", lambda service: service["pending"]),
+    Column("Version", lambda service: service.get("version"), is_wide=True),
+    Column("Stack", lambda service: service.get("stack"), is_wide=True),
 )
+_WHY: Column[ServiceSummary | ServiceLoad] = Column("Why", lambda service: service.get("reason"), is_note=True)
 
-SERVICES_OF_STATS = SERVICES.without("Image")
+SERVICES: Table[ServiceSummary] = Table(*_SERVICE_FIGURES, Column("Image", _image), _WHY)
+
+SERVICES_OF_STATS: Table[ServiceLoad] = Table(*_SERVICE_FIGURES, _WHY)
 """The stats of a cluster contain no specs."""
 
-SERVICES_WITH_USAGE = Table(
-    *SERVICES_OF_STATS.without("Why").columns,
+SERVICES_WITH_USAGE: Table[ServiceLoad] = Table(
+    *_SERVICE_FIGURES,
     Column("CPU", _total_cpu, is_rare=True),
     Column("Memory", _total_memory, is_rare=True),
     Column("Restarts", lambda service: service.get("restarts", 0), is_rare=True),
-    Column("Why", "reason", is_note=True),
+    _WHY,
 )
 """The totals of all replicas. 100 % is one core, as in `docker stats`."""
 
-TASKS = Table(
+TASKS: Table[TaskView] = Table(
     Column("Replica", lambda task: f"{task['service']}.{task['slot']}"),
-    Column("Task", "id"),
+    Column("Task", lambda task: task["id"]),
     _HOSTNAME,
-    Column("Node", "node"),
-    Column("Role", "role", is_rare=True),
+    Column("Node", lambda task: task["node"]),
+    Column("Role", lambda task: task.get("role"), is_rare=True),
     Column("State", _state),
-    Column("Version", "version", is_wide=True),
+    Column("Version", lambda task: task["version"], is_wide=True),
     Column("Runtime", lambda task: "simulated" if task.get("is_simulated") else task.get("runtime")),
-    Column("Address", "address", is_wide=True),
+    Column("Address", lambda task: task.get("address"), is_wide=True),
     Column("CPU", _cpu),
     Column("Memory", _memory),
     Column("Restarts", lambda task: task.get("restarts", 0)),
@@ -112,7 +120,7 @@ def _data(copy: Answer) -> str:
     return f"{data}{'' if copy['is_reachable'] else ', unreachable'}"
 
 
-VOLUMES = Table(
+VOLUMES: Table[Answer] = Table(
     Column("Volume", "name"),
     _HOSTNAME,
     Column("Nodes", lambda copy: ", ".join(copy["nodes"]) or "a removed host"),
@@ -130,7 +138,7 @@ def _backed_up_data(backup: Answer) -> str:
     return "last of earlier data" if backup.get("ends_history") else ""
 
 
-BACKUPS = Table(
+BACKUPS: Table[Answer] = Table(
     Column("Backup", "id"),
     Column("Time", "time"),
     Column("Size", _size),
@@ -164,7 +172,7 @@ def _row_of_pool(volume: Answer, copy: Answer) -> Answer:
     return copy | {"name": volume["name"], "nodes": [copy["node"]], "data": data}
 
 
-STACKS = Table(
+STACKS: Table[Answer] = Table(
     Column("Stack", "name"),
     Column("Version", "version"),
     Column("Services", "service_count"),
@@ -174,16 +182,16 @@ STACKS = Table(
 )
 
 
-def _node_status(node: Answer) -> str:
+def _node_status(node: NodeView) -> str:
     """A broken node is also down once none of its replicas answers, but its health says more."""
     health = node.get("health")
     return str(node["status"] or "") if health is None or (health, node["status"]) == ("degraded", "down") else health
 
 
-NODES = Table(
+NODES: Table[NodeView] = Table(
     _HOSTNAME,
     Column("Node", lambda node: node.get("id") or node["stats"].get("id") or node["address"]),
-    Column("Address", "address"),
+    Column("Address", lambda node: node["address"]),
     Column("Status", _node_status),
     Column("Role", lambda node: node["stats"].get("state", "stopped").lower()),
     Column("Availability", "stats.availability"),
@@ -195,7 +203,7 @@ NODES = Table(
     Column("Why", "stats.reason", is_note=True),
 )
 
-HOSTS = Table(
+HOSTS: Table[Answer] = Table(
     _HOSTNAME,
     Column("Host", "id"),
     Column("Address", "address"),
@@ -208,37 +216,37 @@ HOSTS = Table(
     Column("Problem", lambda host: host.get("problem", ""), is_note=True, is_rare=True),
 )
 
-TOKENS = Table(
+TOKENS: Table[Answer] = Table(
     Column("Token", "name"),
     Column("Rights", lambda token: ", ".join(token["rights"])),
     Column("Created", "created_at"),
     Column("Expires", lambda token: "expired" if token["has_expired"] else token["expires_at"] or "never"),
 )
 
-CERTIFICATES = Table(
+CERTIFICATES: Table[Answer] = Table(
     Column("Certificate", "name"),
-    Column("Also for", lambda one: ", ".join(one["names"][1:])),
+    Column("Also for", lambda certificate: ", ".join(certificate["names"][1:])),
     Column("Source", "source"),
-    Column("Expires", lambda one: "expired" if one["has_expired"] else one["expires_at"]),
+    Column("Expires", lambda certificate: "expired" if certificate["has_expired"] else certificate["expires_at"]),
 )
 
-RECEIVERS = Table(
+RECEIVERS: Table[Answer] = Table(
     Column("Receiver", "name"),
     Column("URL", "url"),
-    Column("Gets", lambda one: "heartbeats" if one.get("is_heartbeat") else "messages"),
+    Column("Gets", lambda receiver: "heartbeats" if receiver.get("is_heartbeat") else "messages"),
     Column("Waiting", "waiting"),
     Column("Problem", "problem"),
 )
 
-REGISTRIES = Table(Column("Registry", "name"), Column("Username", "username"))
+REGISTRIES: Table[Answer] = Table(Column("Registry", "name"), Column("Username", "username"))
 
-MOVES = Table(
+MOVES: Table[Answer] = Table(
     Column("Replica", lambda move: f"{move['service']}.{move['slot']}"),
     Column("From", "from"),
     Column("To", "to"),
 )
 
-CLUSTERS = Table(
+CLUSTERS: Table[Answer] = Table(
     Column("Cluster", "id"),
     Column("Leader", lambda cluster: leader_of(cluster)),
     Column("Nodes", "node_count"),
@@ -258,7 +266,12 @@ def _total(cluster: Answer, field: str) -> int:
     return sum(service[field] for service in cluster["services"])
 
 
-TABLES = {"clusters": CLUSTERS, "hosts": HOSTS, "services": SERVICES, "nodes": NODES, "stacks": STACKS} | {
+TABLES: dict[str, Table[Any]] = {
+    "clusters": CLUSTERS,
+    "hosts": HOSTS,
+    "services": SERVICES,
+    "nodes": NODES,
+    "stacks": STACKS,
     "volumes": VOLUMES,
     "tokens": TOKENS,
     "certificates": CERTIFICATES,

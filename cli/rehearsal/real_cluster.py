@@ -41,7 +41,8 @@ def _read_cluster(client: Client, stack: str) -> Surroundings:
     def number_hosts(nodes: Iterable[str]) -> tuple[int, ...]:
         return tuple(sorted({numbers[node] for node in nodes if node in numbers}))
 
-    services = {service["name"]: service for service in (find_stack(client, stack) or {}).get("services", ())}
+    deployed = find_stack(client, stack)
+    services = {service["name"]: service for service in deployed["services"]} if deployed else {}
     tasks = {name: client.all(f"services/{name}/tasks")["results"] for name in services}
     volumes = [volume for volume in client.all("volumes")["results"] if services.keys() & volume["services"]]
     places = {name: number_hosts(volume["nodes"]) for volume in volumes for name in volume["services"]}

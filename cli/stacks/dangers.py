@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
 import click
 
 from raftyard.actors.parsing.printable import printable
 
 from ..errors import Failed
-from ..output.printing import Answer
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import Danger, PlanView
 
 
 def is_attended() -> bool:
@@ -17,14 +21,14 @@ def is_attended() -> bool:
     return sys.stdin is not None and sys.stdin.isatty() and sys.stderr.isatty()
 
 
-def echo_dangers(answer: Answer, *, err: bool = True) -> None:
-    """Print the dangers of a plan or a deployment, if it has any."""
-    for danger in answer.get("dangers", ()):
+def echo_dangers(dangers: Iterable[Danger], *, err: bool = True) -> None:
+    """Print the dangers of a plan or a deployment."""
+    for danger in dangers:
         click.echo(f"warning: {printable(danger['sentence'])}", err=err)
 
 
-def confirm_dangers(planned: Answer, stack: str) -> None:
+def confirm_dangers(planned: PlanView, stack: str) -> None:
     """Print the dangers of a plan. Raises Failed unless the user accepts them."""
-    echo_dangers(planned)
+    echo_dangers(planned["dangers"])
     if not click.confirm(f"Deploy {stack} anyway?", err=True):
         raise Failed("nothing was changed")

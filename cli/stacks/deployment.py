@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import click
 from msgspec.structs import replace
@@ -22,11 +22,11 @@ from raftyard.api.client import Client
 from raftyard.projects.labels import find_compose_labels
 from raftyard.projects.local_engine import LocalEngine, find_local_engine
 
-from ..client.lookups import find_stack
+from ..client.lookups import find_stack, read_stack
 from ..client.volume_import import import_directories
 from ..errors import Invalid
 from ..output.deployment_notes import finish
-from ..output.printing import Answer, echo_json, terminal_width
+from ..output.printing import echo_json, terminal_width
 from ..output.rollout import FAILED, follow
 from ..output.tables import SERVICES
 from .dangers import confirm_dangers, echo_dangers, is_attended
@@ -38,6 +38,8 @@ from .other_names import warn_of_other_names, warn_of_unadopted_volumes
 from .reading import read_project
 
 if TYPE_CHECKING:
+    from raftyard.actors.responses import PlanView, RolloutView, ServiceSummary, StackDetail
+
     from .takeover import Takeover
 
 UP_MONITOR_S = 0.5
@@ -110,15 +112,18 @@ def find_takeover(
 
 
 def _apply_deployment(
-    client: Client, deployment: Deployment, document: dict[str, Any], before: Answer | None
-) -> Answer:
+    client: Client, deployment: Deployment, document: dict[str, Any], before: StackDetail | None
+) -> StackDetail:
     """Send the document, restart what has to be restarted, and return the stack with the chosen services."""
     name = deployment.name
     with naming(deployment.sources.label, deployment.sources):
         deployed = _put_stack(client, deployment, document)
     if before is not None:
-        forced = (deployment.choice.names or active_services(document)) if deployment.force_recreate else ()
-        if names := [f"{name}_{service}" for service in forced] or _list_failed_hooks(client, deployment, document):
+        if deployment.force_recreate:
+            names = [f"{name}_{service}" for service in deployment.choice.names or active_services(document)]
+        else:
+            names = _list_failed_hooks(client, deployment, document)
+        if names:
             deployed |= _restart_unchanged(client, before, deployed, names)
     if deployment.choice.names:
         chosen = {f"{name}_{service}" for service in active_services(document)}
@@ -128,31 +133,32 @@ def _apply_deployment(
 
 def _list_failed_hooks(client: Client, deployment: Deployment, document: dict[str, Any]) -> list[str]:
     """List the services whose `post_start` has failed. It only runs again in a new replica."""
-    hooked = [f"{deployment.name}_{name}" for name, one in active_services(document).items() if one.get("post_start")]
+    services = active_services(document)
+    hooked = [f"{deployment.name}_{name}" for name, service in services.items() if service.get("post_start")]
     if not hooked or not deployment.is_up:
         return []
     with suppress(RaftyardError):  # Older servers cannot say.
-        problems = client.ask("POST", "rollout", {"stack": deployment.name})["problems"]
+        problems = cast("RolloutView", client.ask("POST", "rollout", {"stack": deployment.name}))["problems"]
         failed = {problem["service"] for problem in problems if problem["kind"] == "start-command-failed"}
         return [name for name in hooked if name in failed]
     return []
 
 
-def _pass_logins_on(client: Client, deployment: Deployment, deployed: Answer) -> bool:
+def _pass_logins_on(client: Client, deployment: Deployment, deployed: StackDetail) -> bool:
     """Offer the user's registry logins if pulls were denied. `--yes` is no consent to that."""
     from .logins import offer_logins
 
     return offer_logins(client, deployed, may_ask=is_attended() and not (deployment.is_agreed or deployment.is_json))
 
 
-def _restart_unchanged(client: Client, before: Answer, deployed: Answer, names: list[str]) -> Answer:
+def _restart_unchanged(client: Client, before: StackDetail, deployed: StackDetail, names: list[str]) -> StackDetail:
     """Restart those of these services whose replicas the deployment does not replace, and return the stack."""
     had_replicas = {service["name"] for service in before["services"] if can_restart(service)}.intersection(names)
     for service in deployed["services"]:
-        is_updating = service.get("update", {}).get("state") == "updating"
+        is_updating = _update_state(service) == "updating"
         if service["name"] in had_replicas and can_restart(service) and not is_updating:
             client.restart_service(service["name"])
-    restarted = client.ask("GET", f"stacks/{deployed['name']}")
+    restarted = read_stack(client, deployed["name"])
     return restarted | {"log_index": restarted["version"]}
 
 
@@ -184,27 +190,29 @@ def _ask_about_dangers(client: Client, deployment: Deployment, document: dict[st
     return replace(deployment, version=planned["version"], has_shown_dangers=True)
 
 
-def _plan_stack(client: Client, deployment: Deployment, document: dict[str, Any]) -> Answer:
+def _plan_stack(client: Client, deployment: Deployment, document: dict[str, Any]) -> PlanView:
     version = {} if deployment.version is None else {"version": deployment.version}
-    return client.ask("POST", "plan", {"stack": {"name": deployment.name, "document": document} | version})
+    stack = {"name": deployment.name, "document": document} | version
+    return cast("PlanView", client.ask("POST", "plan", {"stack": stack}))
 
 
-def _put_stack(client: Client, deployment: Deployment, document: dict[str, Any]) -> Answer:
+def _put_stack(client: Client, deployment: Deployment, document: dict[str, Any]) -> StackDetail:
     pull = "true" if deployment.pull else None
-    return client.ask("PUT", f"stacks/{deployment.name}", document, version=deployment.version, pull=pull)
+    deployed = client.ask("PUT", f"stacks/{deployment.name}", document, version=deployment.version, pull=pull)
+    return cast("StackDetail", deployed)
 
 
 def _report_deployment(
-    client: Client, deployment: Deployment, deployed: Answer, notes: Notes, before: Answer | None = None
+    client: Client, deployment: Deployment, deployed: StackDetail, notes: Notes, before: StackDetail | None = None
 ) -> None:
     """Print what was deployed, and wait for it if the user asked to. Raises Exit only if it fails."""
     name, is_waiting, timeout_s = deployment.name, deployment.is_waiting, deployment.timeout_s
     if not deployment.has_shown_dangers:
-        echo_dangers(deployed)
+        echo_dangers(deployed.get("dangers", ()))
     wait = partial(follow, client, deployed, timeout_s, max_monitor_s=deployment.max_monitor_s, is_new=notes.is_new)
     if deployment.is_json:
         code = wait(is_quiet=True) if is_waiting else 0
-        echo_json(deployed if not is_waiting else deployed | client.ask("GET", f"stacks/{name}"))
+        echo_json(deployed if not is_waiting else deployed | read_stack(client, name))
         if code:
             raise click.exceptions.Exit(code)
         return
@@ -219,21 +227,31 @@ def _report_deployment(
         notes.store(client, deployed)
 
 
-def _is_up_to_date(client: Client, deployment: Deployment, before: Answer, deployed: Answer) -> bool:
+def _is_up_to_date(client: Client, deployment: Deployment, before: StackDetail, deployed: StackDetail) -> bool:
     """Check whether `up` has found nothing to do. That is only known once the hosts have looked for newer images."""
     if not (deployment.is_up and deployment.is_waiting) or deployed["version"] != before["version"]:
         return False
     chosen = {service["name"] for service in deployed["services"]}
     if not all(_is_settled(service) for service in before["services"] if service["name"] in chosen):
         return False
-    for stack in poll(lambda: find_stack(client, deployment.name) or {}, min(MAX_LOOKUP_S, deployment.timeout_s)):
-        if all(service.get("image_check", {}).get("state") != "checking" for service in stack.get("services", ())):
-            is_same = stack.get("version") == before["version"]
+    for stack in poll(lambda: find_stack(client, deployment.name), min(MAX_LOOKUP_S, deployment.timeout_s)):
+        if stack is None:
+            return False
+        if not any(_is_checking_image(service) for service in stack["services"]):
+            is_same = stack["version"] == before["version"]
             return is_same and RolloutReader(client, versions_in([deployed])).read(0.0)["state"] == "succeeded"
     return False
 
 
-def _is_settled(service: Answer) -> bool:
+def _is_checking_image(service: ServiceSummary) -> bool:
+    return "image_check" in service and service["image_check"]["state"] == "checking"
+
+
+def _is_settled(service: ServiceSummary) -> bool:
     is_complete = service["mode"] == "cron" or service["running"] + service["completed"] >= service["replicas"]
-    state = service.get("update", {}).get("state", "completed")
-    return is_complete and not service.get("is_stopped") and state in ("completed", "rollback_completed")
+    is_updated = _update_state(service) in ("completed", "rollback_completed")
+    return is_complete and is_updated and not service.get("is_stopped")
+
+
+def _update_state(service: ServiceSummary) -> str:
+    return service["update"]["state"] if "update" in service else "completed"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import TYPE_CHECKING
 
 import click
 
@@ -16,8 +17,11 @@ from raftyard.actors.projects.sources import Sources
 
 from ..errors import failed_by
 
+if TYPE_CHECKING:
+    from raftyard.actors.responses import StackWarning
+
 _OF_SERVICE = re.compile(r"services\.(?P<service>[^.]+)\.(?P<key>.+?)(?:\[\d+\].*)?", re.DOTALL)
-_MOST_SHOWN = 20
+_MAX_SHOWN = 20
 
 
 @contextmanager
@@ -33,21 +37,24 @@ def echo_note(note: str) -> None:
     click.echo(f"raftyard: {note}", err=True)
 
 
-def echo_warnings(warnings: list[dict[str, str]], label: str, tell: Callable[[str], None] = echo_note) -> None:
+def echo_warnings(warnings: list[StackWarning], label: str, tell: Callable[[str], None] = echo_note) -> None:
     """Print each wrong `x-raftyard` with its reason. `tell` gets one line for all other warnings, if there are any."""
-    for line in describe_wrong_extensions([(one["path"], one["message"]) for one in warnings])[:_MOST_SHOWN]:
+    messages = [(warning["path"], warning["message"]) for warning in warnings]
+    for line in describe_wrong_extensions(messages)[:_MAX_SHOWN]:
         echo_note(f"{label}: {printable(line)}")
     if others := [warning for warning in warnings if not is_wrong_extension(warning["path"])]:
         tell(_describe_warnings(others, label))
 
 
-def _describe_warnings(warnings: list[dict[str, str]], label: str) -> str:
+def _describe_warnings(warnings: list[StackWarning], label: str) -> str:
     """Return one line that lists everything in the files that has no effect. `--json` includes the reasons."""
     places: dict[str, list[str]] = {}
     for warning in warnings:
         path = warning["path"].removeprefix("$.")
-        found = _OF_SERVICE.fullmatch(path)
-        places.setdefault(found["key"] if found else path, []).extend([found["service"]] if found else [])
+        if of_service := _OF_SERVICE.fullmatch(path):
+            places.setdefault(of_service["key"], []).append(of_service["service"])
+        else:
+            places.setdefault(path, [])
     keys = [f"{key} ({', '.join(dict.fromkeys(names))})" if names else key for key, names in places.items()]
-    more = f" and {len(keys) - _MOST_SHOWN} more" if len(keys) > _MOST_SHOWN else ""
-    return f"{label}: ignored: {', '.join(keys[:_MOST_SHOWN])}{more}"
+    more = f" and {len(keys) - _MAX_SHOWN} more" if len(keys) > _MAX_SHOWN else ""
+    return f"{label}: ignored: {', '.join(keys[:_MAX_SHOWN])}{more}"

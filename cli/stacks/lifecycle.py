@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 import click
 
@@ -17,6 +18,9 @@ from ..output.printing import Answer
 from ..output.rollout import follow_services, with_wait
 from .options import with_selection
 from .selection import Selection
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ServiceSummary
 
 MAX_OVERTIME_S = 60.0
 """How long a replica may take to end beyond its grace period. It first finishes its requests."""
@@ -75,16 +79,16 @@ def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: f
         raise click.exceptions.Exit(follow_services(client, changed, timeout_s))
 
 
-def _has_stopped(service: Answer) -> bool:
+def _has_stopped(service: ServiceSummary) -> bool:
     """Check whether somebody has stopped the service, or some of its containers with Docker."""
     return bool(service.get("is_stopped") or service.get("stopped_replicas"))
 
 
-def can_restart(service: Answer) -> bool:
+def can_restart(service: ServiceSummary) -> bool:
     return bool(service["replicas"]) and service["mode"] != "cron"
 
 
-def stop_services(client: Client, services: Sequence[Answer], *, is_quiet: bool = False) -> list[str]:
+def stop_services(client: Client, services: Sequence[ServiceSummary], *, is_quiet: bool = False) -> list[str]:
     """Stop each service after those that depend on it. Returns the services whose end could not be confirmed."""
     specs = {service["name"]: service["spec"] for service in services}
     unconfirmed = []
@@ -113,17 +117,20 @@ def still_running(names: Sequence[str]) -> Failed:
     )
 
 
-def _start_services(client: Client, services: Sequence[Answer]) -> list[Answer]:
+def _start_services(client: Client, services: Sequence[ServiceSummary]) -> list[Answer]:
     """Start what is stopped among these services and their dependencies. The server keeps their order."""
     known = {service["name"]: service for service in services}
 
     def read_dependencies(name: str) -> list[str]:
-        known[name] = known.get(name) or find_service(client, name) or {"spec": {}}
-        return list(known[name]["spec"].get("depends_on", ()))
+        service = known.get(name) or find_service(client, name)
+        if service is None:
+            return []
+        known[name] = service
+        return list(service["spec"].get("depends_on", ()))
 
     started = []
     for name in reversed(add_dependencies(known, read_dependencies)):
-        if _has_stopped(known[name]):
+        if name in known and _has_stopped(known[name]):
             started.append(client.ask("POST", f"services/{name}/start"))
             click.echo(f"{name} starts")
     return started

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 import click
 
@@ -15,17 +16,19 @@ from raftyard.api.client import Client
 
 from ..client.docker_logins import find_docker_login, send_login
 from ..errors import Failed
-from ..output.printing import Answer
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import StackDetail
 
 
-def offer_logins(client: Client, deployed: Answer, *, may_ask: bool) -> bool:
+def offer_logins(client: Client, deployed: StackDetail, *, may_ask: bool) -> bool:
     """After a failed deployment, pass on the logins that the user agrees to, or name the command for that. Returns
     whether the cluster has a new one."""
     rollout = RolloutReader(client, versions_in([deployed])).read(0.0)
     problems = [service["problem"] for service in rollout["services"] if "problem" in service] + rollout["problems"]
-    registries = dict.fromkeys([registry_of(one["denied_image"]) for one in problems if "denied_image" in one])
+    denied = [problem["denied_image"] for problem in problems if "denied_image" in problem]
     is_sent = False
-    for registry in registries:
+    for registry in dict.fromkeys(map(registry_of, denied)):
         try:
             login = find_docker_login(registry)
         except Failed as error:
@@ -39,7 +42,7 @@ def offer_logins(client: Client, deployed: Answer, *, may_ask: bool) -> bool:
 def _offer_login(client: Client, login: RegistryLogin, *, may_ask: bool) -> bool:
     own = f"you are logged in to {login.registry} as {login.username}"
     try:
-        stored = {one["name"]: one["username"] for one in client.ask_server("GET", "registries")["results"]}
+        stored = {entry["name"]: entry["username"] for entry in client.ask_server("GET", "registries")["results"]}
     except NotPermitted:
         command = command_line("registry", "login", login.registry)
         _echo(f"{own}, but hosts do not use your login; an administrator can give them one with: {command}")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from hashlib import sha256
+from typing import TYPE_CHECKING
 
 import click
 
@@ -15,13 +16,14 @@ from raftyard.actors.errors import RaftyardError
 from raftyard.actors.state.specs.bounds import MAX_NOTES
 from raftyard.api.client import Client
 
-from ..output.printing import Answer
+if TYPE_CHECKING:
+    from raftyard.actors.responses import StackDetail
 
 
 class Notes:
     """The notes of one deployment. Without the `stack` as it was before, all of them are new."""
 
-    def __init__(self, stack: Answer | None = None) -> None:
+    def __init__(self, stack: StackDetail | None = None) -> None:
         self._known = frozenset(stack.get("shown_notes", ()) if stack else ())
         self._digests: dict[str, None] = {}
 
@@ -36,7 +38,7 @@ class Notes:
         if self.is_new(note):
             click.echo(f"raftyard: {note}", err=True)
 
-    def store(self, client: Client, deployed: Answer) -> None:
+    def store(self, client: Client, deployed: StackDetail) -> None:
         """Have the stack remember the notes, if the server can. Otherwise, they are printed again."""
         digests = sorted(self._digests)[:MAX_NOTES]
         if deployed.get("shown_notes", digests) != digests:

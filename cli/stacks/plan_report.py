@@ -36,7 +36,7 @@ def echo_plan(
         echo_warnings(planned.get("warnings", []), label)
         for line in _lines(with_node_names(client, planned, for_sentences=True)):
             click.echo(line)
-        echo_dangers(planned, err=False)
+        echo_dangers(planned.get("dangers", ()), err=False)
         finish(client, planned)
     if planned["summary"]["waits"] > planned["summary"]["waited"]:
         raise click.exceptions.Exit(WAITS)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Collection, Mapping
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -16,8 +16,10 @@ from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
 from raftyard.projects.local_engine import LocalEngine
 
-from ..output.printing import Answer
 from .lifecycle import MAX_OVERTIME_S, still_running, stop_services
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import StackDetail
 
 MAX_NETWORK_WAIT_S = 15.0
 SlotVolumes = dict[tuple[str, int], dict[str, str]]
@@ -25,7 +27,7 @@ SlotVolumes = dict[tuple[str, int], dict[str, str]]
 
 
 def remove_stack(
-    client: Client, engine: LocalEngine | None, stack: Answer, *, is_quiet: bool = False, hands_over: bool = False
+    client: Client, engine: LocalEngine | None, stack: StackDetail, *, is_quiet: bool = False, hands_over: bool = False
 ) -> None:
     """Stop the services in order, remove them, and wait until their containers and networks are gone. With
     `hands_over`, placeholders keep their anonymous volumes. Raises RaftyardError."""

@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from raftyard.api.client import Client
 
-from ..client.lookups import find_service, find_stack
+from ..client.lookups import find_service, find_stack, read_stack
 from ..client.replica_names import service_and_slot
 from ..client.short_names import name_in_project
 from ..errors import Invalid
-from ..output.printing import Answer
 
 if TYPE_CHECKING:
     from raftyard.actors.projects.sources import Sources
+    from raftyard.actors.responses import ServiceSummary
 
 
 class Selected(NamedTuple):
     """A service, or its replica in a slot. `is_named`: the user has not just selected its whole stack."""
 
-    service: Answer
+    service: ServiceSummary
     slot: int | None = None
     is_named: bool = False
 
@@ -34,7 +34,7 @@ class Selection(NamedTuple):
         """Look up all names, or without any, the whole project. Unknown services only have a name, because the logs of
         a removed service remain. Raises Failed and NotFound."""
         if not self.names:
-            stack = client.ask("GET", f"stacks/{self.project or require_project_name()}")
+            stack = read_stack(client, self.project or require_project_name())
             return [Selected(service) for service in stack["services"]]
         matches = [match for name in self.names for match in self._resolve_name(client, name)]
         return list({(match.service["name"], match.slot): match for match in matches}.values())
@@ -43,7 +43,7 @@ class Selection(NamedTuple):
         """Look up the names for a command that needs whole, existing services."""
         matches = self.resolve(client)
         for service, slot, _ in matches:
-            if "spec" not in service:
+            if service.keys() == {"name"}:
                 service.update(client.service(service["name"]))  # The server's error says what to do.
             if slot is not None:
                 raise Invalid(f"{service['name']}.{slot} is a single replica; name its service, {service['name']}")
@@ -56,7 +56,7 @@ class Selection(NamedTuple):
         service = find_service(client, name)
         if service is None and (stack := find_stack(client, given)):
             return [Selected(member) for member in stack["services"]]
-        return [Selected(service or {"name": name}, slot, is_named=True)]
+        return [Selected(service or cast("ServiceSummary", {"name": name}), slot, is_named=True)]
 
 
 def require_project_name(sources: Sources | None = None) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from copy import deepcopy
 from datetime import datetime
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -27,12 +27,14 @@ from raftyard.projects.local_engine import LocalEngine
 from ..client.lookups import find_stack
 from ..errors import Failed
 from ..output.health import described
-from ..output.printing import Answer
 from ..stop_signals import signals_raise
 from .comparison import compare_with_compose
 from .compose_project import ComposeProject
 from .questions import require_consent
 from .removal import list_stack_containers, remove_stack
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import PlanView, StackDetail
 
 _UNCHANGED = "the containers of Docker Compose were not touched"
 
@@ -77,7 +79,7 @@ class Takeover:
         if lines := compare_with_compose(self._engine, self._sources, self._name, self._document, compared):
             _echo("\n  ".join(("the files differ from the containers of Docker Compose:", *lines)))
 
-    def prepare(self, plan: Answer, *, is_agreed: bool) -> None:
+    def prepare(self, plan: PlanView, *, is_agreed: bool) -> None:
         """Do all that is possible while Compose still serves: compare, check the plan, ask, pull. Raises Failed."""
         self.compare()
         if not self._running:
@@ -168,7 +170,7 @@ class Takeover:
         """A directory that no longer exists has probably been renamed."""
         return os.path.isdir(container.folder) and not os.path.samefile(container.folder, project_folder(self._sources))
 
-    def _list_unreplaced(self, stack: Answer) -> list[str]:
+    def _list_unreplaced(self, stack: StackDetail) -> list[str]:
         """List the services of the stack, except those whose containers `docker compose up` may have replaced."""
         present = {row["Labels"]["raftyard.service"] for row in list_stack_containers(self._engine, self._name)}
         return [
@@ -179,7 +181,7 @@ class Takeover:
             or not (service.get("stopped_replicas") or (self._running and service["replicas"] > service["running"]))
         ]
 
-    def _was_stack_first(self, stack: Answer) -> bool:
+    def _was_stack_first(self, stack: StackDetail) -> bool:
         """Tell whether the stack may have newer data, because it ran before Compose's containers were started."""
         unreplaced = self._list_unreplaced(stack)
         if not any(f"{self._name}_{container.service}" in unreplaced for container in self._running):

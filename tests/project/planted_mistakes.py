@@ -2,7 +2,12 @@
 
 from raftyard import Yard
 from raftyard.actors import DescribeService, ServiceDetail, Virtual
+from raftyard.actors.responses import TaskView
 from raftyard.api import Client, Spec
+from raftyard.cli.client.lookups import list_replicas_here, read_stack
+from raftyard.cli.output.health import ask_status
+from raftyard.cli.output.printing import Column
+from raftyard.cli.stacks.selection import Selection
 
 WEB: Spec = {
     "image": "nginx",
@@ -52,3 +57,12 @@ def mistaken(yard: Yard, client: Client) -> None:
     Yard(tokn="secret")  # wrong
     Yard(runtime="docker")  # wrong
     Virtual().spawn(dict, "nobody")  # wrong
+
+
+def mistaken_in_commands(client: Client, selection: Selection) -> Column[TaskView]:
+    """These are the answers that `up`, `ps` and `status` read."""
+    print(read_stack(client, "shop")["services"][0]["runing"])  # wrong
+    print(selection.resolve_services(client)[0].service["nmae"])  # wrong
+    print(list_replicas_here(client)["results"][0]["status"])  # wrong
+    print(ask_status(client)["health"]["problems"][0]["sentense"])  # wrong
+    return Column("Node", lambda task: task["host"])  # wrong

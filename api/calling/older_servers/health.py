@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from ..http_client import Answer
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import HealthView
 
 
-def unknown_health() -> Answer:
+def unknown_health() -> HealthView:
     """Return a status whose warning is that the server cannot say whether all is well."""
     return {
         "level": "warning",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 import click
@@ -18,12 +19,16 @@ from raftyard.api.client import Client
 from raftyard.projects.local_engine import LocalEngine, find_local_engine
 
 from ...client.declaring import with_client
+from ...client.lookups import read_stack
 from ...errors import Failed
 from ...output.printing import Answer
 from ..lifecycle import MAX_OVERTIME_S
 from ..options import with_project
 from ..questions import require_consent
 from ..removal import leave_placeholders, remove_stack
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ServiceSummary, StackDetail
 
 
 @click.command("down")
@@ -40,7 +45,7 @@ def down(client: Client, sources: Sources, name: str, deletes_volumes: bool, is_
     client.sit_out_elections()
     engine = find_local_engine(client)
     try:
-        stack = client.ask("GET", f"stacks/{name}")
+        stack = read_stack(client, name)
     except NotFound:
         if deletes_volumes:
             _refuse_leftover_volumes(client, name)
@@ -73,7 +78,7 @@ def _refuse_leftover_volumes(client: Client, stack: str) -> None:
         )
 
 
-def _list_used_volumes(client: Client, stack: Answer, *, is_required: bool) -> list[Answer]:
+def _list_used_volumes(client: Client, stack: StackDetail, *, is_required: bool) -> list[Answer]:
     services = {service["name"] for service in stack["services"]}
     try:
         volumes = list_volumes(client)
@@ -85,7 +90,7 @@ def _list_used_volumes(client: Client, stack: Answer, *, is_required: bool) -> l
 
 
 def _remove_with_volumes(
-    client: Client, engine: LocalEngine | None, stack: Answer, volumes: Sequence[Answer], *, is_agreed: bool
+    client: Client, engine: LocalEngine | None, stack: StackDetail, volumes: Sequence[Answer], *, is_agreed: bool
 ) -> None:
     """As in Compose, directories and external volumes stay, and so do volumes that others use."""
     services = {service["name"] for service in stack["services"]}
@@ -115,7 +120,7 @@ def _have_containers(client: Client, volumes: Sequence[str], services: set[str])
 
 
 def _describe_data(
-    stack: Answer, volumes: Sequence[Answer], placeholders: Sequence[str], host: ServerHost
+    stack: StackDetail, volumes: Sequence[Answer], placeholders: Sequence[str], host: ServerHost
 ) -> Iterator[str]:
     """Say what is kept and for how long, and what Compose would not find."""
     named = [volume for volume in volumes if not is_anonymous(volume["name"])]
@@ -136,7 +141,7 @@ def _describe_data(
         yield "  to keep them for longer, run `raftyard up`, then `raftyard stop`"
 
 
-def _list_anonymous_users(stack: Answer) -> list[str]:
+def _list_anonymous_users(stack: StackDetail) -> list[str]:
     return [
         service["name"]
         for service in stack["services"]
@@ -145,5 +150,5 @@ def _list_anonymous_users(stack: Answer) -> list[str]:
     ]
 
 
-def _mounts(service: Answer) -> list[Answer]:
+def _mounts(service: ServiceSummary) -> list[Answer]:
     return list(service["spec"].get("volumes", ()))

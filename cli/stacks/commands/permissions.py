@@ -17,7 +17,7 @@ from ...errors import Failed
 from ...output.printing import Answer, Column, Table
 from ..questions import echo_needs, require_consent
 
-_PERMISSIONS = Table(
+_PERMISSIONS: Table[Answer] = Table(
     Column("Permission", "name"),
     Column("Stack", "stack"),
     Column(

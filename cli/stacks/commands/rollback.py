@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING, cast
 
 import click
 
@@ -18,6 +19,9 @@ from ...output.rollout import follow, follow_services, wait_options, with_wait
 from ..dangers import echo_dangers
 from ..options import with_selection
 from ..selection import Selection, require_project_name
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import StackDetail
 
 
 @click.command("rollback")
@@ -108,13 +112,13 @@ def _undo_deployment(client: Client, name: str, version: int | None, wait_s: flo
     click.echo(f"stack {name} rolled back, version {deployed['version']}")
     _echo_changes(preview)
     if wait_s is not None:
-        raise click.exceptions.Exit(follow(client, deployed, wait_s))
+        raise click.exceptions.Exit(follow(client, cast("StackDetail", deployed), wait_s))
 
 
 def _echo_changes(preview: Answer) -> None:
     kinds = [kind for kind in ("restored", "changed", "removed") if preview[kind]]
     for kind in kinds:
         click.echo(f"{kind}: {', '.join(preview[kind])}")
-    echo_dangers(preview)
+    echo_dangers(preview.get("dangers", ()))
     if not kinds:
         click.echo("all services are already as they were before the last deployment")
