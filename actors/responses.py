@@ -91,6 +91,8 @@ class UpdateView(TypedDict):
     """While old replicas wait until the first new one has passed its `monitor` time: the remaining seconds."""
     previous_ran: NotRequired[bool]
     """Only if the version to which a rollback leads was not running when it was replaced."""
+    restored_version: NotRequired[int]
+    """If a user has asked for a rollback: the earlier version to which it returns."""
 
 
 class ImageCheck(TypedDict):
@@ -703,6 +705,14 @@ class StackDetail(StackSummary):
     log_index: NotRequired[int]
 
 
+class RestoredVersion(TypedDict):
+    """The version to which a service returns."""
+
+    version: int
+    """0 if an older server has stored it without its number."""
+    image: str
+
+
 class StackRollback(TypedDict):
     """The services that a rollback of a stack would bring back, change and remove."""
 
@@ -711,6 +721,10 @@ class StackRollback(TypedDict):
     restored: list[str]
     changed: list[str]
     removed: list[str]
+    kept: NotRequired[list[str]]
+    """The services that stay as they are, because no earlier version of them has served."""
+    returns_to: NotRequired[dict[str, RestoredVersion]]
+    """For each restored or changed service."""
     dangers: NotRequired[list[Danger]]
     """What else it would destroy."""
 

@@ -581,6 +581,12 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard volume inspect {volume}",
         about="{volume} {time_ms}",
     ),
+    "job-failed-in-rollback": Kind(
+        severity="warning",
+        sentence="The job {service} failed{exit} when it was rolled back, and its services continued without it.",
+        reason="An older migration may refuse a newer schema. The next deployment runs the job again.",
+        command=LOGS,
+    ),
     "job-undone": Kind(
         severity="notice",
         sentence="The restored data may predate the last run of {service}, so the next `raftyard up` runs it again.",

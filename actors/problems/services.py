@@ -73,6 +73,7 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """Whether a rollback would lead to a version that was running."""
     is_job: bool = False
     """Whether its replicas are meant to end."""
+    has_failed_in_rollback: bool = False
     has_clients: bool = False
     """Whether it has published ports or domains."""
     runs_once: bool = False
@@ -105,6 +106,13 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
 
 
 Found = ProblemView | None
+
+
+def _restored_job(service: ServiceFacts) -> Found:
+    if not service.has_failed_in_rollback:
+        return None
+    how = "" if service.exit is None else f" with {_how(service.exit)}"
+    return problem("job-failed-in-rollback", service=service.name, exit=how) | _output(service.exit)
 
 
 def _update(service: ServiceFacts) -> Found:
@@ -330,6 +338,7 @@ FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
     _vanished,
     _habit,
     _other_writer,
+    _restored_job,
     _update,
     _blocked,
     _start,
@@ -416,6 +425,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         update_message="" if update is None else update.message,
         previous_ran=update is None or update.previous_ran,
         is_job=record.spec.is_job,
+        has_failed_in_rollback=record.has_failed_in_rollback,
         has_clients=bool(record.spec.ports or record.spec.domains),
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,
         runs_once=record.spec.restart.condition == "none" and not record.spec.is_job,

@@ -55,3 +55,5 @@ class RolloutFacts(TypedDict):
     """Once all replicas of an update are new and running: the time until it is complete."""
     ending: NotRequired[Ending]
     """If the service is stopped."""
+    has_failed_in_rollback: NotRequired[bool]
+    """For a job that a rollback has restored. The rollback continues without it."""

@@ -69,6 +69,8 @@ class Rollout:
         service = facts["service"]
         if "ending" in facts and (unfinished := judge_ending(service["name"], facts["ending"])):
             return unfinished
+        if facts.get("has_failed_in_rollback"):
+            return {"name": service["name"], "state": "succeeded", "progress": "failed; the rollback continues"}
         name, is_ready = service["name"], are_replicas_ready(facts, max_monitor_s)
         obstacles = self._find_obstacles(facts, own, is_ready=is_ready) + ([] if is_ready else general)
         if "conversion" in facts and "problem" in facts["conversion"]:

@@ -173,3 +173,5 @@ class Rules(IntEnum):
 
     CAUSES_ARE_VALUES = 17
     """A notice about a replica has its cause as a value, beside its text (`causes/packed.py`)."""
+    ROLLBACKS_RESTORE_WHAT_SERVED = 17
+    """Services and stacks record which versions have served, and only return to those (`services/deployments.py`)."""

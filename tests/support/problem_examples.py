@@ -444,6 +444,9 @@ EXAMPLES = {
     "The restored data may predate the last run of shop_migrate, so the next `raftyard up` runs it again.": problem(
         "job-undone", service="shop_migrate"
     ),
+    "The job shop_migrate failed with exit code 1 when it was rolled back, and its services continued without it.": (
+        problem("job-failed-in-rollback", service="shop_migrate", exit=" with exit code 1")
+    ),
     "node_2 still has replaced data in shop_data.": copies("data-kept"),
     "Copies do not include shop_db, because it has standbys.": copies("standbys-not-copied", "shop_db"),
     "Cluster big: web keeps crashing.": problem("other-cluster", cluster="big", problem="web keeps crashing."),

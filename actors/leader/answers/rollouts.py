@@ -66,6 +66,8 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
         facts["stopping"] = state.count_replaced_ending(record)
     if left_ms := _time_to_completion_ms(source, record):
         facts["monitor_left_s"] = left_ms / 1_000
+    if record.has_failed_in_rollback:
+        facts["has_failed_in_rollback"] = True
     if record.is_stopped:
         facts["ending"] = count_ending(state, [record.number])
     if conversion := describe_conversion(state, source.loop, record):

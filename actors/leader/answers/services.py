@@ -78,6 +78,8 @@ def summarize_service(
         view["update"]["message"] = record.update.message
         if not record.update.previous_ran:
             view["update"]["previous_ran"] = False
+        if record.update.restored_version:
+            view["update"]["restored_version"] = record.update.restored_version
     if record.has_volumes:
         view["image_has_volumes"] = True
     if (standbys := standbys_view(state, loop, record.name)) is not None:

@@ -28,7 +28,7 @@ from ..tables.services import Service, with_count_of
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
-from . import image_lookups, nested, removals, stay_simulated as simulation, updates
+from . import deployments, image_lookups, nested, removals, served, stay_simulated as simulation, updates
 from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
 from .earlier_images import remember_image
 from .like_compose import tell_hosts
@@ -78,6 +78,8 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, s
             spec = in_notation_of(spec, service.spec)
     is_scaled = command.scales and service is not None and _is_scaled(service, spec)
     service = service or tables.add_service(command.name)
+    if service.may_fail:
+        service.may_fail = False
     if tables.rules >= Rules.WRITERS_ARE_CHECKED and (stack or spec.volumes != service.spec.volumes):
         service.stack = stack or service.stack
         declare_volumes(tables, change, service, spec)
@@ -179,6 +181,8 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
     if command.to_version is None:
         if service.previous is None:
             raise Refused("no-earlier", f"{command.name} has no previous spec")
+        if not served.has_way_back(service):
+            raise Refused("no-earlier", f"the previous version of {command.name} has never served")
         check_ports(tables, {command.name: service.previous[1]})
         if not service.spec.standbys:
             check_standbys(tables, service.stack, {command.name: service.previous[1]})
@@ -211,8 +215,10 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
         service.previous = (known[0] if known is not None and is_known else service.version + 1, spec)
         if image and not is_known:
             service.images = (*service.images, (service.version + 1, image))
-    before = service.spec.simulate
+    assert service.previous is not None
+    before, restored_version = service.spec.simulate, command.to_version or service.previous[0]
     updates.roll_back(service, change, tables.clock_ms, keeps_count=keeps_count)
+    updates.record_restored_version(service, restored_version)
     tables.tell_load(change, service, before)
     finish_change(tables, change, service)
     return Outcome(services=True, version=service.version)
@@ -307,7 +313,7 @@ def remove_service(tables: ClusterTables, change: Change, command: c.RemoveServi
     check_version(command.name, service, command.version)
     older_ownership.remember_stack(tables, service)
     if not is_temporary(service.spec):
-        removals.keep_deployment(tables, service.stack, change.index)
+        deployments.keep_deployment(tables, service.stack, change.index, leaving=[service.name])
     removals.keep_service(tables, change, service)
     stopped = tables.remove_service(change, service)
     others = tables.services.of_stack(service.stack) if service.stack else ()
@@ -354,6 +360,7 @@ def set_spec(
     before, replaced = service.spec.simulate, (service.template, service.completed)
     is_scaling = bool(tables.rules) and _only_scales(service.spec, spec)
     is_newer = tables.rules >= Rules.PAUSED_UPDATES_STOP
+    served.remember_if_served(tables, service)
     is_new_policy = (spec.restart, spec.time_limit_s) != (service.spec.restart, service.spec.time_limit_s)
     if is_newer and is_new_policy and not spec.is_cron:
         completed = restarts.slots_of(service.restarts, restarts.COMPLETED)
@@ -366,6 +373,8 @@ def set_spec(
         updates.record_previous(service, tables, *replaced)
     elif not is_scaling:
         updates.go_on(service, change, tables.clock_ms)
+    if service.template == service.version:
+        served.mark_unproven(tables, service)
     tables.tell_load(change, service, before)
     finish_change(tables, change, service)
 

@@ -9,7 +9,7 @@ from ..rules import Rules
 from ..specs.circles import find_circle
 from ..specs.service import wanted_runtime
 from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service, is_completed, jobs_under_way
+from ..tables.services import Service, has_finished, jobs_under_way
 from ..values.task_states import TaskState
 
 LONGEST_CIRCLE = 50
@@ -79,7 +79,7 @@ def _is_met(other: Service | None, condition: str, tables: ClusterTables) -> boo
     if other is None:
         return False
     if condition == "completed":
-        return is_completed(other)
+        return has_finished(other)
     running = len(tables.replicas_of(other).running())
     if condition == "started":
         has_notices = tables.rules >= Rules.NODES_REPORT_NOTICES

@@ -40,4 +40,4 @@ def _rollback_targets(tables: ClusterTables) -> Iterator[tuple[str, ServiceSpec]
         if service.previous is not None:
             yield dict(service.images).get(service.previous[0], ""), service.previous[1]
     for deployment in tables.previous_deployments.values():
-        yield from ((definition.image, definition.spec) for definition in deployment.services)
+        yield from ((definition.image, definition.spec) for definition in deployment.definitions)

@@ -16,9 +16,8 @@ from ..tables.services import Service
 from ..values.changes import Change
 from ..values.commands import Pin
 from ..values.records import ImageLookup, Lookup, Template
-from . import updates
+from . import deployments, updates
 from .earlier_images import remember_image
-from .removals import keep_deployment
 
 MOST_ASKED = 3
 """How many nodes are asked if the service runs on none, for example because it is a job that has finished."""
@@ -67,8 +66,9 @@ def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -
     if answer.image and answer.image != dict(service.images).get(service.next_template):
         service.lookup = None
         change.touch(list(lookup.nodes))
-        keep_deployment(tables, service.stack, lookup.index)
+        deployments.keep_deployment(tables, service.stack, lookup.index)
         replace_image(tables, change, service, answer.image)
+        deployments.begin_trial(tables, service.stack, [service])
         return True
     asks_registry = lookup.pulls or service.spec.pull_policy == "always"
     if answer.image and asks_registry:

@@ -1,4 +1,4 @@
-"""Keeps removed services and the previous deployment of each stack, so that mistakes can be undone.
+"""Keeps removed services, so that mistakes can be undone.
 
 Anonymous volumes are named after the number of their service. A service that returns inherits that number, and finds
 them where the log still places them. Engines delete them once the record has expired (`replicas/volumes/unused.py`).
@@ -18,7 +18,8 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, with_count_of
 from ..tables.volume_places import anonymous_places
 from ..values.changes import Change
-from ..values.removals import KEPT_DAYS, Definition, PreviousDeployment, RemovedService
+from ..values.removals import KEPT_DAYS, Definition, RemovedService
+from . import served
 from .updates import has_failed
 from .volume_sharing import volumes_from_before_checks, withdrawn_volumes
 
@@ -36,7 +37,7 @@ def keep_service(tables: ClusterTables, change: Change, service: Service) -> Non
     earlier = tables.removed.pop(service.name, None)  # The records stay in the order of their expiry.
     keeps_data = not service.spec.is_job or (earlier is not None and earlier.data_number is not None)
     tables.removed[service.name] = RemovedService(
-        definition=_definition_of(tables, service),
+        definition=describe_service(tables, service),
         index=change.index,
         stack=service.stack,
         data_number=service.data_number if keeps_data else None,
@@ -48,40 +49,25 @@ def keep_service(tables: ClusterTables, change: Change, service: Service) -> Non
             tables.volumes.places[name] = Volume(name=name, engines=engines, is_used=True, is_spare=True)
 
 
-def _definition_of(tables: ClusterTables, service: Service) -> Definition:
-    """Describe a service as it runs. A version whose update has failed is never the one to return to."""
-    version, spec = service.next_template, service.spec
-    if has_failed(service) and service.previous is not None:
-        version, spec = service.previous[0], with_count_of(spec_before_release(service), service)
+def describe_service(tables: ClusterTables, service: Service) -> Definition:
+    """Describe a service as it last served, or as it is if it never has."""
+    template, version, spec = service.next_template, service.version, service.spec
+    has_served = served.has_served(tables, service)
+    if (has_failed(service) or not has_served) and service.previous is not None and served.has_way_back(service):
+        template = version = service.previous[0]
+        spec, has_served = with_count_of(spec_before_release(service), service), True
     return Definition(
         name=service.name,
         spec=spec,
-        image=dict(service.images).get(version, ""),
+        image=dict(service.images).get(template, ""),
         has_volumes=service.has_volumes,
         token_guards=service.token_guards,
         withdrawn_volumes=withdrawn_volumes(tables.services, service, spec),
         like_compose=service.like_compose,
         hostnames=service.hostnames,
+        version=version,
+        has_served=has_served,
     )
-
-
-def capture_deployment(tables: ClusterTables, stack: str, index: int) -> PreviousDeployment | None:
-    """Describe a stack before the entry `index` changes it. None if there is nothing to return to."""
-    if tables.rules < Rules.REMOVALS_CAN_BE_UNDONE or not stack:
-        return None
-    services = [service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)]
-    if not services:
-        return None
-    document, variables = tables.documents.get(stack, ("", {}))
-    definitions = tuple([_definition_of(tables, service) for service in services])
-    return PreviousDeployment(stack=stack, index=index, services=definitions, document=document, variables=variables)
-
-
-def keep_deployment(tables: ClusterTables, stack: str, index: int) -> None:
-    """Make the stack as it is now the target of a rollback, unless the entry `index` has already changed it."""
-    known = tables.previous_deployments.get(stack)
-    if (known is None or known.index < index) and (current := capture_deployment(tables, stack, index)):
-        tables.previous_deployments[stack] = current
 
 
 def waits_for_time(tables: ClusterTables, now_ms: int) -> bool:
@@ -125,5 +111,5 @@ def _forget_deployments(tables: ClusterTables, services: Collection[str]) -> Non
     tables.previous_deployments = {
         stack: previous
         for stack, previous in tables.previous_deployments.items()
-        if not any(definition.name in services for definition in previous.services)
+        if not any(definition.name in services for definition in previous.definitions)
     }

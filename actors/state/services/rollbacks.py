@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from ..access.ownership import check_owner
 from ..domains.kept_guards import keep_stack_guards
@@ -12,15 +14,14 @@ from ..specs.kept_settings import request_rollback
 from ..specs.service import ServiceSpec, is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.kept_settings import complete_spec
-from ..tables.services import Service, version_of_stack, with_count_of
+from ..tables.services import Service, is_completed, version_of_stack, with_count_of
 from ..tables.volume_places import image_is_known
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
-from ..values.removals import KEPT_DAYS, Definition, RemovedService
-from . import commands as service_commands
+from ..values.removals import KEPT_DAYS, Definition, PreviousDeployment, RemovedService
+from . import commands as service_commands, deployments, served, updates
 from .image_lookups import replace_image
-from .removals import keep_deployment
 from .stacks import put_stack
 from .volume_sharing import volumes_taken_over, withdraw_volumes
 
@@ -33,70 +34,147 @@ class RollbackPreview(NamedTuple):
     restored: list[str]
     changed: list[str]
     removed: list[str]
+    kept: list[str]
+    returns_to: dict[str, dict[str, int | str]]
 
 
 def preview_rollback(tables: ClusterTables, stack: str) -> RollbackPreview:
     """Say what `roll_back_stack` would do. Raises Refused."""
-    specs, previous = dict(_deployment_to_restore(tables, stack).services), tables.previous_deployments[stack]
+    target = _require_target(tables, stack)
+    deployment = _build_deployment(tables, target)
+    specs, definitions = dict(deployment.services), {definition.name: definition for definition in target.services}
     current = {service.name: service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)}
 
-    def would_change(service: Service, image: str) -> bool:
-        spec = specs[service.name]
-        spec = spec if service.name in previous.rescaled else with_count_of(spec, service)
-        spec = complete_spec(tables, service.name, spec, keeps_replicas=False)
-        return spec != service.spec or image not in ("", dict(service.images).get(service.next_template))
+    def would_change(name: str, spec: ServiceSpec) -> bool:
+        service = current[name]
+        spec = spec if name in target.rescaled else with_count_of(spec, service)
+        spec = complete_spec(tables, name, spec, keeps_replicas=False)
+        pinned = dict(service.images).get(service.next_template)
+        return spec != service.spec or definitions[name].image not in ("", pinned)
 
-    staying = [definition for definition in previous.services if definition.name in current]
+    restored = [name for name in specs if name not in current]
+    changed = [name for name, spec in specs.items() if name in current and would_change(name, spec)]
     return RollbackPreview(
         version=version_of_stack(current.values()),
         specs=specs,
-        restored=[name for name in specs if name not in current],
-        changed=[definition.name for definition in staying if would_change(current[definition.name], definition.image)],
-        removed=[name for name in current if name not in specs],
+        restored=restored,
+        changed=changed,
+        removed=[name for name in current if name not in definitions],
+        kept=[name for name in deployment.keeps if would_change(name, definitions[name].spec)],
+        returns_to={
+            name: {"version": definitions[name].version, "image": specs[name].image} for name in (*restored, *changed)
+        },
     )
 
 
-def _deployment_to_restore(tables: ClusterTables, stack: str, version: int | None = None) -> c.PutStack:
-    """Build the deployment that a rollback of this stack amounts to. Raises Refused if there is none."""
-    previous, services = tables.previous_deployments.get(stack), tables.services.of_stack(stack)
-    if previous is None and not services:
+def _require_target(tables: ClusterTables, stack: str) -> PreviousDeployment:
+    """Return the deployment that a rollback restores. Raises Refused if there is none."""
+    target = deployments.find_target(tables, stack)
+    if target is None and not tables.services.of_stack(stack):
         raise Refused("unknown-stack", f"there is no stack {stack}")
-    if previous is None:
+    if target is None:
         why = f"stack {stack} has no previous deployment, or its removed services are older than {KEPT_DAYS} days"
         raise Refused("invalid", f"{why}; deploy the file that you want instead")
-    specs = {definition.name: definition.spec for definition in previous.services}
-    current = {service.name: service.spec for service in services}
-    guarded = keep_stack_guards(specs, current)
+    return target
+
+
+def _build_deployment(tables: ClusterTables, target: PreviousDeployment, version: int | None = None) -> c.PutStack:
+    """Build the deployment that a rollback amounts to. Services that had never worked stay as they are now. Raises
+    Refused if that leaves nothing to do."""
+    current = {service.name: service.spec for service in tables.services.of_stack(target.stack)}
+    specs = {definition.name: definition.spec for definition in target.services}
+    kept = [definition.name for definition in target.services if not definition.has_served]
+    kept = [name for name in kept if name in current]
+    _check_has_served(tables, target, kept)
+    guarded = keep_stack_guards(specs | {name: current[name] for name in kept}, current)
     if tables.rules >= Rules.TIES_ARE_KEPT:
         guarded |= {name: request_rollback(spec, current[name]) for name, spec in guarded.items() if name in current}
     return c.PutStack(
-        name=stack,
-        services=tuple(guarded.items()),
+        name=target.stack,
+        services=tuple([(name, spec) for name, spec in guarded.items() if name not in kept]),
         version=version,
-        keeps_replicas=tuple([name for name in specs if name not in previous.rescaled]),
+        keeps=tuple(kept),
+        keeps_replicas=tuple([name for name in specs if name not in target.rescaled]),
         # Whoever edits the old text would deploy the old guards.
-        document=previous.document if guarded == specs else "",
-        variables=previous.variables,
+        document=target.document if guarded == specs else "",
+        variables=target.variables,
     )
 
 
+def _check_has_served(tables: ClusterTables, target: PreviousDeployment, kept: Collection[str]) -> None:
+    """Raise Refused if a rollback would only concern the `kept` services."""
+    if not kept:
+        return
+    current = deployments.capture_deployment(tables, target.stack, target.index)
+
+    def list_others(deployment: PreviousDeployment) -> dict[str, tuple[ServiceSpec, str]]:
+        return {other.name: (other.spec, other.image) for other in deployment.services if other.name not in kept}
+
+    if len(kept) == len(target.services) or (current is not None and list_others(current) == list_others(target)):
+        why = f"no earlier version of {', '.join(kept)} has served, and stack {target.stack} has nothing else to undo"
+        raise Refused("invalid", f"{why}; deploy the file that you want instead")
+
+
 def roll_back_stack(tables: ClusterTables, change: Change, command: c.RollBackStack) -> Outcome:
-    """Deploy the stack as it was before, with the images that it had. A second rollback undoes the first."""
-    deployment = _deployment_to_restore(tables, command.name, command.version)
+    """Deploy the stack as it last served, with the images that it had. A second rollback repeats the first until that
+    has succeeded, and then undoes it."""
+    stack, target = command.name, _require_target(tables, command.name)
+    deployment = _build_deployment(tables, target, command.version)
     if change.is_limited:
-        check_owner(tables, deployment, (command.name,))
-    definitions = tables.previous_deployments[command.name].services
+        check_owner(tables, deployment, (stack,))
+    templates = {service.name: service.template for service in tables.services.of_stack(stack)}
+    replaced = deployments.capture_deployment(tables, stack, change.index)
     put_stack(tables, change, deployment)
+    definitions = [definition for definition in target.services if definition.name not in deployment.keeps]
     for definition in definitions:
         _restore_details(tables, change, definition)
-    change.emit("stack-rolled-back", stack=command.name)
-    return Outcome(services=True, version=version_of_stack(tables.services.of_stack(command.name)))
+    if tables.rules >= Rules.ROLLBACKS_RESTORE_WHAT_SERVED:
+        _await_rollback(tables, change, target, replaced)
+        for definition in definitions:
+            _mark_restored(tables.services.known(definition.name), definition, templates.get(definition.name))
+    change.emit("stack-rolled-back", stack=stack)
+    return Outcome(services=True, version=version_of_stack(tables.services.of_stack(stack)))
+
+
+def _mark_restored(service: Service, definition: Definition, template_before: int | None) -> None:
+    """Record that a rollback of its stack has given a service this definition."""
+    if service.update is not None and service.template != template_before:
+        updates.record_restored_version(service, definition.version)
+    if definition.has_served:
+        served.mark_served(service)
+        service.may_fail = service.spec.is_job and not service.spec.is_cron and not is_completed(service)
+
+
+def _await_rollback(
+    tables: ClusterTables, change: Change, target: PreviousDeployment, replaced: PreviousDeployment | None
+) -> None:
+    """Keep the target of a rollback until it has been reached. What it has `replaced` is the next one, if it served."""
+    if target.on_trial or replaced is None:
+        undone = target.undone
+    else:
+        undone = replace(replaced, rescaled=target.rescaled)
+    restoring = replace(target, index=change.index, on_trial=(), is_being_restored=True, undone=undone)
+    tables.previous_deployments[target.stack] = restoring
+    deployments.begin_trial(tables, target.stack, tables.services.of_stack(target.stack))
+
+
+def _is_being_restored(tables: ClusterTables, service: Service) -> bool:
+    """Check whether the last update of a service is part of a rollback of its stack that has yet to succeed."""
+    target, update = deployments.find_target(tables, service.stack), service.update
+    is_restored = update is not None and update.restored_version is not None and not update.state.startswith("rollback")
+    return is_restored and target is not None and target.is_being_restored
 
 
 def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBackService) -> Outcome:
-    """Undo the last update of a service, or its removal."""
+    """Undo the last update of a service, or its removal. A pending rollback of its stack only continues."""
+    service = tables.services.find(command.name)
+    if service is not None and command.to_version is None and _is_being_restored(tables, service):
+        service_commands.check_version(command.name, service, command.version)
+        updates.go_on(service, change, tables.clock_ms)
+        tables.services.settle(service)
+        return Outcome(services=True, version=service.version)
     name, removed = command.name, tables.removed.get(command.name)
-    if removed is None or tables.services.find(name) is not None or command.version or command.to_version:
+    if removed is None or service is not None or command.version or command.to_version:
         return service_commands.roll_back_service(tables, change, command)
     spec, others = removed.definition.spec, tables.services.of_stack(removed.stack)
     _check_no_successor(removed, others)
@@ -130,7 +208,7 @@ def _restore_details(tables: ClusterTables, change: Change, definition: Definiti
     if pinned is None:
         service.images = (*service.images, (service.next_template, definition.image))
     else:
-        keep_deployment(tables, service.stack, change.index)
+        deployments.keep_deployment(tables, service.stack, change.index)
         replace_image(tables, change, service, definition.image)
     image_is_known(tables, service, has_volumes=definition.has_volumes)
     change.touch(tables.replicas_of(service).node_numbers())

@@ -18,7 +18,7 @@ from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from ..values.removals import PreviousDeployment
-from . import commands as service_commands, removals
+from . import commands as service_commands, deployments, removals
 from .copy_checks import check_copied_once
 from .like_compose import tell_hosts
 from .standby_checks import check_standbys
@@ -28,13 +28,18 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     """Create or update the services of a stack, and remove those that are omitted."""
     before, command = tables.services.of_stack(command.name), complete_stack(tables, command)
     _check(tables, before, command)
-    previous, version_before = removals.capture_deployment(tables, command.name, change.index), version_of_stack(before)
+    named = [name for name, _ in command.services]
+    staying = {*named, *command.keeps}
+    leaving = [service.name for service in before if service.name not in staying and not is_temporary(service.spec)]
+    deployments.end_trial_if_passed(tables, command.name)
+    target = deployments.choose_target(tables, command.name, change.index, leaving)
+    replaced = deployments.capture_deployment(tables, command.name, change.index)
+    version_before = version_of_stack(before)
     owners.record(tables, command.name, [spec for _, spec in command.services])
     tables.documents.pop(command.name, None)
     if command.document:
         tables.documents[command.name] = command.document, command.variables
     guards = domain_guards.of_administrators(before)
-    named = [name for name, _ in command.services]
     is_changed = False
     for name, spec in command.services:
         put = c.PutService(
@@ -52,11 +57,9 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
         if service.rerun == "due":
             service_commands.restart(tables, change, service)
             service.rerun, is_changed = "begun", True
-    staying = {*named, *command.keeps}
-    for service in before:
-        if service.name not in staying and not is_temporary(service.spec):
-            service_commands.remove_service(tables, change, c.RemoveService(name=service.name))
-            is_changed = True
+    for name in leaving:
+        service_commands.remove_service(tables, change, c.RemoveService(name=name))
+        is_changed = True
     if (pool := tables.volumes.pools.get(command.name)) is not None:
         store_pool(tables, change, replace(pool, failure=""))
     after = tables.services.of_stack(command.name)
@@ -66,8 +69,13 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     if change.is_limited:
         domain_guards.note_own(after, guards)
     version = version_of_stack(after)
-    if previous is not None and version != version_before:
-        _keep_previous(tables, change, previous)
+    if target is not None and version != version_before:
+        _keep_target(tables, change, target, replaced)
+    if is_changed:
+        added = set(named).difference([service.name for service in before])
+        if target is not None and version == version_before:
+            added.update(target.on_trial)  # The same deployment tries again.
+        deployments.begin_trial(tables, command.name, map(tables.services.known, named), added)
     if not is_changed:
         return Outcome(duplicate=True, version=version)
     change.emit("stack-set", stack=command.name, services=tuple(named), version=version)
@@ -87,16 +95,19 @@ def _set_likeness(tables: ClusterTables, change: Change, command: c.PutStack, *,
             tell_hosts(tables, change)
 
 
-def _keep_previous(tables: ClusterTables, change: Change, previous: PreviousDeployment) -> None:
-    """Record what a deployment has replaced. Replicas that it takes away keep their data, as removed services do."""
-    rescaled = []
-    for definition in previous.services:
-        service, replicas = tables.services.find(definition.name), definition.spec.replicas
-        if service is not None and replicas and service.spec.replicas != replicas:
-            rescaled.append(service.name)
-            if service.replicas < replicas:
-                removals.keep_service(tables, change, service)
-    tables.previous_deployments[previous.stack] = replace(previous, rescaled=tuple(rescaled))
+def _keep_target(
+    tables: ClusterTables, change: Change, target: PreviousDeployment, replaced: PreviousDeployment | None
+) -> None:
+    """Record what undoes a deployment. Replicas that it takes away keep their data, as removed services do."""
+    rescaled = dict.fromkeys(target.rescaled)
+    if replaced is not None:
+        for definition in replaced.services:
+            service, replicas = tables.services.find(definition.name), definition.spec.replicas
+            if service is not None and replicas and service.spec.replicas != replicas:
+                rescaled[service.name] = None
+                if service.replicas < replicas:
+                    removals.keep_service(tables, change, service)
+    tables.previous_deployments[target.stack] = replace(target, rescaled=tuple(rescaled))
 
 
 def remove_stack(tables: ClusterTables, change: Change, command: c.RemoveStack) -> Outcome:
@@ -104,7 +115,7 @@ def remove_stack(tables: ClusterTables, change: Change, command: c.RemoveStack) 
     if not services:
         raise Refused("unknown-stack", f"there is no stack {command.name}")
     _check_version(command.name, services, command.version)
-    removals.keep_deployment(tables, command.name, change.index)
+    deployments.keep_deployment(tables, command.name, change.index, leaving=[service.name for service in services])
     tables.documents.pop(command.name, None)
     for service in services:
         service_commands.remove_service(tables, change, c.RemoveService(name=service.name))

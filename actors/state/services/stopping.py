@@ -8,12 +8,14 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, desired
 from ..values.changes import Change
 from .like_compose import forget_stops
+from .served import remember_if_served
 
 
 def stop_replicas(tables: ClusterTables, change: Change, service: Service) -> bool:
     """Stop a service, including its schedule and its autoscaler. Returns False if it was stopped already."""
     if service.is_stopped:
         return False
+    remember_if_served(tables, service)
     service.is_stopped = True
     tables.stop_all(change, service)
     service.set_restarts(b"")

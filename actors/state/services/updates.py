@@ -23,6 +23,7 @@ from ..tables.tasks import Tasks
 from ..values.changes import Change
 from ..values.records import Listening, ServiceRecord
 from ..values.task_states import TaskState
+from . import served
 from .copy_checks import with_copies_of
 from .earlier_images import remember_image
 
@@ -81,11 +82,19 @@ def record_previous(service: Service, tables: ClusterTables, template: int, comp
 
 def go_on(service: Service, change: Change, clock_ms: int) -> None:
     """The next change by a user ends a pause."""
-    if service.update is not None and service.update.state in PAUSED.values():
-        is_back = service.update.state == "rollback_paused"
-        monitors_again = service.update.monitors_again
-        begin(service, change, "rollback_started" if is_back else "updating", clock_ms)
-        service.update = msgspec.structs.replace(service.update, monitors_again=monitors_again)
+    paused = service.update
+    if paused is not None and paused.state in PAUSED.values():
+        begin(service, change, "rollback_started" if paused.state == "rollback_paused" else "updating", clock_ms)
+        assert service.update is not None
+        service.update = msgspec.structs.replace(
+            service.update, monitors_again=paused.monitors_again, restored_version=paused.restored_version
+        )
+
+
+def record_restored_version(service: Service, version: int) -> None:
+    """Record that the update which has just begun is a user's rollback to this version."""
+    assert service.update is not None, "a rollback is an update"
+    service.update = msgspec.structs.replace(service.update, restored_version=version)
 
 
 def pause(service: Service, change: Change, cause: Cause) -> None:
@@ -112,7 +121,7 @@ def count_failures(
     """This many new replicas have failed, before they ran or soon after. If these are too many, the update pauses or
     is rolled back."""
     update = service.update
-    if update is None or not update.is_active or not failures:
+    if update is None or not update.is_active or not failures or service.may_fail:
         return
     policy = policy_of(service)
     failed = update.failures + failures
@@ -120,7 +129,7 @@ def count_failures(
     if failed <= policy.max_failure_ratio * update.total or policy.failure_action == "continue":
         return
     failure = ReplicasFailed(failed=failed, total=update.total)
-    if policy.failure_action == "rollback" and update.state == "updating" and service.previous is not None:
+    if policy.failure_action == "rollback" and update.state == "updating" and served.has_way_back(service):
         roll_back(service, change, clock_ms, UpdateRolledBack(failure), keeps_count=keeps_count)
         return
     pause(service, change, UpdatePaused(failure))
@@ -132,7 +141,7 @@ def fail(service: Service, change: Change, reason: str, clock_ms: int, *, may_co
     assert update is not None, "only an update can fail"
     service.update = msgspec.structs.replace(update, failures=update.failures + 1)
     is_back = policy_of(service).failure_action == "rollback" and update.state == "updating"
-    if is_back and service.previous is not None:
+    if is_back and served.has_way_back(service):
         roll_back(service, change, clock_ms, UpdateRolledBack(failure), keeps_count=True)
     elif may_continue and policy_of(service).failure_action == "continue":
         service.update = msgspec.structs.replace(service.update, message=encode(UpdateContinues(failure)))
@@ -179,13 +188,13 @@ def become(
     its number, so that replicas from that time count as up to date. skips_failed: a rollback never leads to a version
     whose update has failed."""
     before = (service.template, service.spec)
-    is_new, is_on_trial = not service.version, _is_on_trial(service)
+    is_new, keeps_previous = not service.version, _keeps_previous(service, skips_failed=skips_failed)
     service.become(spec, index, scales=scales)
     if is_new or service.template == before[0]:
         return False
     if service.previous is not None and is_same_template(service.previous[1], spec):
         service.template = service.previous[0]
-    elif ((skips_failed and has_failed(service)) or is_on_trial) and service.previous is not None:
+    elif keeps_previous:
         return True
     service.previous = before
     return True
@@ -194,13 +203,22 @@ def become(
 def renew(service: Service, change: Change, tables: ClusterTables, image: str = "") -> None:
     """Begin an update to the same spec, with this image or the current one."""
     before, completed = (service.template, service.spec), service.completed
-    keeps_previous = (has_failed(service) or _is_on_trial(service)) and service.previous is not None
+    served.remember_if_served(tables, service)
+    keeps_previous, is_unproven = _keeps_previous(service), service.template in service.unproven
     remember_image(service, tables.rules)
     service.renew(change.index, image)
     if not keeps_previous:
         service.previous = before
+    if image or is_unproven:
+        served.mark_unproven(tables, service)
     begin(service, change, "updating", tables.clock_ms)
     record_previous(service, tables, before[0], completed)
+
+
+def _keeps_previous(service: Service, *, skips_failed: bool = True) -> bool:
+    """Check whether the previous version stays the target of a rollback when the current one is replaced."""
+    is_doubtful = service.template in service.unproven or _is_on_trial(service)
+    return (is_doubtful or (skips_failed and has_failed(service))) and served.has_way_back(service)
 
 
 def has_failed(service: Service) -> bool:

@@ -232,7 +232,7 @@ class ClusterTables:
     def _version_to_start(self, service: Service) -> int | None:
         # Replicas are placed by the needs of the current version, so these must be the same.
         previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused else None
-        if previous is not None and needs_of(previous[1]) == service.needs:
+        if previous is not None and previous[0] not in service.unproven and needs_of(previous[1]) == service.needs:
             return previous[0]
         if not self.rules or not jobs_under_way(service, self.services):
             return service.template

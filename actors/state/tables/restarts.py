@@ -41,6 +41,12 @@ def attempts(data: bytes) -> dict[int, int]:
     return dict(rows_of(data)[:, [SLOT, ATTEMPTS]].tolist())
 
 
+def has_failures(data: bytes) -> bool:
+    """Check whether the replica of any slot has failed, and has not completed since."""
+    rows = rows_of(data)
+    return bool(((rows[:, KIND] != COMPLETED) & (rows[:, ATTEMPTS] > 0)).any())
+
+
 def slot_counts(data: bytes) -> tuple[int, int, int]:
     """The numbers of slots that (are not running, will not restart, have completed)."""
     _, waits, given_up, completed = np.bincount(rows_of(data)[:, KIND], minlength=4).tolist()

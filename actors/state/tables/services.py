@@ -124,6 +124,10 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """Counts the deployments that have tried again (`state/services/retries.py`)."""
     shown_notes: tuple[str, ...] = ()
     """See `RecordNotes`. Only the first service of a stack has them."""
+    unproven: tuple[int, ...] = ()
+    """Which of its current and previous template have yet to serve (`state/services/served.py`)."""
+    may_fail: bool = False
+    """Whether a rollback of its stack has restored this job. An old migration may refuse the newer schema."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""
@@ -226,6 +230,11 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         """Whether its update is paused. A rollback is not an update."""
         return self.update is not None and self.update.state == "paused"
 
+    @property
+    def has_failed_in_rollback(self) -> bool:
+        """Whether this job has failed, but holds up nothing because it `may_fail`."""
+        return self.may_fail and restarts.has_failures(self.restarts)
+
     def set_restarts(self, rows: bytes) -> None:
         """The results of slots whose tasks have ended."""
         self.restarts = rows
@@ -252,6 +261,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         self.version += 1
         if not same:
             self.lookup = None
+            self.may_fail = False
             self.template = self.version
             self.set_restarts(b"")
         self.spec = spec
@@ -265,6 +275,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         image = image or dict(self.images).get(self.template, "")
         self.earlier = (*self.earlier, (self.version, self.spec))[-EARLIER_KEPT:]
         self.version += 1
+        self.may_fail = False
         if not self.spec.is_cron:
             self.remember_template()
             self.template = self.version
@@ -379,6 +390,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             like_compose=self.like_compose,
             stopped_slots=self.stopped_slots,
             is_joined=self.is_joined,
+            has_failed_in_rollback=self.has_failed_in_rollback,
         )
 
 
@@ -632,9 +644,14 @@ def jobs_under_way(service: Service, services: ServiceTable) -> tuple[str, ...]:
             for name, condition in service.spec.depends_on.items()
             if condition == "completed"
             and (job := services.find(name)) is not None
-            and (not is_completed(job) or job.is_looking)
+            and (not has_finished(job) or job.is_looking)
         ]
     )
+
+
+def has_finished(job: Service) -> bool:
+    """Check whether the services that wait for a job can continue."""
+    return is_completed(job) or job.has_failed_in_rollback
 
 
 def is_completed(service: Service) -> bool:

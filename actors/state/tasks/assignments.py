@@ -135,7 +135,7 @@ def _kept_images(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun]) -
         if service.previous is not None:
             found.append(dict(service.images).get(service.previous[0], ""))
         if deployment := tables.previous_deployments.get(service.stack):
-            found += [one.image for one in deployment.services if one.name == service.name]
+            found += [one.image for one in deployment.definitions if one.name == service.name]
     return tuple([image for image in dict.fromkeys(found) if image])
 
 

@@ -7,11 +7,11 @@ import msgspec
 import numpy as np
 
 from ..rules import Rules
-from ..services import like_compose, updates
+from ..services import deployments, like_compose, updates
 from ..specs.service import restart_of
 from ..tables import exit_history, restarts, volume_places
 from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service
+from ..tables.services import Service, is_completed
 from ..tables.tasks import Tasks, TaskTable
 from ..values.changes import Change
 from ..values.number_runs import Ints, Mask, are_among, expand
@@ -80,6 +80,9 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
         is_early = ~were_running | (age_ms <= updates.policy_of(service).monitor_s * 1_000)
         failures = updates.failures_among(failed[mine & is_early], service, tables.rules)
         _record(tables, service, failed[mine], (were_running * age_ms)[mine])
+        has_lasted = service.update is None and not service.spec.is_job and bool((mine & ~is_early).any())
+        if has_lasted or (service.spec.is_job and is_completed(service) and not service.is_paused):
+            deployments.record_success(tables, service)
         load = service.spec.simulate
         updates.count_failures(service, change, failures, tables.clock_ms, keeps_count=bool(tables.rules))
         tables.tell_load(change, service, load)

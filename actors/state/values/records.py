@@ -87,6 +87,8 @@ class UpdateStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     monitors_again: bool = False
     """Whether its replicas have failed although they run. After a resume, their monitoring begins again as soon as the
     log has the current time."""
+    restored_version: int | None = None
+    """If a user has asked for a rollback: the version to which it returns, or 0 if that was not recorded."""
 
     @property
     def is_active(self) -> bool:
@@ -182,7 +184,8 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     like_compose: bool = False
     stopped_slots: tuple[int, ...] = ()
     is_joined: bool = False
-    """For these three, see `Service`."""
+    has_failed_in_rollback: bool = False
+    """For these four, see `Service`."""
 
     @property
     def owner(self) -> Owner:

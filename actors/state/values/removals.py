@@ -22,6 +22,10 @@ class Definition(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Volumes that the spec only has because an update without them has failed."""
     like_compose: bool = False
     hostnames: dict[int, str] = {}
+    version: int = 0
+    """The version of the service that had this spec. 0 if it was not recorded."""
+    has_served: bool = True
+    """False if no version of the service had ever worked (`services/served.py`)."""
 
 
 class RemovedService(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -41,12 +45,23 @@ class RemovedService(msgspec.Struct, frozen=True, kw_only=True, array_like=True)
 
 
 class PreviousDeployment(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A stack as it was before the log entry `index` changed it."""
+    """A stack as it last served before the log entry `index` changed it (`services/deployments.py`)."""
 
     stack: str
     index: int
     services: tuple[Definition, ...]
     rescaled: tuple[str, ...] = ()
-    """The services whose number of replicas that entry changed."""
+    """The services whose number of replicas deployments have changed since."""
     document: str = ""
     variables: dict[str, str] = {}
+    on_trial: tuple[str, ...] = ()
+    """The services that have yet to work with what that entry gave them."""
+    is_being_restored: bool = False
+    """Whether that entry was a rollback to this deployment."""
+    undone: PreviousDeployment | None = None
+    """What that rollback has replaced, if it had served. It becomes the target once the rollback has succeeded."""
+
+    @property
+    def definitions(self) -> tuple[Definition, ...]:
+        """All that the next rollback can need."""
+        return self.services if self.undone is None else (*self.services, *self.undone.services)

@@ -1,0 +1,56 @@
+"""Which versions of a service have served. A rollback returns to no other, unless the user names it.
+
+A version has served once its update is complete, and a job once it has completed. The first version of a service has
+no update, so it counts unless it is failing or still waits for another service.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ..rules import Rules
+from ..tables.services import Service, is_completed
+
+if TYPE_CHECKING:
+    from ..tables.cluster_tables import ClusterTables
+
+
+def has_served(tables: ClusterTables, service: Service) -> bool:
+    """Check whether the current version of a service has served, now or before an earlier rollback."""
+    if service.template not in service.unproven:
+        return True
+    if service.spec.is_job:
+        return is_completed(service) or not service.spec.replicas
+    if service.update is not None:
+        return False
+    is_waiting = bool(service.spec.depends_on and service.spec.replicas) and not service.has_begun
+    return is_up(tables, service) or not (service.history or is_waiting)
+
+
+def is_up(tables: ClusterTables, service: Service) -> bool:
+    """Check whether any replica is running, or has ended successfully."""
+    return bool(service.completed or tables.replicas_of(service).running())
+
+
+def has_way_back(service: Service) -> bool:
+    """Check whether a service has a previous version that has served."""
+    return service.previous is not None and service.previous[0] not in service.unproven
+
+
+def mark_unproven(tables: ClusterTables, service: Service) -> None:
+    """Record that the current version has yet to serve. Cron services have nothing to prove."""
+    if tables.rules >= Rules.ROLLBACKS_RESTORE_WHAT_SERVED and not service.spec.is_cron:
+        previous = None if service.previous is None else service.previous[0]
+        service.unproven = (*[template for template in service.unproven if template == previous], service.template)
+
+
+def mark_served(service: Service) -> None:
+    """Record that the current version has served."""
+    if service.template in service.unproven:
+        service.unproven = tuple([template for template in service.unproven if template != service.template])
+
+
+def remember_if_served(tables: ClusterTables, service: Service) -> None:
+    """Record the result of `has_served`, before a change ends the replicas that show it."""
+    if service.unproven and has_served(tables, service):
+        mark_served(service)

@@ -1,0 +1,123 @@
+"""A shop with a migration, a web service and a worker, whose numbered releases run on simulated hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from raftyard.actors.requests import (
+    ChangeStack,
+    DescribeHealth,
+    DescribeRollout,
+    RollBackService,
+    RollBackStack,
+)
+from raftyard.actors.rollouts.waiting import poll_rollout, versions_in
+from raftyard.actors.scenarios import Simulation
+
+FLAWS: dict[str, dict[str, dict[str, Any]]] = {
+    "": {},
+    "migration": {"migrate": {"exit_code": 1}},
+    "web": {"web": {"run_s": 1, "exit_code": 1}},
+    "worker": {"worker": {"run_s": 1, "exit_code": 1}},
+    "crashes": {"web": {"run_s": 0.1, "exit_code": 1}, "worker": {"run_s": 1.8, "exit_code": 1}},
+}
+"""How the services of a bad release behave, by the name of its flaw."""
+MONITOR_S = 2
+STEP_S = 0.25
+
+
+class ReleasedShop:
+    """Deploys as `raftyard up` does, and watches the engines meanwhile. The tag of an image is its release."""
+
+    def __init__(self, sim: Simulation, replicas: int = 1) -> None:
+        self.sim, self.hosts, self.replicas = sim, sim.hosts.hosts, replicas
+        self.refuses_newer_schema = False
+        """Whether a migration fails after that of a later release, as with Alembic."""
+        self.started: list[tuple[str, int]] = []
+        """The service and the release of each replica that has started."""
+        self._seen: set[Any] = set()
+
+    def services(self, release: int, flaw: str = "") -> dict[str, Any]:
+        def service(name: str, **simulate: Any) -> dict[str, Any]:
+            policy = {"monitor": f"{MONITOR_S}s"}
+            return {
+                "image": f"shop:{release}",
+                "restart": "always",
+                "deploy": {"update_config": policy, "rollback_config": policy},
+                "x-raftyard": {"simulate": simulate | FLAWS[flaw].get(name, {})},
+            }
+
+        waits = {"depends_on": {"migrate": {"condition": "service_completed_successfully"}}}
+        return {
+            "migrate": service("migrate", run_s=1) | {"restart": "no"},
+            "web": service("web") | waits | {"ports": ["8080:80"], "scale": self.replicas},
+            "worker": service("worker"),
+        }
+
+    def deploy(self, services: dict[str, Any]) -> dict[str, Any]:
+        document = {"services": services, "x-raftyard": {"like_compose": True}}
+        return self.sim.ask(ChangeStack(stack="shop", body=document), "deploy")
+
+    def release(self, release: int, flaw: str = "") -> dict[str, Any]:
+        """Deploy a release, and return the final verdict."""
+        return self.follow(self.deploy(self.services(release, flaw)))
+
+    def begin_rollback(self, service: str = "") -> dict[str, Any]:
+        request = RollBackService(service=f"shop_{service}") if service else RollBackStack(stack="shop")
+        return self.sim.ask(request, "roll back")
+
+    def roll_back(self, service: str = "") -> dict[str, Any]:
+        """Roll the stack or a service back, and return the final verdict."""
+        return self.follow(self.begin_rollback(service))
+
+    def follow(self, changed: dict[str, Any]) -> dict[str, Any]:
+        """Wait for the final verdict on a change. `verdicts` has all of them."""
+
+        def ask(max_monitor_s: float | None) -> dict[str, Any]:
+            question = DescribeRollout(services=versions_in([changed]), max_monitor_s=max_monitor_s)
+            return self.sim.ask(question, "the verdict")
+
+        self.verdicts = [*poll_rollout(ask, lambda: self.sim.now, lambda _: self.wait(2 * STEP_S), 120)]
+        assert self.verdicts[-1]["is_final"], self.verdicts[-1]
+        return self.verdicts[-1]
+
+    def wait(self, seconds: float) -> None:
+        for _ in range(round(seconds / STEP_S)):
+            self.sim.wait(STEP_S)
+            self._note_starts()
+
+    def _note_starts(self) -> None:
+        for host, replica, service, release in self._list_replicas():
+            if replica.state != "created" and replica.wanted.key not in self._seen:
+                self._seen.add(replica.wanted.key)
+                self.started.append((service, release))
+                if service == "migrate" and self.refuses_newer_schema and release < max(self.migrations):
+                    host.engine.signal_replica(self.sim.now_ns, replica.id, is_kill=True)
+
+    @property
+    def migrations(self) -> list[int]:
+        return [release for service, release in self.started if service == "migrate"]
+
+    def running(self, service: str) -> set[int]:
+        """Return the releases of the running replicas of a service."""
+        replicas = self._list_replicas()
+        return {release for _, replica, name, release in replicas if name == service and replica.state == "running"}
+
+    def _list_replicas(self) -> list[tuple[Any, Any, str, int]]:
+        return [
+            (host, replica, replica.wanted.service.removeprefix("shop_"), int(replica.wanted.spec.image.split(":")[1]))
+            for host in self.hosts
+            for replica in host.engine._replicas.values()
+        ]
+
+    def problems(self) -> list[dict[str, Any]]:
+        return self.sim.ask(DescribeHealth(), "the status")["problems"]
+
+
+@contextmanager
+def released_shop(hosts: int = 1, replicas: int = 1, seed: int = 1) -> Iterator[ReleasedShop]:
+    """Yield a shop that has yet to be deployed."""
+    with Simulation(hosts=hosts, always=(), seed=seed) as sim:
+        yield ReleasedShop(sim, replicas)
