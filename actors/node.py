@@ -126,8 +126,8 @@ class Node(Member):
 
     def on_became_leader(self, term: int) -> None:
         """Claim leadership at the front door, and start the control loop."""
-        facts = term, self.node, self.cluster
-        self.context.log.info("became leader term=%d node=%s cluster=%s", *facts, extra={"leads_cluster": self.cluster})
+        extra = {"leads_cluster": self.cluster}
+        self.context.log.info("became leader term=%d node=%s cluster=%s", term, self.node, self.cluster, extra=extra)
         self.context.emit("leader-elected", cluster=self.cluster, node=self.node, term=term)
         self._tell_reliably(LeaderClaim(node=self.node, term=term))
         self._events.reported_index = self._looked_index = 0
@@ -137,9 +137,7 @@ class Node(Member):
     def on_stepped_down(self, term: int, reason: str) -> None:
         """Drop everything that only a leader needs. The next leader determines it again."""
         self.context.log.info("stepped down term=%d node=%s reason=%r", term, self.node, reason)
-        self.context.emit(
-            "leader-stepped-down", cluster=self.cluster, node=self.node, term=term, reason=reason
-        )
+        self.context.emit("leader-stepped-down", cluster=self.cluster, node=self.node, term=term, reason=reason)
         self._tell_reliably(LeaderResigned(node=self.node, term=term, reason=reason))
         self.loop = None
         self._handing_over.clear()
@@ -166,7 +164,7 @@ class Node(Member):
         return hosts.workers
 
     def replica_sign(self, host_id: str) -> ReplicaSign | None:
-        """What this host has heard of the replicas on that of a node, without the help of its server."""
+        """Return what this host has heard of the replicas on another host, without the help of that host's server."""
         return self._hosts.replica_signs.get(host_id or self.founder)
 
     @property
@@ -180,7 +178,7 @@ class Node(Member):
         return self._hosts.address_of(host_id or self.founder)
 
     def _tell_reliably(self, message: Message) -> None:
-        """The first one is on this host."""
+        """Send a message to all front doors. The front door on this host gets it even if its mailbox is full."""
         front_door, *others = self._front_doors()
         send_reliably(self.context, front_door, message)
         for other in others:
@@ -192,7 +190,7 @@ class Node(Member):
             self.context.send(front_door, message)
 
     def tell_view(self, view: LeaderView) -> None:
-        """Send the view of the cluster to the front doors on all hosts. Those of workers receive no secrets."""
+        """Send the view of the cluster to the front doors on all hosts. Workers receive no secrets."""
         workers = [f"{self.front_door}@{host}" for host in self.worker_hosts]
         tokens = tuple([replace(token, proof_key="") for token in view.tokens])
         public = replace(view, hosts=view.hosts.without_secrets(), tokens=tokens, sites=without_hashes(view.sites))
@@ -209,7 +207,7 @@ class Node(Member):
         self.context.stop()
 
     def on_membership_changed(self) -> None:
-        """The leader informs the front door. All others learn through the log."""
+        """Report new voters and learners, if this node leads. The other nodes learn of them through the log."""
         if self.loop is not None:
             membership = self.raft.membership.names
             self.context.emit(
@@ -238,7 +236,7 @@ class Node(Member):
             self.loop.reconcile()
 
     def _take_addresses(self, message: NodeAddresses) -> None:
-        self.addresses = (*self.addresses, *message.nodes)  # from one host after the other
+        self.addresses = (*self.addresses, *message.nodes)  # Each host sends its own.
         self.look_again()
 
     def _tick(self, tick: ControlTick) -> None:
@@ -251,13 +249,13 @@ class Node(Member):
 
     def on_accepted(self, accepted: tuple[Accepted, ...]) -> None:
         if self.loop is not None:
-            for one in accepted:
-                self.loop.on_accepted(one)
+            for proposal in accepted:
+                self.loop.on_accepted(proposal)
 
     def on_refused(self, refusal: Refused) -> None:
-        asked = self._handing_over.pop(refusal.ref, None)
-        if asked is not None:
-            ref, reply_to = asked
+        transfer = self._handing_over.pop(refusal.ref, None)
+        if transfer is not None:
+            ref, reply_to = transfer
             self.context.send(reply_to, NodeAnswer(ref=ref, node=self.node, error=refusal.reason))
         if self.loop is not None:
             self.loop.on_refused(refusal)
@@ -265,8 +263,7 @@ class Node(Member):
     # -- applying --------------------------------------------------------------------------------------------
 
     def on_applied(self, index: int, term: int, applied: Applied) -> None:
-        """The state has changed on this node. The leader reports the events and checks whether anything has to be
-        done."""
+        """On the leader, answer the clients of an executed call, and note entries that need no round of the loop."""
         outcome, self._cluster_machine.outcome = self._cluster_machine.outcome, None
         if self.loop is None:
             return
@@ -276,6 +273,7 @@ class Node(Member):
             self._looked_index = index
 
     def on_slice_applied(self) -> None:
+        """On the leader, report the new events, and request a round of the loop if the state has changed."""
         if self.loop is not None:
             if self.loop.term.is_caught_up:
                 self._events.report_new()
@@ -283,7 +281,7 @@ class Node(Member):
                 self.look_again()
 
     def _tell_finished(self, calls: tuple[str, ...]) -> None:
-        """Inform the front door, for clients that wait."""
+        """Tell the front doors that these calls were executed, for the clients that wait."""
         newest = self.answer_to(CALL.about, calls[0])
         for front_door in self._front_doors():
             self.send_after_slice(front_door, CallsFinished(calls=calls, newest=newest))
@@ -325,7 +323,7 @@ class Node(Member):
         return self.spec.capacity if agreed is None else agreed
 
     def known_leader(self) -> str | None:
-        """The name of the leader that this node follows."""
+        """Return the name of the leader that this node follows."""
         if self.raft.role is Role.LEADER:
             return self.node
         # A learner that was removed while it was isolated still considers itself one. Its leader is the node that
@@ -336,11 +334,11 @@ class Node(Member):
         return name_of(self.raft.leader)
 
     def describe(self, question: DescribeNode) -> dict[str, Any]:
-        """The node's own view, ready for JSON, with entries of its log on request."""
+        """Return the node's own view, ready for JSON, with entries of its log on request."""
         return self._views.describe(question)
 
     def address_of(self, node: str | None) -> str | None:
-        """The address of a node that users see: `host:port`."""
+        """Return the address of a node that users see: `host:port`."""
         if node is None:
             return None
         record = self.state.node(node)
@@ -352,6 +350,7 @@ class Node(Member):
         return node
 
     def _describe_state(self, question: DescribeState) -> None:
+        """Answer a question of a front door, once Raft has confirmed that this node still leads."""
         asked = question.question
         is_copy = asked.about == COPY.about
 

@@ -15,14 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from .cluster import Cluster, ClusterSettings
-from .errors import (
-    Conflict,
-    RaftyardError,
-    TimedOut,
-    Unavailable,
-    command_line,
-    from_values,
-)
+from .errors import Conflict, RaftyardError, TimedOut, Unavailable, command_line, from_values
 from .frontdoor.base.refusals import answered, check_not_nested, misdirected, unknown_cluster
 from .frontdoor.clusters.checks import check_new_id, check_nodes, with_names
 from .frontdoor.clusters.failed import FailedCluster, what_to_do
@@ -59,6 +52,7 @@ from .messages import (
 from .messages.disks import DISK_PROBE
 from .replicas.desired_replicas import RuntimeOffer, key_cluster
 from .requests import CreateClusterRequest, ListClusters, RemoveClusterRequest, Request
+from .responses import Done
 from .state.values import commands
 from .storage.base import DiskUnwritable, StorageBroken
 from .system import Actor, Promise, System, Terminated
@@ -85,12 +79,21 @@ def start_orchestrator(
         system.spawn(DataLock, "data-lock", folder)
         settings = replace(settings, data=folder)
     homes = homes or find_homes(settings)
-    shared = settings.engines, settings.proxy, settings.node_engines, settings.websites, settings.sender
     if settings.keeps_history:
         forward_events(system)
     if settings.hosts is None and (settings.engines or settings.host_disk is not None):
         settings = replace(settings, hosts=HostTable())
-    system.spawn(Host, HOST, *shared, settings.hosts, restart=ESSENTIAL)
+    system.spawn(
+        Host,
+        HOST,
+        settings.engines,
+        settings.proxy,
+        settings.node_engines,
+        settings.websites,
+        settings.sender,
+        settings.hosts,
+        restart=ESSENTIAL,
+    )
     if settings.host_disk is not None:
         system.spawn(DiskProbe, DISK_PROBE, settings.host_disk, restart=ESSENTIAL)
     system.spawn(Orchestrator, ORCHESTRATOR, settings, homes, restart=ESSENTIAL)
@@ -131,10 +134,11 @@ class Orchestrator(Actor):
         self._repaired: set[str] = set()
         """The clusters that start once their FailedCluster has ended."""
         self._next_ref = 0
-        self._recording: dict[int, Promise] = {}
-        self._expected: list[tuple[str, int | None, Promise]] = []
+        self._recording: dict[int, Promise[int]] = {}
+        self._expected: list[tuple[str, int | None, Promise[Done]]] = []
+        """Requests that wait until a cluster runs with a version, or for None until it has ended."""
         self._reserved: set[str] = set()
-        self._nesting = NestedClusterManager(self, homes, self._hosts, self._is_kept)
+        self._nesting = NestedClusterManager(self, homes, self._hosts, self._has_files)
 
     def on_start(self) -> None:
         """Start all clusters that belong to this process."""
@@ -147,9 +151,9 @@ class Orchestrator(Actor):
         """Handle a message according to its class."""
         match message:
             case ListClusters():
-                return tuple(sorted(self._homes, key=_order))
+                return tuple(sorted(self._homes, key=_sort_key))
             case AskClusters(ref=ref, reply_to=asker):
-                clusters = sorted(self._homes, key=_order)
+                clusters = sorted(self._homes, key=_sort_key)
                 self.context.send(asker, NodeAnswer(ref=ref, node=ORCHESTRATOR, value=clusters))
             case CreateClusterRequest():
                 return answered(self.context, self._create, message)
@@ -158,7 +162,7 @@ class Orchestrator(Actor):
             case Recorded():
                 self._recorded(message)
             case _Expired():
-                self._recording.pop(message.ref, Promise()).fail(_late())
+                self._recording.pop(message.ref, Promise()).fail(_not_recorded_in_time())
             case Registry():
                 self._follow(message)
             case NestedClusters():
@@ -219,7 +223,7 @@ class Orchestrator(Actor):
         )
 
     def _underlay(self, cluster: str) -> Underlay | None:
-        """The links that carry those of a nested cluster, which have no delay of their own."""
+        """Describe the links of the parent that carry a nested cluster's links. None if it is not nested."""
         parent = self._homes[cluster].spec.parent
         if parent is None:
             return None
@@ -229,7 +233,7 @@ class Orchestrator(Actor):
 
     # -- requests --------------------------------------------------------------------------------------------
 
-    def _create(self, request: CreateClusterRequest) -> Promise:
+    def _create(self, request: CreateClusterRequest) -> Promise[Done]:
         opened: list[NodeSpec] = []
         try:
             if self._hosts.is_worker:
@@ -249,7 +253,7 @@ class Orchestrator(Actor):
             else commands.CreateCluster(id=cluster, nodes=members)
         )
 
-        def ended(recorded: Promise) -> None:
+        def ended(recorded: Promise[int]) -> None:
             self._reserved.discard(cluster)
             if recorded.error is not None:
                 self._ports.close(opened)
@@ -265,7 +269,7 @@ class Orchestrator(Actor):
             number += 1
         return str(number)
 
-    def _remove(self, request: RemoveClusterRequest) -> Promise:
+    def _remove(self, request: RemoveClusterRequest) -> Promise[Done]:
         cluster = request.cluster
         if cluster in self._homes:
             check_not_nested(self._homes[cluster].spec, "it cannot be removed separately", "DELETE")
@@ -276,37 +280,39 @@ class Orchestrator(Actor):
             raise unknown_cluster(cluster)
         return self._record(commands.RemoveCluster(id=cluster), request.by).then(lambda _: self._expect(cluster, None))
 
-    def _expect(self, cluster: str, version: int | None) -> Promise:
-        """Kept once the actors match the log: the cluster runs with this version, or for None no longer runs."""
+    def _expect(self, cluster: str, version: int | None) -> Promise[Done]:
+        """Answer once the actors match the log: the cluster runs with this version, or for None no longer runs."""
         promise = self.context.promise()
         self._expected.append((cluster, version, promise))
-        self._settle()
+        self._answer_expected()
         return promise
 
-    def _settle(self) -> None:
+    def _answer_expected(self) -> None:
+        """Answer the requests whose clusters have started or ended."""
         waiting = []
         for cluster, version, promise in self._expected:
             home = self._homes.get(cluster)
-            running = -1 if home is None or cluster in self._stopping else home.spec.version
-            if home is None if version is None else running >= version:
-                if home is not None and home.failure:
-                    promise.fail(
-                        Unavailable(
-                            f"cluster {cluster} could not be started: {home.failure}", hint=what_to_do(cluster)
-                        )
-                    )
-                else:
-                    promise.keep({"status": "ok", "id": cluster})
-            else:
+            if not self._matches_log(cluster, version):
                 waiting.append((cluster, version, promise))
+            elif home is not None and home.failure:
+                why = f"cluster {cluster} could not be started: {home.failure}"
+                promise.fail(Unavailable(why, hint=what_to_do(cluster)))
+            else:
+                promise.keep({"status": "ok", "id": cluster})
         self._expected = waiting
+
+    def _matches_log(self, cluster: str, version: int | None) -> bool:
+        home = self._homes.get(cluster)
+        if version is None:
+            return home is None
+        return home is not None and cluster not in self._stopping and home.spec.version >= version
 
     def record_founding(self, command: ClusterCommand, done: Callable[[], None]) -> None:
         """Propose a change to the first nodes of nested clusters. If it is refused, another host was faster."""
         self._record(command).on_settled(lambda _: done())
 
-    def _record(self, command: ClusterCommand, by: Author = NOBODY) -> Promise:
-        """Kept with the index of the command in the log of cluster 0."""
+    def _record(self, command: ClusterCommand, by: Author = NOBODY) -> Promise[int]:
+        """Add a command to the log of cluster 0, and promise its index."""
         self._next_ref += 1
         promise = self._recording[self._next_ref] = self.context.promise()
         self.context.after(RECORD_S, _Expired(ref=self._next_ref))
@@ -338,7 +344,7 @@ class Orchestrator(Actor):
         for spec in listed.values():
             self.begin(spec)
         self._is_joining = False
-        self._settle()
+        self._answer_expected()
 
     def begin(self, spec: ClusterSpec) -> None:
         """Start a new cluster. If it replaces another one, wait until that has ended."""
@@ -379,15 +385,15 @@ class Orchestrator(Actor):
             self.context.stop(cluster_actor(cluster))
 
     def _fail(self, spec: ClusterSpec, reason: str) -> None:
-        """A cluster cannot start. Report this without affecting the others."""
+        """Report that a cluster cannot start, without affecting the others."""
         cluster, data = spec.cluster, self._settings.folder
         self._homes[cluster] = Home.failed(spec, None if data is None else data.cluster(cluster), reason)
         self._ports.close(list(spec.nodes))
         self.context.log.error("cluster not started cluster=%s reason=%s", cluster, reason)
         self.context.emit("cluster-failed", cluster=cluster, reason=reason)
 
-    def _is_kept(self, cluster: str) -> bool:
-        """Whether the data directory contains files of a cluster, readable or not."""
+    def _has_files(self, cluster: str) -> bool:
+        """Check whether the data directory contains files of a cluster, readable or not."""
         return self._settings.folder is not None and self._settings.folder.cluster(cluster).exists()
 
     def destroy(self, home: Home) -> None:
@@ -406,11 +412,11 @@ class Orchestrator(Actor):
         self.context.stop(cluster_actor(cluster))
 
     def is_ending(self, cluster: str) -> bool:
-        """Whether a cluster was stopped and has not ended yet."""
+        """Check whether a cluster was stopped and has not ended yet."""
         return cluster in self._stopping
 
     def _terminated(self, message: Terminated) -> None:
-        """The actors of a cluster have ended, so its data can be deleted."""
+        """Once the actors of a cluster have ended, delete its data, or start it again if it has been repaired."""
         if message.name == HOST and message.reason == "crashed":
             self.context.after(HOST_AGAIN_S, _HostStartsAnew())
         for cluster in [cluster for cluster in self._repaired if cluster_actor(cluster) == message.name]:
@@ -436,20 +442,20 @@ class Orchestrator(Actor):
             self._destroy(cluster)
 
     def _destroyed(self, cluster: str) -> None:
-        """Start the cluster that replaces one that has ended."""
+        """Forget a cluster whose data has been deleted, and start the cluster that replaces it."""
         if self._destroying.pop(cluster, None) is not None:
             del self._homes[cluster]
             self.context.emit("cluster-stopped", cluster=cluster)
             spec = self._stopping.pop(cluster)
             if spec is not None and (spec.parent is None or spec.parent.cluster in self._homes):
                 self.begin(spec)
-        self._settle()
+        self._answer_expected()
 
     def statistics(self) -> dict[str, int | float | str]:
         return super().statistics() | {"clusters": len(self._homes)}
 
 
-def _late() -> TimedOut:
+def _not_recorded_in_time() -> TimedOut:
     return TimedOut(
         "cluster 0 did not record the change in time; it may still take effect",
         hint="GET /clusters shows it",
@@ -457,6 +463,6 @@ def _late() -> TimedOut:
     )
 
 
-def _order(cluster: str) -> list[tuple[int, int, str]]:
-    """Numbers first, in numeric order. Nested clusters follow their parents."""
+def _sort_key(cluster: str) -> list[tuple[int, int, str]]:
+    """Sort numbers first, in numeric order. Nested clusters follow their parents."""
     return [(0, int(part), "") if part.isdigit() else (1, 0, part) for part in cluster.split(".")]

@@ -98,7 +98,7 @@ class Rights:
             shown = self._clusters.ask(cluster, DescribeStack(stack=stack))
         except NotFound:
             return False
-        return any(one["name"] == service for one in shown["services"])
+        return any(own["name"] == service for own in shown["services"])
 
 
 def _is_met(need: Need, caller: Caller) -> bool:

@@ -22,8 +22,17 @@ MAX_OVERTIME_S = 20.0
 Question = m.DescribeRollout | m.DescribeRemoval | m.DescribeDrains
 _QUESTIONS = (m.DescribeRollout, m.DescribeRemoval, m.DescribeDrains)
 _CHANGES = (
-    *(m.ChangeService, m.RollBackService, m.RestartService, m.StopService, m.StartService, m.ResumeUpdate),
-    *(m.ChangeStack, m.RollBackStack, m.RemoveService, m.RemoveStack, m.UpdateNodeRequest),
+    m.ChangeService,
+    m.RollBackService,
+    m.RestartService,
+    m.StopService,
+    m.StartService,
+    m.ResumeUpdate,
+    m.ChangeStack,
+    m.RollBackStack,
+    m.RemoveService,
+    m.RemoveStack,
+    m.UpdateNodeRequest,
 )
 
 

@@ -86,10 +86,18 @@ class Parts:
         self.nodes = NodeChanges(shared, settings, removal_checks)
         self.nested = None if parent is None else NestedNodes(shared, parent)
         self.all: list[Part] = [
-            *(replicas, health, metrics, removal_checks, others, self.nodes),
+            replicas,
+            health,
+            metrics,
+            removal_checks,
+            others,
+            self.nodes,
             ServiceCalls(shared, salt),
             Services(shared, replicas, notes, domains, kept),
-            *(rollouts, drains, neighbours, AwaitedVerdicts(shared, rollouts, drains)),
+            rollouts,
+            drains,
+            neighbours,
+            AwaitedVerdicts(shared, rollouts, drains),
             WaitingServices(shared),
             PastUsage(shared, home),
             Stacks(shared, others, notes, kept, web_ports, domains),

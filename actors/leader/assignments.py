@@ -6,11 +6,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from ..messages import (
-    Assign,
-    Report,
-    VolumeJob,
-)
+from ..messages import Assign, Report, VolumeJob
 from ..state.machine import ClusterState
 from ..state.values.task_states import TaskState
 from .controller import Controller

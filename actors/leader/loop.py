@@ -7,9 +7,7 @@ besides the state ends with the term, and the next leader determines it again.
 
 from __future__ import annotations
 
-from ..messages import (
-    Report,
-)
+from ..messages import Report
 from ..raft import sessions
 from ..raft.events import Accepted, Propose, Refused
 from ..state.values import commands
@@ -79,6 +77,7 @@ class ControlLoop:
             controller.end_round()
 
     def _collect_commands(self) -> list[commands.Command]:
+        """Ask the controllers for their commands, in order, and advance the cluster clock before those."""
         due: list[commands.Command] = []
         for controller in self._overriding[Controller.due_commands]:
             due += controller.due_commands()

@@ -105,11 +105,11 @@ class ViewPublisher(Controller):
             down=down,
             tokens=leader.state.access.tokens(),
             sites=leader.state.domains.sites(),
-            certificates=tuple([one.digest for one in leader.state.domains.certificates()]),
+            certificates=tuple([record.digest for record in leader.state.domains.certificates()]),
             dns=leader.state.domains.dns().without_secrets(),
             notifies=bool(leader.state.notifying().receivers),
             backup_pause_ms=pause_between_backups(leader.state.cluster_backups()),
-            logins=tuple([one.index for one in leader.state.access.logins()]),
+            logins=tuple([login.index for login in leader.state.access.logins()]),
             hostnames={record.host_id: record.machine.hostname for record in nodes if record.machine.hostname},
             port_claims=claims,
         )

@@ -191,12 +191,12 @@ class Disk(Actor):
             return
         wanted = message.wanted
         try:
-            found = self._storage.read_snapshot(wanted.index, wanted.offset, wanted.size)
+            part = self._storage.read_snapshot(wanted.index, wanted.offset, wanted.size)
         except StorageBroken as error:
             self._fail(error)
             return
-        if found is not None:
-            self._tell(SnapshotRead(life=self._life, chunk=chunk_of(wanted, *found)))
+        if part is not None:
+            self._tell(SnapshotRead(life=self._life, chunk=chunk_of(wanted, *part)))
 
     # -- writing --------------------------------------------------------------------------------------------------
 

@@ -274,8 +274,8 @@ class Member(Proposer):
             self._fail(str(stopped), is_damaged=not stopped.may_pass)
 
     def _receive_while_not_running(self, message: Any) -> None:
-        """Until the storage has been read, everything else waits. Excess messages are dropped, because peers and
-        clients repeat them."""
+        """Hold messages back until the storage has been read. Excess messages are dropped, because peers and clients
+        repeat them."""
         if type(message) is StorageLoaded and message.life == self.context.incarnation:
             self._begin(message.restored, message.incarnation)
             early, self._early = self._early, []
@@ -287,7 +287,7 @@ class Member(Proposer):
             self._early.append(message)
 
     def _disk_failed(self, message: DiskFailed) -> None:
-        """It is unknown which data is durable, so this incarnation ends, and the next one reads what is left."""
+        """End this incarnation, because it is unknown which data is durable. The next one reads what is left."""
         if message.life in (0, self.context.incarnation) and not self._has_failed:
             self._fail(message.reason, message.is_damaged)
 
@@ -303,7 +303,7 @@ class Member(Proposer):
     # -- methods for subclasses ------------------------------------------------------------------------------
 
     def sessions_for(self, machine: Machine) -> Sessions:
-        """What remembers the commands of clients, as long as they are needed here."""
+        """Create the sessions, which remember the commands of clients so that each is applied once."""
         return Sessions(machine)
 
     def on_running(self) -> None:
@@ -355,7 +355,7 @@ class Member(Proposer):
         self._carry_out(ready)
 
     def _carry_out(self, ready: Ready) -> None:
-        """In the order that `Ready` requires."""
+        """Save, send, apply and notify, in the order that `Ready` requires."""
         tells = ready.tells
         if tells and ready.install is not None:
             self._install(ready.install)
@@ -381,7 +381,7 @@ class Member(Proposer):
             self._arm(ready.deadline_ns)
 
     def _tell_promises(self, persist: Persist) -> None:
-        """Events for the event log: votes, and uncommitted entries that the leader has replaced."""
+        """Report votes in the event log, and uncommitted entries that the leader has replaced."""
         state, first, last = persist.hard_state, persist.first_index, self._last_written
         if state is not None and state.voted_for == self.raft.member:
             self._emit("election-started", state.term)
@@ -394,7 +394,7 @@ class Member(Proposer):
         self.context.emit(kind, cluster=self.cluster, node=self.node, term=term, **data)
 
     def _tell(self, ready: Ready) -> None:
-        """The recipient is notified before the entries take effect, because their effects may depend on it."""
+        """Notify the subclass of new roles and of the fate of proposals, before the entries take effect."""
         if ready.changes:
             self._tell_changes(ready.changes)
         if ready.refused:
@@ -403,8 +403,8 @@ class Member(Proposer):
             self.on_accepted(ready.accepted)
 
     def _tell_after_applying(self, ready: Ready) -> None:
-        """Reads need the entries that were just applied. A leader that commits its own removal is the only one who
-        reports it."""
+        """Step down and answer reads, after the entries were applied. Reads need those entries, and a leader that
+        commits its own removal is the only one who reports it."""
         for change in ready.changes:
             if isinstance(change, SteppedDown):
                 self.on_stepped_down(change.term, change.reason)
@@ -420,7 +420,7 @@ class Member(Proposer):
         self.context.send(self._storage, Save(life=self.context.incarnation, persist=persist))
 
     def _written(self, message: StorageWritten) -> None:
-        """The Disk has synced: send the messages that waited for it, in order."""
+        """Send the messages that waited for the Disk to sync, in order."""
         if message.life != self.context.incarnation:
             return
         waiting, sequence = self._after_durable, message.done.sequence
@@ -470,9 +470,9 @@ class Member(Proposer):
             self.step(DeadlineReached())
 
     def _forgive(self, deadline_ns: int, lost_ns: int) -> int:
-        """For how much longer to wait for the leader after this member could not run for some time. The leader may be
-        in the same process, and its heartbeats in the queue. A leader does not wait, because the others need its own.
-        """
+        """Return how much longer to wait for the leader after this member could not run for some time. The leader may
+        be in the same process, and its heartbeats in the queue. A leader does not wait, because the others need its
+        heartbeats."""
         if self.raft.is_leader:
             return 0
         known_ns, given_ns = self._forgiven
@@ -497,7 +497,7 @@ class Member(Proposer):
             send(wires.get(message.to) or self._open_wire(message.to), message)
 
     def _open_wire(self, peer: str) -> str:
-        """Send to a node, given by its name or by its ID as a member."""
+        """Start the link to a node, given by its name or by its ID as a member, and return the link's name."""
         name = name_of(peer)
         wire = link_actor(self.cluster, self.node, name)
         if not self.context.is_alive(wire):
@@ -521,12 +521,12 @@ class Member(Proposer):
         return wire
 
     def _wire_ended(self, message: Terminated) -> None:
-        """The link has ended together with its target. If a node with that name returns, a new one is created."""
+        """Forget a link that has ended with its target. If a node with that name returns, it gets a new link."""
         if message.reason != "crashed":
             self._wires = {peer: wire for peer, wire in self._wires.items() if wire != message.name}
 
     def id_of(self, node: str) -> str:
-        """The current ID of a node as a member, or its name if it has none."""
+        """Return the current ID of a node as a member, or its name if it has none."""
         members = self.raft.membership.members
         return next((member for member in members if name_of(member) == node), node)
 
@@ -619,7 +619,7 @@ class Member(Proposer):
         self._outcomes.append((to, message))
 
     def answer_to(self, about: str, name: str | None) -> Any:
-        """What the machine says at this moment."""
+        """Answer a question from the current state of the machine."""
 
     def hold_applying(self) -> None:
         """Stop applying entries until `go_on_applying`. Everything else continues."""
@@ -634,11 +634,11 @@ class Member(Proposer):
     # -- snapshots -------------------------------------------------------------------------------------------
 
     def snapshot_slices(self) -> Generator[None, None, bytes]:
-        """The data of a snapshot in steps. Between them, applying must be on hold."""
+        """Encode a snapshot in steps. Between them, applying must be on hold."""
         return self._sessions.snapshot_slices()
 
     def _is_snapshot_due(self) -> bool:
-        """Take snapshots often enough to keep the log short. A follower that is receiving one would have to start
+        """Check whether the log has grown enough for a snapshot. A follower that is receiving one would have to start
         again with a newer one, so the next is delayed, but not forever, because the follower may be slow or fail
         repeatedly."""
         config, raft = self._config, self.raft
@@ -663,8 +663,8 @@ class Member(Proposer):
             self._take_snapshot()
 
     def _take_snapshot(self) -> None:
-        """In steps, if the state machine supports them. In the meantime nothing is applied, but everything else
-        continues."""
+        """Begin a snapshot, in steps if the state machine supports them. In the meantime nothing is applied, but
+        everything else continues."""
         self._taking = self._sessions.snapshot_slices()
         self._take_slice()
 
@@ -706,7 +706,7 @@ class Member(Proposer):
         return True
 
     def _snapshot_saved(self, message: SnapshotSaved) -> None:
-        """A Disk saves in order, so all earlier snapshots are durable as well."""
+        """Tell the core that a snapshot is durable. A Disk saves in order, so all earlier snapshots are, too."""
         saving = self._saving
         while message.life == self.context.incarnation and saving and saving[0].index <= message.index:
             self.step(saving.popleft())
@@ -718,28 +718,26 @@ class Member(Proposer):
         self.context.after_ns(0, answer)
 
     def _read_chunks(self, wanted: tuple[SnapshotChunkRequest, ...]) -> None:
-        """Only the storage contains the complete snapshot. Memory contains the parts that are being sent."""
+        """Read the parts of a snapshot that followers need from the storage, which alone has the whole snapshot."""
         storage = self._storage
-        for one in wanted:
+        for request in wanted:
             if isinstance(storage, str):
-                self.context.send(storage, ReadSnapshot(life=self.context.incarnation, wanted=one))
-            elif (found := storage.read_snapshot(one.index, one.offset, one.size)) is not None:
-                self._did_at_once(SnapshotRead(life=self.context.incarnation, chunk=chunk_of(one, *found)))
+                self.context.send(storage, ReadSnapshot(life=self.context.incarnation, wanted=request))
+            elif (part := storage.read_snapshot(request.index, request.offset, request.size)) is not None:
+                self._did_at_once(SnapshotRead(life=self.context.incarnation, chunk=chunk_of(request, *part)))
 
     def _snapshot_read(self, message: SnapshotRead) -> None:
         if message.life == self.context.incarnation:
             self.step(message.chunk)
 
     def _install(self, snapshot: Snapshot) -> None:
-        """The leader's snapshot replaces the state of this member."""
+        """Replace the state of this member with the leader's snapshot."""
         self._committed.clear()
         self._taking = None
         self._last_written = snapshot.index
         self._become(snapshot)
         self.context.log.info("installed snapshot index=%d bytes=%d", snapshot.index, len(snapshot.data))
-        installed = SnapshotInstalled(
-            index=snapshot.index, term=snapshot.term, incarnation=self.raft.incarnation
-        )
+        installed = SnapshotInstalled(index=snapshot.index, term=snapshot.term, incarnation=self.raft.incarnation)
         if self._save_snapshot(snapshot, snapshot.index + 1, installed):
             self._saving.append(installed)
             self._did_at_once(SnapshotSaved(life=self.context.incarnation, index=snapshot.index))
@@ -754,8 +752,8 @@ class Member(Proposer):
     # -- reads -----------------------------------------------------------------------------------------------
 
     def read(self, answer: Callable[[str | None], None]) -> None:
-        """Linearizable: calls `answer(None)` once the state includes everything that was committed at the time of the
-        request, or `answer(reason)`."""
+        """Prepare a linearizable read: call `answer(None)` once the state includes everything that was committed at the
+        time of the request, or else `answer(reason)`."""
         ref = self.new_ref()
         self._reads.add(ref, answer)
         self.step(ReadRequest(ref=ref))

@@ -95,8 +95,8 @@ class Proposer(Actor):
         self._proposals.pop(ref, None)
 
     def _is_in_order(self, message: Submit) -> bool:
-        """Whether all earlier commands of the session are answered or were accepted in this term. Others will be
-        repeated."""
+        """Check whether all earlier commands of the session are answered or were accepted in this term. If not, the
+        client repeats them."""
         if self._taken_term != self.raft.term:
             self._taken_term, self._taken = self.raft.term, {}
         # Removed and inserted again, so that the session that has been inactive longest comes first.
@@ -108,7 +108,7 @@ class Proposer(Actor):
         return is_in_order
 
     def _is_under_way(self, message: Submit) -> bool:
-        """Whether the command is in this leader's log but not applied yet. Clients repeat commands, and further
+        """Check whether the command is in this leader's log but not applied yet. Clients repeat commands, and further
         entries would slow down a busy leader even more."""
         key, term = (message.session, message.sequence), self.raft.term
         waiting = self._waiting.get(key)
@@ -122,7 +122,7 @@ class Proposer(Actor):
         self._waiting[key] = message.reply_to, term, check, message.question
 
     def new_ref(self) -> int:
-        """A number that connects an answer of the core to its request."""
+        """Return a new number that connects an answer of the core to its request."""
         self._next_ref += 1
         return self._next_ref
 

@@ -149,12 +149,12 @@ def check_machine(machine: object) -> None:
     """Raises InvalidRequest if an instance or a class lacks a required method."""
     name = getattr(machine, "__name__", type(machine).__name__)
     for method in METHODS:
-        found = getattr(machine, method, None)
-        if not callable(found):
+        function = getattr(machine, method, None)
+        if not callable(function):
             raise InvalidRequest(
                 f"{name} has no method `{method}`", hint=f"a state machine needs {', '.join(METHODS)}"
             )
-        problem = why_not_run(found)
+        problem = why_not_run(function)
         if problem:
             raise InvalidRequest(f"{name}.{method} {problem}", hint="write an ordinary `def`")
 

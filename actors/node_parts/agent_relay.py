@@ -28,7 +28,7 @@ from .interface import NodeAccess
 
 
 class AgentRelay:
-    """On the leader, it also passes the reports of all nodes to the control loop."""
+    """Passes assignments down and reports up. On the leader, it passes all nodes' reports to the control loop."""
 
     def __init__(self, node: NodeAccess) -> None:
         self._node = node
@@ -85,7 +85,7 @@ class AgentRelay:
             self._node.context.send(self._agent, message)
 
     def _usage_reported(self, message: UsageReport) -> None:
-        """From this node's agent, to be forwarded to the leader; or, on the leader, from a node."""
+        """Forward the report of this node's agent to the leader. On the leader, pass it to the control loop."""
         if not message.node:
             self.usage.reported(message.services, self._node.context.now_ns())
             leader, term = self.assigner
@@ -95,7 +95,7 @@ class AgentRelay:
             self._node.loop.controllers.usage.on_usage_report(message)
 
     def _engine_reported(self, message: MembersReport | PoolsReport) -> None:
-        """The same for the members of databases with standbys, and for pools."""
+        """Forward a report on pools or on the members of databases, like a report on usage."""
         if not message.term:
             leader, term = self.assigner
             if leader:
@@ -107,8 +107,8 @@ class AgentRelay:
                 self._node.loop.controllers.standbys.on_members_report(message)
 
     def _follows(self, leader: str, term: int) -> bool:
-        """Whether a leader's message is valid. A leader with an older term than the highest known one has been
-        deposed."""
+        """Check whether a leader's message is valid, and if so, remember that leader. A leader with an older term than
+        the highest known one has been deposed."""
         if term < self.assigner[1] or term < self._node.raft.term:
             return False
         self.assigner = (leader, term)

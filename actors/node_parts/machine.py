@@ -37,7 +37,8 @@ class ClusterMachine:
         self.outcome: Outcome | None = None
 
     def apply(self, index: int, command: bytes) -> _Answer:
-        """Sessions store the answer, so it is short. `outcome` contains the complete result until the next command."""
+        """Apply a log entry to the state. Sessions store the answer, so it is short. `outcome` contains the complete
+        result until the next command."""
         try:
             decoded = commands.decode(command)
         except msgspec.DecodeError as error:

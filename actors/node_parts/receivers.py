@@ -15,7 +15,7 @@ _TAGS = b"-receiver"
 
 def receivers_in_log(node: NodeAccess) -> tuple[Receiver, ...]:
     """Those that there will be once all entries of this node are applied."""
-    found = {one.name: one for one in node.state.notifying().receivers}
+    by_name = {receiver.name: receiver for receiver in node.state.notifying().receivers}
     raft = node.raft
     for payload in raft.entries(node.applied + 1, raft.last_index + 1)[1]:
         if _TAGS not in payload or not is_application(payload):
@@ -23,7 +23,7 @@ def receivers_in_log(node: NodeAccess) -> tuple[Receiver, ...]:
         command = commands.decode(sessions.decode(payload)[3])
         match command.command if isinstance(command, commands.Authored) else command:
             case commands.AddReceiver(name=name, url=url, is_heartbeat=is_heartbeat):
-                found.setdefault(name, Receiver(name=name, url=url, is_heartbeat=is_heartbeat))
+                by_name.setdefault(name, Receiver(name=name, url=url, is_heartbeat=is_heartbeat))
             case commands.RemoveReceiver(name=name):
-                found.pop(name, None)
-    return tuple(found.values())
+                by_name.pop(name, None)
+    return tuple(by_name.values())

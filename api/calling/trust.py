@@ -78,8 +78,8 @@ def proven_certificate(url: str, token: str | None, timeout_s: float) -> bytes:
         if response.status == UNAVAILABLE:
             why = f"{url} cannot prove its certificate yet, because it does not know the tokens without a leader"
             raise errors.Unavailable(why, hint="retry in 1 s")
-        found = json.load(response)
-        sent = str(found.get("proof", "")).encode()
+        answer = json.load(response)
+        sent = str(answer.get("proof", "")).encode()
     except (HTTPException, ValueError, AttributeError):
         sent = b""
     finally:

@@ -278,9 +278,9 @@ def _as_matrix(value: dict[str, Any]) -> Connections:
 def fields_of(message: type[msgspec.Struct], *names: str) -> Body[msgspec.Struct]:
     """A body with these fields of a message, which all have defaults. It can be omitted."""
     fields = [
-        (one.name, one.type, one.default_factory() if callable(one.default_factory) else one.default)
-        for one in msgspec.structs.fields(message)
-        if one.name in names
+        (field.name, field.type, field.default_factory() if callable(field.default_factory) else field.default)
+        for field in msgspec.structs.fields(message)
+        if field.name in names
     ]
     options = {"frozen": True, "kw_only": True, "forbid_unknown_fields": True}
     type = msgspec.defstruct(message.__name__, fields, **options)  # type: ignore[arg-type]
@@ -301,7 +301,16 @@ DRILL = fields_of(m.RenewDrill, "for_s", "links", "nodes")
 OUTAGE = fields_of(m.StartOutage, "for_s")
 OPEN_CHANNEL = fields_of(
     m.OpenChannel,
-    *("command", "port", "stdin", "tty", "rows", "columns", "user", "working_dir", "env", "entrypoint"),
+    "command",
+    "port",
+    "stdin",
+    "tty",
+    "rows",
+    "columns",
+    "user",
+    "working_dir",
+    "env",
+    "entrypoint",
 )
 USE_CHANNEL = fields_of(
     m.UseChannel, "input", "offset", "ends_input", "after", "wait_s", "rows", "columns", "signal", "closes"

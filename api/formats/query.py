@@ -71,15 +71,15 @@ def check_names(req: Request, known: Collection[str]) -> None:
 
 def seconds(text: str, name: str) -> float:
     """Parse `5s`, `500ms` or `1.5m` as seconds."""
-    found = duration_ns(text) if re.match(DURATION, text) else None
-    if found is None:
+    length_ns = duration_ns(text) if re.match(DURATION, text) else None
+    if length_ns is None:
         hint = (
             f"add a unit: {name}={text}s"
             if WHOLE.fullmatch(text)
             else f"for example {name}=5s, {name}=500ms"
         )
         raise Malformed(f"{name}={text} is not a duration", hint, code="duration")
-    return found / NS_PER_S
+    return length_ns / NS_PER_S
 
 
 def wait_seconds(req: Request) -> float | None:
@@ -113,7 +113,7 @@ def verdict_wait_seconds(req: Request) -> float:
 
 def _names(req: Request, name: str) -> tuple[str, ...]:
     """`?nodes=a,b`, or `?nodes=a&nodes=b`"""
-    names = tuple([one for text in req.get_param_as_list(name) or () for one in text.split(",") if one])
+    names = tuple([part for text in req.get_param_as_list(name) or () for part in text.split(",") if part])
     if not names:
         raise Malformed(f"{name} is empty", "omit it, or separate names by commas")
     return names
@@ -124,10 +124,10 @@ def _log_range(req: Request) -> tuple[int | None, int | None]:
     text = req.get_param("log", required=True)
     if req.get_param("last") is not None:
         raise Malformed("log and last cannot be combined", "omit one of them")
-    found = re.match(LOG, text)
-    if found is None:
+    bounds = re.match(LOG, text)
+    if bounds is None:
         raise Malformed(f"log={text} is not a range", "for example ?log=10..20, ?log=10.. or ?log=..20")
-    first, last = (int(bound) if bound else None for bound in found.groups())
+    first, last = (int(bound) if bound else None for bound in bounds.groups())
     if first is not None and last is not None and not 0 <= last - first < MAX_LOG_ENTRIES:
         raise Malformed(
             f"log={text} is not a range", f"start with the lower index, and request at most {MAX_LOG_ENTRIES} entries"
@@ -282,15 +282,15 @@ class LogFilter(NamedTuple):
     def of(self, lines: list[dict[str, Any]]) -> list[dict[str, Any]]:
         """The matching lines, of each replica at most the last `tail`."""
         left: dict[int, int] = {}
-        found = []
+        selected = []
         for line in reversed(lines):
             task = line["task"]
             if self.slot not in (None, line["slot"]) or self.search not in line["text"].lower():
                 continue
             left[task] = left.get(task, self.tail) - 1
             if left[task] >= 0:
-                found.append(line)
-        return found[::-1]
+                selected.append(line)
+        return selected[::-1]
 
 
 def log_filter(query: DescribeLogs) -> LogFilter | None:

@@ -19,9 +19,9 @@ class VolumePaths:
 
     def process_request(self, req: Request, resp: Response) -> None:
         if "/volumes/" in req.path:
-            found = _DIRECTORY.search(req.env.get("REQUEST_URI") or req.env.get("RAW_URI") or "")
-            if found is not None:
-                req.path = f"{req.path.partition('/volumes/')[0]}/volumes/{found[1]}{unquote(found[2]).rstrip('/')}"
+            parts = _DIRECTORY.search(req.env.get("REQUEST_URI") or req.env.get("RAW_URI") or "")
+            if parts is not None:
+                req.path = f"{req.path.partition('/volumes/')[0]}/volumes/{parts[1]}{unquote(parts[2]).rstrip('/')}"
 
     def process_resource(self, req: Request, resp: Response, resource: object, params: dict[str, Any]) -> None:
         if "volume" in params:

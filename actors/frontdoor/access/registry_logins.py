@@ -39,27 +39,27 @@ class RegistryLogins(Part):
         self._told = view.logins
         self._ask().on_settled(self._tell)
 
-    def _ask(self) -> Promise:
+    def _ask(self) -> Promise[tuple[RegistryLogin, ...]]:
         return self._questions.ask_leader(LOGINS()).then(
-            lambda found: msgspec.convert(found, tuple[RegistryLogin, ...])
+            lambda logins: msgspec.convert(logins, tuple[RegistryLogin, ...])
         )
 
-    def _tell(self, found: Promise) -> None:
-        if found.error is None:
-            self._door.context.send(_ENGINE, KnownLogins(logins=found.value))
+    def _tell(self, logins: Promise) -> None:
+        if logins.error is None:
+            self._door.context.send(_ENGINE, KnownLogins(logins=logins.value))
         else:
             self._told = None  # There is no leader at the moment. The next view repeats this.
 
     # -- for users
 
     @handles(DescribeRegistryLogins)
-    def list(self, _: DescribeRegistryLogins) -> Promise:
+    def list(self, _: DescribeRegistryLogins) -> Promise[RegistryLoginList]:
         """All registries, without passwords."""
         self._directory.hosts.check_controls(self._door.id)
         return self._ask().then(_shown)
 
     @handles(AddRegistryLogin)
-    def add(self, request: AddRegistryLogin) -> Promise:
+    def add(self, request: AddRegistryLogin) -> Promise[RegistryLoginView]:
         """The registry checks the login first, if this host has an engine that can ask it."""
         self._directory.hosts.check_controls(self._door.id)
         login = read_login(request.registry, request.username, request.password)
@@ -71,7 +71,7 @@ class RegistryLogins(Part):
 
         return self._check(login).then(checked)
 
-    def _check(self, login: RegistryLogin) -> Promise:
+    def _check(self, login: RegistryLogin) -> Promise[str]:
         """Kept with the problem."""
         if not self._door.context.is_alive(_ENGINE):
             return kept("")
@@ -84,15 +84,15 @@ class RegistryLogins(Part):
         return asked.then(lambda answers: answers[_ENGINE].value if answers else late)
 
     @handles(RemoveRegistryLogin)
-    def remove(self, request: RemoveRegistryLogin) -> Promise:
+    def remove(self, request: RemoveRegistryLogin) -> Promise[Done]:
         """Hosts do not use the login any more."""
         registry = read_registry(request.registry)
         done: Done = {"status": "ok", "name": registry}
         return self._sender.change(commands.RemoveLogin(registry=registry), request.by).then(lambda _: done)
 
 
-def _shown(found: tuple[RegistryLogin, ...]) -> RegistryLoginList:
-    return RegistryLoginList(metadata={"count": len(found)}, results=[_view(one) for one in found])
+def _shown(logins: tuple[RegistryLogin, ...]) -> RegistryLoginList:
+    return RegistryLoginList(metadata={"count": len(logins)}, results=[_view(login) for login in logins])
 
 
 def _view(login: RegistryLogin) -> RegistryLoginView:

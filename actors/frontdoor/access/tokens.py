@@ -39,16 +39,17 @@ class TokenTable:
 
     def find(self, token: str) -> TokenRecord | None:
         """The record of a valid token. Raises Unavailable if there has been no leader since the start."""
-        digest, found = digest_of(token), None
-        for one in self._known():
-            if hmac.compare_digest(one.digest, digest):
-                found = one
-        return found if found is not None and not self.has_expired(found) else None
+        digest, matching = digest_of(token), None
+        for record in self._known():
+            if hmac.compare_digest(record.digest, digest):
+                matching = record
+        return matching if matching is not None and not self.has_expired(matching) else None
 
     def proof_keys(self) -> tuple[str, ...]:
         """Those of all valid tokens, with which the server proves its certificate. Hosts that only run replicas have
         none. Raises Unavailable like `find`."""
-        return tuple([one.proof_key for one in self._known() if one.proof_key and not self.has_expired(one)])
+        valid = [record for record in self._known() if not self.has_expired(record)]
+        return tuple([record.proof_key for record in valid if record.proof_key])
 
     def _known(self) -> tuple[TokenRecord, ...]:
         if self.all is None:
@@ -83,7 +84,7 @@ class Tokens(Part):
         return TokenList(metadata={"count": len(views)}, results=views)
 
     @handles(CreateToken)
-    def create(self, request: CreateToken) -> Promise:
+    def create(self, request: CreateToken) -> Promise[NewTokenView]:
         wanted, digest = read_token(request.body), _checked(request.secret)
         command = commands.CreateToken(
             name=wanted.name,
@@ -95,14 +96,14 @@ class Tokens(Part):
         return self._change(command, request.by).then(lambda _: self._shown(wanted.name, request.secret))
 
     @handles(ReplaceToken)
-    def replace(self, request: ReplaceToken) -> Promise:
+    def replace(self, request: ReplaceToken) -> Promise[NewTokenView]:
         command = commands.ReplaceToken(
             name=request.token, digest=_checked(request.secret), proof_key=request.proof_key
         )
         return self._change(command, request.by).then(lambda _: self._shown(request.token, request.secret))
 
     @handles(RemoveToken)
-    def remove(self, request: RemoveToken) -> Promise:
+    def remove(self, request: RemoveToken) -> Promise[Done]:
         changed = self._change(commands.RemoveToken(name=request.token), request.by)
         return changed.then(lambda _: Done(status="ok", name=request.token))
 
@@ -115,10 +116,10 @@ class Tokens(Part):
         return self._sender.change(command, by, about=TOKENS()).then(know)
 
     def _shown(self, name: str, secret: str) -> NewTokenView:
-        found = next((token for token in self._table.all or () if token.name == name), None)
-        if found is None:
+        record = next((token for token in self._table.all or () if token.name == name), None)
+        if record is None:
             raise NotFound(f"token {name} was removed in the meantime", hint="create it again")
-        return NewTokenView(token=secret, **self._view(found))
+        return NewTokenView(token=secret, **self._view(record))
 
     def _view(self, token: TokenRecord) -> TokenView:
         return TokenView(

@@ -32,8 +32,8 @@ def resolve(directory: Directory, text: str) -> str:
     for spec in directory.nodes.values():
         if text == spec.address or _is_same(text, spec.address):
             return spec.name
-    if (found := node_on(directory, text)) is not None:
-        return found
+    if (node := node_on(directory, text)) is not None:
+        return node
     named, first = hostnames_in(directory).of_node, tuple(directory.nodes.values())[:20]
     shown = ", ".join(spec.address if ":" in text else named(spec.name) for spec in first)
     raise UnknownNode(f"no node {text!r} in cluster {directory.spec.cluster}", hint=f"its nodes are {shown}")

@@ -60,7 +60,7 @@ class Claims:
 
     def is_known(self, claim: LeaderClaim) -> bool:
         """Whether this claim is already known, or a later one."""
-        known = [(one.term, one.is_current) for one in self._claims]
+        known = [(earlier.term, earlier.is_current) for earlier in self._claims]
         return any(term > claim.term or (term == claim.term and is_current) for term, is_current in known)
 
     def resigned(self, resignation: LeaderResigned) -> None:

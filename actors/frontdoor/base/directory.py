@@ -42,10 +42,10 @@ class Directory:
     def machine_of_node(self, spec: NodeSpec) -> NodeMachine:
         """Empty if there is only one host."""
         host = self.hosts.host_of(spec)
-        found: NodeMachine = {"host_id": host} if self.hosts.hosts.all else {}
-        if found and (hostname := self.hostname_of(host)):
-            found["hostname"] = hostname
-        return found
+        machine: NodeMachine = {"host_id": host} if self.hosts.hosts.all else {}
+        if machine and (hostname := self.hostname_of(host)):
+            machine["hostname"] = hostname
+        return machine
 
     def here(self) -> tuple[NodeSpec, ...]:
         """The nodes that run on this host."""

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from ...messages import Author, LeaderView
+from ...responses import Done
 from ...state.values.commands import Command
 from ...system import Context, Promise
 
+T = TypeVar("T")
 Applied = Callable[[Any, int], object]
 """Receives the result or the error of a command, and its index in the log, or 0."""
 
@@ -26,5 +28,5 @@ class FrontDoor(Protocol):
     def view(self) -> LeaderView | None: ...
     def run_nodes(self, done: Callable[[], object] = ...) -> None: ...
     def change(self, command: Command, done: Applied, by: Author = ...) -> None: ...
-    def add_first_node(self) -> Promise: ...
-    def within(self, promise: Promise, late: Any) -> Promise: ...
+    def add_first_node(self) -> Promise[Done]: ...
+    def within(self, promise: Promise[T], late: T) -> Promise[T]: ...

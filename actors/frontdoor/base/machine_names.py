@@ -29,14 +29,14 @@ def resolve_host(directory: Directory, text: str) -> str:
     if table.hosts.find(text) is not None:
         return text
     of_nodes = [table.host_of(spec) for spec in directory.nodes.values() if text in (spec.name, spec.address)]
-    found = [host for host in dict.fromkeys([*of_nodes, *_hosts_called(directory, text)]) if table.hosts.find(host)]
-    if not found:
+    hosts = [host for host in dict.fromkeys([*of_nodes, *_hosts_called(directory, text)]) if table.hosts.find(host)]
+    if not hosts:
         hint, command = "GET /clusters/0/hosts lists them", command_line("host", "list")
         raise UnknownNode(f"there is no host {text!r}", hint=hint, command=command)
-    if len(found) > 1:
-        hint = f"use one of their IDs: {', '.join(found[:_MOST_SHOWN])}"
-        raise InvalidRequest(f"{text} is ambiguous: {len(found)} hosts have this name", hint=hint)
-    return found[0]
+    if len(hosts) > 1:
+        hint = f"use one of their IDs: {', '.join(hosts[:_MOST_SHOWN])}"
+        raise InvalidRequest(f"{text} is ambiguous: {len(hosts)} hosts have this name", hint=hint)
+    return hosts[0]
 
 
 def names_of_machine(directory: Directory, text: str) -> tuple[str, ...]:

@@ -32,8 +32,18 @@ if TYPE_CHECKING:
 
 HOW_TO_PERMIT = "an administrator can do this, or create a token that permits it: raftyard token create NAME --admin"
 _ADVISED = (
-    *("mode", "kind", "taken", "exists", "address-taken", "last-node", "invalid", "port-taken", "domain-taken"),
-    *("unknown-secret", "rebalancing", "in-use"),
+    "mode",
+    "kind",
+    "taken",
+    "exists",
+    "address-taken",
+    "last-node",
+    "invalid",
+    "port-taken",
+    "domain-taken",
+    "unknown-secret",
+    "rebalancing",
+    "in-use",
 )
 """Codes of rejections whose reason ends with advice, after a semicolon."""
 

@@ -62,18 +62,18 @@ class ClusterBackupSchedule(Part):
         self._is_busy = False
 
     @handles(DescribeClusterBackups)
-    def describe(self, _: DescribeClusterBackups) -> Promise:
+    def describe(self, _: DescribeClusterBackups) -> Promise[ClusterBackupView]:
         return self._ask_facts().then(_describe_backups)
 
     @handles(ScheduleClusterBackups)
-    def schedule(self, request: ScheduleClusterBackups) -> Promise:
+    def schedule(self, request: ScheduleClusterBackups) -> Promise[ClusterBackupView]:
         return self._ask_facts().then(lambda facts: self._attempt(facts, request.by, _read_settings(request, facts)))
 
     @handles(BackUpCluster)
-    def back_up(self, request: BackUpCluster) -> Promise:
+    def back_up(self, request: BackUpCluster) -> Promise[ClusterBackupView]:
         return self._ask_facts().then(lambda facts: self._attempt(facts, request.by))
 
-    def _ask_facts(self) -> Promise:
+    def _ask_facts(self) -> Promise[BackupFacts]:
         self._directory.hosts.check_controls(self._door.id)
         return self._questions.ask_leader(BACKUP_FACTS()).then(_read_facts)
 

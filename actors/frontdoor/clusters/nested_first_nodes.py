@@ -38,13 +38,13 @@ class NestedFirstNodes:
 
     def agreed(self, wanted: ClusterSpec, lives: tuple[int, ...]) -> ClusterSpec | None:
         """The cluster with the first nodes that were agreed on. None if they are not known yet."""
-        found = (self._known or {}).get(_id(wanted.cluster, lives))
-        if found is None:
+        recorded = (self._known or {}).get(_id(wanted.cluster, lives))
+        if recorded is None:
             return None
         # The record does not contain their resources.
         current = {spec.name: spec for spec in wanted.nodes}
-        first = tuple([current.get(spec.name, spec) for spec in found.nodes])
-        return replace(wanted, nodes=first, founding=found.version)
+        first = tuple([current.get(spec.name, spec) for spec in recorded.nodes])
+        return replace(wanted, nodes=first, founding=recorded.version)
 
     def propose(self, spec: ClusterSpec, lives: tuple[int, ...]) -> None:
         """Record the first nodes of a cluster, unless others have been recorded."""

@@ -150,7 +150,7 @@ class NestedNodes(Part):
         """Whether a draining node still votes, and one of those that wait for a vote will replace it: they are on the
         same host, which has a single vote."""
         hosts = {spec.name: spec.host_id for spec in view.nodes}
-        return name in view.voters and has_one_vote_a_host(hosts) and hosts[name] in [hosts[one] for one in awaited]
+        return name in view.voters and has_one_vote_a_host(hosts) and hosts[name] in [hosts[node] for node in awaited]
 
     def _runs(self, name: str) -> bool:
         """Whether a node runs. Of those on other hosts, only the leader knows."""

@@ -39,9 +39,9 @@ class ClusterPorts:
         else:
             specs = self._open_ports(cluster, here, opened)
         slots = {str(node.name): node.capacity or self._settings.capacity for node in wanted}
-        found = nodes_there(self._hosts, cluster, elsewhere, slots, specs)
-        found |= {spec.name: spec for spec in specs}
-        return tuple([found[name] for name in slots])
+        by_name = nodes_there(self._hosts, cluster, elsewhere, slots, specs)
+        by_name |= {spec.name: spec for spec in specs}
+        return tuple([by_name[name] for name in slots])
 
     def _open_ports(
         self, cluster: str, wanted: tuple[AddNodeRequest, ...], opened: list[NodeSpec]

@@ -63,7 +63,7 @@ def add_zone(base: DnsBase, request: AddDnsZone) -> Promise:
         return tested.then(lambda _: base.sender.change(StoreDnsZone(zone=zone), request.by)).then(lambda _: shown)
 
     asked = base.find_own_addresses().then(lambda _: base.questions.ask_leader(BACKUP_FACTS()))
-    return asked.then(lambda found: found["facts"]["is_trial"]).then(read_records).then(probe_hosts)
+    return asked.then(lambda answer: answer["facts"]["is_trial"]).then(read_records).then(probe_hosts)
 
 
 def _exchange(base: DnsBase, zone: DnsZone, expected: Sequence[RecordSet], changes: Sequence[RecordSet]) -> Promise:

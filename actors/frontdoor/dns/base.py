@@ -107,17 +107,17 @@ class DnsBase:
 
     # -- the world
 
-    def find_own_addresses(self) -> Promise:
+    def find_own_addresses(self) -> Promise[None]:
         """Set `own`. Without a network, the earlier addresses stay."""
 
-        def found(host: WebHost) -> None:
+        def remember(host: WebHost) -> None:
             if host.addresses:
                 self.own = msgspec.structs.replace(host, host_id=self.table.host_id)
 
         peer = "".join(self._peer_addresses(self.table.host_id)[-1:])
-        return self.call(lambda: self.world.find_addresses(peer)).then(found)
+        return self.call(lambda: self.world.find_addresses(peer)).then(remember)
 
-    def probe(self, addresses: Iterable[str]) -> Promise:
+    def probe(self, addresses: Iterable[str]) -> Promise[dict[str, int]]:
         """Promise the status of the health URL at each address. Many NATs do not forward connections from inside, so
         a translated address is probed where the cluster reaches its host."""
         inner = {
@@ -132,10 +132,10 @@ class DnsBase:
         """Call the provider of a stored zone. The credentials are fetched each time: that needs a majority, so a
         former leader changes nothing."""
 
-        def fetched(found: dict[str, Any]) -> Promise:
+        def fetched(stored: dict[str, Any]) -> Promise:
             if changes and not self.leads():
                 raise Unavailable("another host leads")
-            return self.call(lambda: self.world.exchange(msgspec.convert(found, DnsZone), expected, changes))
+            return self.call(lambda: self.world.exchange(msgspec.convert(stored, DnsZone), expected, changes))
 
         return self.questions.ask_leader(DNS_ZONE(name), Unavailable(f"{name} was removed")).then(fetched)
 

@@ -78,13 +78,13 @@ class DnsManager:
                 keeper.expect_edits()
 
     def _announce_addresses(self) -> Promise:
-        def found(_: None) -> Promise | None:
+        def announce(_: None) -> Promise | None:
             own = self.base.own
             if own is None or own in self.base.view.dns.hosts:
                 return None
             return self.base.sender.change(RecordWebHost(host=own), NOBODY)
 
-        return self.base.find_own_addresses().then(found)
+        return self.base.find_own_addresses().then(announce)
 
     def _delay_certificates(self, before: LeaderView) -> None:
         """An authority that looks for a new domain before it has a record would refuse its certificate."""

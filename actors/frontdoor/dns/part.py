@@ -9,7 +9,7 @@ from ...errors import Conflict, Unavailable
 from ...messages import LeaderView, NodeAnswer
 from ...messages.dns import AskAboutDns
 from ...requests import AddDnsZone, DescribeDns, RemoveDnsZone
-from ...responses import DnsList, Done
+from ...responses import DnsList, Done, ProblemView
 from ...state.rules import Rules
 from ...state.values.commands import ForgetDnsZone
 from ...system import Promise
@@ -43,7 +43,7 @@ class Dns(Part):
             self._manager = DnsManager(self._shared, self._open_world(), view)
         return self._manager
 
-    def problems(self) -> Promise:
+    def problems(self) -> Promise[list[ProblemView]]:
         """List the problems that the leader's host knows. They never wait for a resolver or a provider."""
         return kept([]) if self._manager is None else self._manager.ask_leader("problems").then(lambda of: of or [])
 
@@ -53,11 +53,11 @@ class Dns(Part):
         self._door.context.send(message.reply_to, NodeAnswer(ref=message.ref, node=message.name, value=value))
 
     @handles(DescribeDns)
-    def describe(self, _: DescribeDns) -> Promise:
-        def answered(found: DnsList | None) -> DnsList:
-            if found is None:
+    def describe(self, _: DescribeDns) -> Promise[DnsList]:
+        def answered(zones: DnsList | None) -> DnsList:
+            if zones is None:
                 raise Unavailable("the leader's host does not answer", hint="try again")
-            return found
+            return zones
 
         self._need_view()
         if self._manager is None:
@@ -65,14 +65,14 @@ class Dns(Part):
         return self._manager.ask_leader("records").then(answered)
 
     @handles(AddDnsZone)
-    def add(self, request: AddDnsZone) -> Promise:
+    def add(self, request: AddDnsZone) -> Promise[DnsList]:
         from .adding import add_zone
 
         self._directory.hosts.check_controls(self._door.id)
         return add_zone(self._start_manager(self._need_view()).base, request)
 
     @handles(RemoveDnsZone)
-    def remove(self, request: RemoveDnsZone) -> Promise:
+    def remove(self, request: RemoveDnsZone) -> Promise[Done]:
         from ...dns.providers import read_zone_name
 
         name = read_zone_name(request.zone)

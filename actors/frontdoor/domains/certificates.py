@@ -40,19 +40,19 @@ class Certificates(Part):
         self._shown_last = shown
         self.records().on_settled(self._tell)
 
-    def records(self) -> Promise:
+    def records(self) -> Promise[tuple[CertificateRecord, ...]]:
         """All certificates, with their keys."""
         if self._directory.hosts.is_worker:
             hint = "ask a host that votes"
             raise Unavailable("this host only runs replicas and has no certificates", hint=hint)
         return self._questions.ask_leader(CERTIFICATES()).then(
-            lambda found: msgspec.convert(found, tuple[CertificateRecord, ...])
+            lambda records: msgspec.convert(records, tuple[CertificateRecord, ...])
         )
 
-    def _tell(self, found: Promise) -> None:
+    def _tell(self, records: Promise) -> None:
         view = self._view
         assert view is not None
-        if found.error is not None:
+        if records.error is not None:
             # There is no leader at the moment.
             self._questions.later(AGAIN_S, lambda: self.publish(view, is_again=True))
             return
@@ -60,7 +60,7 @@ class Certificates(Part):
         leader = next((spec for spec in view.nodes if spec.name == view.node), None)
         host = table.me if leader is None else table.host_of(leader)
         issuer = "" if host == table.me else self._directory.machine_of(host).get("host", "")
-        self._door.context.send(DOMAIN_PUBLISHER, KnownCertificates(certificates=found.value, issuer=issuer))
+        self._door.context.send(DOMAIN_PUBLISHER, KnownCertificates(certificates=records.value, issuer=issuer))
 
     @handles(NewCertificates)
     def store(self, message: NewCertificates) -> None:
@@ -74,27 +74,27 @@ class Certificates(Part):
     # -- for users
 
     @handles(DescribeCertificates)
-    def list(self, _: DescribeCertificates) -> Promise:
+    def list(self, _: DescribeCertificates) -> Promise[CertificateList]:
         """All certificates, without their keys."""
         return self.records().then(self._shown)
 
-    def _shown(self, found: tuple[CertificateRecord, ...]) -> CertificateList:
-        views = [self._view_of(one) for one in found if one.source != "authority"]
-        authority = next((without_key(one.pem) for one in found if one.source == "authority"), "")
+    def _shown(self, records: tuple[CertificateRecord, ...]) -> CertificateList:
+        views = [self._view_of(record) for record in records if record.source != "authority"]
+        authority = next((without_key(record.pem) for record in records if record.source == "authority"), "")
         return CertificateList(metadata={"count": len(views)}, results=views, authority=authority)
 
-    def _view_of(self, one: CertificateRecord) -> CertificateView:
+    def _view_of(self, record: CertificateRecord) -> CertificateView:
         now_ms = self._door.context.wall_ns() // NS_PER_MS
         return CertificateView(
-            name=one.name,
-            names=list(one.names),
-            source=one.source,
-            expires_at=time_in("UTC", one.expires_ms).isoformat(timespec="seconds"),
-            has_expired=one.expires_ms <= now_ms,
+            name=record.name,
+            names=list(record.names),
+            source=record.source,
+            expires_at=time_in("UTC", record.expires_ms).isoformat(timespec="seconds"),
+            has_expired=record.expires_ms <= now_ms,
         )
 
     @handles(AddCertificate)
-    def add(self, request: AddCertificate) -> Promise:
+    def add(self, request: AddCertificate) -> Promise[CertificateView]:
         """A certificate of the user, which takes the place of an earlier one for the same domain."""
         # Only imported when needed, because it takes 16 MiB.
         from ...ingress.domains.supplied import WrongCertificate, read_own
@@ -108,11 +108,11 @@ class Certificates(Part):
         )
 
     @handles(RemoveCertificate)
-    def remove(self, request: RemoveCertificate) -> Promise:
+    def remove(self, request: RemoveCertificate) -> Promise[Done]:
         """All certificates with this name. Domains without one get a new one."""
 
-        def removed(found: tuple[CertificateRecord, ...]) -> Promise:
-            digests = tuple([one.digest for one in found if one.name == request.certificate])
+        def removed(records: tuple[CertificateRecord, ...]) -> Promise:
+            digests = tuple([record.digest for record in records if record.name == request.certificate])
             if not digests:
                 raise NotFound(f"there is no certificate {request.certificate}", hint="raftyard certificate list")
             done: Done = {"status": "ok", "name": request.certificate}

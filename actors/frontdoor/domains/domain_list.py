@@ -43,7 +43,7 @@ class DomainLists(Part):
         self._https_port = https_port
 
     @handles(ListDomains)
-    def describe(self, request: ListDomains) -> Promise:
+    def describe(self, request: ListDomains) -> Promise[DomainList]:
         """Asks the leader, and the web servers and engines of all hosts, at the same time."""
         view = self._door.view
         sites = sorted(() if view is None else view.sites, key=lambda site: (site.domain, site.path))
@@ -51,13 +51,15 @@ class DomainLists(Part):
         running = self._questions.ask_leader(RUNNING(names=tuple(dict.fromkeys([site.service for site in selected]))))
         report, problems = self._domains.report(), self._replicas.problems()
         is_worker = self._directory.hosts.is_worker
+        certificates: Promise[tuple[CertificateRecord, ...]]
         certificates = kept(()) if self._certificates is None or is_worker else self._certificates.records()
 
         def listed(known: Sequence[CertificateRecord]) -> DomainList:
-            of_clients = [one for one in by_severity(problems.value) if one["kind"] in _OF_CLIENTS]
-            views = [self._status(site, running.value[site.service], report.value, of_clients) for site in selected]
+            of_clients = [problem for problem in by_severity(problems.result()) if problem["kind"] in _OF_CLIENTS]
+            counts = running.result()
+            views = [self._status(site, counts[site.service], report.result(), of_clients) for site in selected]
             for site, shown in zip(selected, views, strict=True):
-                self._add_certificate(shown, site.domain, known, report.value)
+                self._add_certificate(shown, site.domain, known, report.result())
             return {"metadata": {"count": len(sites)}, "results": views}
 
         return running.then(lambda _: report).then(lambda _: problems).then(lambda _: certificates).then(listed)
@@ -78,21 +80,21 @@ class DomainLists(Part):
         if (used := best_for(domain, known, now_ms)) is not None:
             left_s = (used.expires_ms - now_ms) // 1_000
             shown["certificate"] = {"name": used.name, "source": used.source, "expires_in_s": left_s}
-        if found := certificate_problems([one for one in report["expiring"] if one["domain"] == domain]):
-            shown["certificate_problem"] = _told(found[0])
+        if expiring := certificate_problems([expiry for expiry in report["expiring"] if expiry["domain"] == domain]):
+            shown["certificate_problem"] = _told(expiring[0])
 
 
 def _state(site: Site, running: int, report: DomainReport, problems: list[ProblemView]) -> tuple[State, str]:
     """With the reason, unless it answers."""
     name = f"{site.domain}{site.path}"
-    closed = [one for one in report["closed"] if (one["service"], one["domain"]) == (site.service, name)]
-    if failing := [one for one in closed if one["problem"] != PENDING]:
-        hosts = [one["host"] for one in failing if one.get("host") and one["problem"] == failing[0]["problem"]]
+    closed = [fault for fault in report["closed"] if (fault["service"], fault["domain"]) == (site.service, name)]
+    if failing := [fault for fault in closed if fault["problem"] != PENDING]:
+        hosts = [fault["host"] for fault in failing if fault.get("host") and fault["problem"] == failing[0]["problem"]]
         return "fails", sentence(f"{'on ' + ', '.join(hosts) + ': ' if hosts else ''}{failing[0]['problem']}")
     needs_replicas = not _redirect(site)
     if needs_replicas and not running:
         return "fails", f"No replica of {site.service} is running."
-    if needs_replicas and (own := [one for one in problems if one.get("service") == site.service]):
+    if needs_replicas and (own := [problem for problem in problems if problem.get("service") == site.service]):
         is_partly = own[0]["severity"] != "error" or (own[0]["kind"] == "unhealthy" and running > 1)
         return "impaired" if is_partly else "fails", _told(own[0])
     return ("pending", sentence(str(CertificatePending()))) if closed else ("answers", "")

@@ -72,7 +72,8 @@ class WebPorts(Part):
         return plan | {"notes": notes + [in_cluster(note, self._door.id) for note in domain_problems(closed)]}
 
     def _refuse_new_domains(self, services: Sequence[tuple[str, ServiceSpec]], owner: PortOwner) -> None:
-        known = {_name_of(site) for site in (self._door.view.sites if self._door.view else ())}
+        view = self._door.view
+        known = set() if view is None else {_name_of(site) for site in view.sites}
         if new := [name for name in map(_name_of, sites_of(services)) if name not in known]:
             why = f"this token may not add the domain {new[0]}, because another proxy owns port {owner.port}"
             raise NotPermitted(why, hint="have that proxy route the domain, or ask an administrator")

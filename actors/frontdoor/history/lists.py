@@ -30,7 +30,7 @@ class HistoryLists(Part):
         self._pending = pending
 
     @handles(DescribeHistory)
-    def list_events(self, request: DescribeHistory) -> Promise:
+    def list_events(self, request: DescribeHistory) -> Promise[HistoryList]:
         now_ms = self._door.context.wall_ns() // NS_PER_MS
         selection = EventSelection(
             since_ms=max(request.since_ms, 0 if request.max_age_ms is None else now_ms - request.max_age_ms),

@@ -21,8 +21,15 @@ MAX_PENDING = 1_000
 _ALL_ENTRIES = 1 << 62
 _REMEMBERED = frozenset(
     {
-        *("decision", "leader-elected", "leader-stepped-down", "leader-missing", "leader-found"),
-        *("link-cut", "link-restored", "link-changed", "dns-changed"),
+        "decision",
+        "leader-elected",
+        "leader-stepped-down",
+        "leader-missing",
+        "leader-found",
+        "link-cut",
+        "link-restored",
+        "link-changed",
+        "dns-changed",
     }
 )
 

@@ -17,7 +17,7 @@ from ...messages import Message
 from ...messages.uploads import LOAD_WAIT_S, OpenUpload, SurveyImage, UploadPart
 from ...replicas.engine_messages import engine_actor
 from ...requests import BeginUpload, PlanUpload, SendUploadPart
-from ...responses import UploadPlan
+from ...responses import ServiceDetail, StackDetail, UploadBegun, UploadPlan, UploadView
 from ...runtimes.containers.images.names import normalized_platform
 from ...runtimes.image_uploads import read_upload
 from ...runtimes.interface import EngineRefused, ImageUpload
@@ -64,7 +64,7 @@ class Uploads(Part):
         return surveyed.then(lambda plans: plans[_select_host(plans, request.platform)])
 
     @handles(BeginUpload)
-    def begin(self, request: BeginUpload) -> Promise:
+    def begin(self, request: BeginUpload) -> Promise[UploadBegun]:
         """Prepare a host for the layers of an image. The answer has the IDs of the upload and of the image."""
         self._directory.hosts.check_controls(self._door.id)
         if not self._has_engine:
@@ -80,27 +80,28 @@ class Uploads(Part):
         surveyed = checked.then(lambda _: self._survey(["", *self._list_other_hosts()], survey))
         return surveyed.then(lambda plans: self._open(request, upload, _select_host(plans, upload.platform)))
 
-    def _check_token(self, request: BeginUpload) -> Promise:
+    def _check_token(self, request: BeginUpload) -> Promise[None]:
         """Fails with NotPermitted unless the token could deploy a new image for the service."""
         name = f"{request.stack}_{request.service}"
 
-        def check_owner(service: Any) -> Promise | None:
+        def check_owner(service: ServiceDetail | None) -> Promise[None] | None:
             if service is None:
                 return None
             if service.get("stack") != request.stack:
                 raise NotPermitted(f"token {request.by.name} may not change {name}", hint=HOW_TO_PERMIT)
             return self._questions.ask_leader(STACK(request.stack)).then(check_parts)
 
-        def check_parts(stack: Any) -> None:
+        def check_parts(stack: StackDetail | None) -> None:
             services = stack["services"] if stack else ()
+            specs = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in services}
             try:
-                check_new_image({one["name"]: msgspec.convert(one["spec"], ServiceSpec) for one in services}, name)
+                check_new_image(specs, name)
             except Refused as refusal:
                 raise NotPermitted(refusal.outcome.reason, hint=HOW_TO_PERMIT) from None
 
         return self._questions.ask_leader(SERVICE(name)).then(check_owner)
 
-    def _open(self, request: BeginUpload, upload: ImageUpload, host: str) -> Promise:
+    def _open(self, request: BeginUpload, upload: ImageUpload, host: str) -> Promise[UploadBegun]:
         owner, is_limited = self._owner_of(request.stack), request.by.stacks is not None
         message = partial(OpenUpload, owner=owner, is_limited=is_limited, config=upload.config, sizes=upload.sizes)
         place = host or self._directory.hosts.me
@@ -108,19 +109,19 @@ class Uploads(Part):
         return opened.then(lambda id: {"id": f"{id}-{place}" if place else id, "image": upload.id})
 
     @handles(SendUploadPart)
-    def send_part(self, request: SendUploadPart) -> Promise:
+    def send_part(self, request: SendUploadPart) -> Promise[UploadView]:
         """Pass a part on to the host that receives the upload."""
         self._directory.hosts.check_controls(self._door.id)
         gone = NotFound(f"upload {request.upload[:50]!r} has ended, or its host has restarted", hint="deploy again")
-        found, number = _UPLOAD.fullmatch(request.upload), str(request.part)
+        parts, number = _UPLOAD.fullmatch(request.upload), str(request.part)
         if not re.fullmatch("[0-9]{1,9}", number):
             raise InvalidRequest(f"{number[:50]!r} is not the number of a part", hint="begin with 0")
         hosts = self._directory.hosts
-        if found is None or not self._has_engine or found["host"] not in (None, hosts.me, *hosts.others):
+        if parts is None or not self._has_engine or parts["host"] not in (None, hosts.me, *hosts.others):
             raise gone
-        host = "" if found["host"] in (None, hosts.me) else found["host"]
+        host = "" if parts["host"] in (None, hosts.me) else parts["host"]
         owner = self._owner_of(request.stack)
-        message = partial(UploadPart, owner=owner, upload=found["upload"], number=int(number), data=request.body)
+        message = partial(UploadPart, owner=owner, upload=parts["upload"], number=int(number), data=request.body)
 
         def answered(view: Any) -> Any:
             if view is None:
@@ -160,7 +161,7 @@ class Uploads(Part):
 
         return self._ask_engines([host], message, within_s).then(read)
 
-    def _ask_engines(self, hosts: list[str], message: Callable[..., Message], within_s: float) -> Promise:
+    def _ask_engines(self, hosts: list[str], message: Callable[..., Message], within_s: float) -> Promise[Answers]:
         engines, me = {host: f"{_ENGINE}@{host}" if host else _ENGINE for host in hosts}, self._door.context.name
         return self._questions.ask_actors(engines, lambda ref, name: message(ref=ref, reply_to=me, name=name), within_s)
 

@@ -144,12 +144,12 @@ class Admission(Part):
         return f"runs twice, with copied data: {' and '.join(places)}; stop the copy, and let it join as a new host"
 
     @handles(HostCopied)
-    def copied(self, found: HostCopied) -> None:
+    def copied(self, copy: HostCopied) -> None:
         """Tell all hosts, because users may ask any of them."""
         own = self._table.own
         if own is None:
             return
-        message = HostMoved(id=own.id, address=own.address, api=own.api, copy_at=found.address)
+        message = HostMoved(id=own.id, address=own.address, api=own.api, copy_at=copy.address)
         for host in self._table.others:
             self._door.context.send(f"{self._door.context.name}@{host}", message)
         self.moved(message)
@@ -206,11 +206,11 @@ class Admission(Part):
 
     def nodes_of(self, host: str) -> dict[str, list[str]]:
         """The names of its nodes, by cluster."""
-        found = {FIRST_CLUSTER: [spec.name for spec in self._nodes_of(host)]}
+        by_cluster = {FIRST_CLUSTER: [spec.name for spec in self._nodes_of(host)]}
         for cluster, node in self._table.nodes_of(host):
             if cluster != FIRST_CLUSTER:
-                found.setdefault(cluster, []).append(node)
-        return found
+                by_cluster.setdefault(cluster, []).append(node)
+        return by_cluster
 
     def _nodes_of(self, host: str) -> list[NodeSpec]:
         return [spec for spec in self._directory.nodes.values() if self._table.host_of(spec) == host]
@@ -244,7 +244,7 @@ class Admission(Part):
     def _further_nodes_of(self, host: str) -> list[tuple[str, str]]:
         """The nodes of further clusters, as (cluster, name). Those of nested ones leave with the nodes below them."""
         there = self._table.nodes_of(host)
-        return [one for one in there if one[0] != FIRST_CLUSTER and "." not in one[0]]
+        return [place for place in there if place[0] != FIRST_CLUSTER and "." not in place[0]]
 
     def _go_on_removing(self) -> None:
         """For each host that is leaving, take one step per message of the leader. A node remains in `_nodes_of` as

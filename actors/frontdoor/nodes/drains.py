@@ -32,10 +32,11 @@ class Drains(Part):
     def viewed(self, view: LeaderView) -> None:
         self._visitors.note_drained(view.draining, self._door.context.now())
         if view.dns.zones and self._visitors.nodes_in_dns():
-            self._read_dns().then(lambda dns: [self._judge_visitors(one, dns) for one in self._visitors.nodes_in_dns()])
+            read = self._read_dns()
+            read.then(lambda dns: [self._judge_visitors(node, dns) for node in self._visitors.nodes_in_dns()])
 
     @handles(DescribeDrains)
-    def describe(self, request: DescribeDrains) -> Promise:
+    def describe(self, request: DescribeDrains) -> Promise[DrainView]:
         check_has_verdicts(self._door.view, self._claims)
         asked = self._questions.ask_leader(DRAINS(names=tuple(map(self._resolve_node, request.nodes))))
         return asked.then(lambda facts: self._read_dns().then(partial(self._judge, facts)))
@@ -47,7 +48,7 @@ class Drains(Part):
         except UnknownNode:
             return text
 
-    def _read_dns(self) -> Promise:
+    def _read_dns(self) -> Promise[DnsList | None]:
         """The visitors of a single host have nowhere to go, and only cluster 0 decides which hosts take them."""
         if self._door.id != "0" or not self._has_several_hosts():
             return kept(None)
@@ -69,7 +70,7 @@ class Drains(Part):
     def _judge_visitors(self, node: str, dns: DnsList | None) -> Visitors:
         return Visitors() if dns is None else self._visitors.judge(node, dns, self._door.context.now())
 
-    def _judge(self, facts: DrainsFacts, dns: DnsList | None) -> Promise | DrainView:
+    def _judge(self, facts: DrainsFacts, dns: DnsList | None) -> Promise[DrainView] | DrainView:
         """Other clusters only matter for what a reboot would stop, so they are asked once a drain has succeeded."""
         self._visitors.note_drained(facts["draining"], self._door.context.now())
         drains = [self._gather_drain(node, facts, dns) for node in facts["nodes"]]

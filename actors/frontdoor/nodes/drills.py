@@ -109,14 +109,14 @@ class HostOutages(Part):
         self._offer = offer
 
     @handles(StartOutage)
-    def start_outage(self, request: StartOutage) -> Promise:
+    def start_outage(self, request: StartOutage) -> Promise[Done]:
         hosts, me = self._directory.hosts, self._door.context.name
         hosts.check_controls(self._door.id)
         if not hosts.others:
             raise Conflict("the cluster has only one host, so nothing could take over", hint="add hosts first")
         host = resolve_host(self._directory, request.host)
         if host == hosts.me:
-            apis = [one.describe_api() for one in hosts.hosts.all if one.id != host and not one.is_worker]
+            apis = [other.describe_api() for other in hosts.hosts.all if other.id != host and not other.is_worker]
             hint = f"ask the server of another host{': ' if apis else ''}{', '.join(apis[:3])}"
             raise Conflict(f"{request.host} is the host that answers this request", hint=hint)
 

@@ -55,7 +55,7 @@ def nodes_there(
     ports already; if they have none, no node has one."""
     taken = {spec.address: spec.port is not None for spec in here}
     have_ports = all(taken.values())
-    found = {}
+    placed = {}
     for name, place in wanted.items():
         host, _, first = place.api.rpartition(":")
         ports = _ports(hosts, cluster, place, int(first)) if have_ports and first else iter(())
@@ -66,8 +66,8 @@ def nodes_there(
             capacity=capacities[name],
             host_id="" if place.id == hosts.hosts.founder else place.id,
         )
-        found[name], taken[spec.address] = spec, True
-    return found
+        placed[name], taken[spec.address] = spec, True
+    return placed
 
 
 def _ports(hosts: HostTable, cluster: str, host: HostRecord, first: int) -> Iterator[int]:

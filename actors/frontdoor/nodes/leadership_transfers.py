@@ -5,6 +5,7 @@ from __future__ import annotations
 from ...errors import Conflict, NoLeader, RaftyardError, TimedOut, command_line
 from ...messages import LeaderClaim
 from ...requests import TransferRequest
+from ...responses import TransferView
 from ...system import Promise
 from ..base.addresses import resolve
 from ..base.part import Part, PartContext, handles
@@ -30,7 +31,7 @@ class LeadershipTransfers(Part):
         self._open: list[_Transfer] = []
 
     @handles(TransferRequest)
-    def request(self, request: TransferRequest) -> Promise:
+    def request(self, request: TransferRequest) -> Promise[TransferView]:
         """Resolved with the new leader, immediately if the target already leads."""
         self._directory.hosts.check_controls(self._door.id)
         promise = self._door.context.promise()
@@ -46,7 +47,7 @@ class LeadershipTransfers(Part):
 
     def claimed(self, claim: LeaderClaim) -> None:
         """There is a new leader. Answer the clients that wait for one."""
-        for transfer in [one for one in self._open if claim.node != one.leader]:
+        for transfer in [waiting for waiting in self._open if claim.node != waiting.leader]:
             self._open.remove(transfer)
             if transfer.target in (None, claim.node):
                 self._keep(transfer.promise, claim.node)

@@ -21,6 +21,7 @@ from ...requests import (
     SetConnections,
     SetLinkPolicyRequest,
 )
+from ...responses import Connections
 from ...system import Promise, Terminated
 from ..base.addresses import resolve
 from ..base.part import Part, PartContext, handles
@@ -75,7 +76,7 @@ class LinkTable(Part):
         return self.matrix() if question.node is None else self._row(resolve(self._directory, question.node))
 
     @handles(DescribeLinkRequest)
-    def describe_link(self, question: DescribeLinkRequest) -> Promise:
+    def describe_link(self, question: DescribeLinkRequest) -> Promise[LinkShown]:
         """A link with its faults and statistics."""
         promise = self._door.context.promise()
         pair = self._named_pair(question.source, question.target)
@@ -83,16 +84,16 @@ class LinkTable(Part):
         return promise
 
     @handles(DescribeLinks)
-    def describe_links(self, request: DescribeLinks) -> Promise:
+    def describe_links(self, request: DescribeLinks) -> Promise[LinksShown]:
         promise = self._door.context.promise()
         pairs = self._pairs()
         page = pairs[request.offset : request.offset + request.limit]
-        found: dict[Pair, LinkShown] = {}
+        by_pair: dict[Pair, LinkShown] = {}
 
         def answered(status: LinkStatus) -> None:
-            found[status.source, status.target] = self._shown(status)
-            if len(found) == len(page):
-                promise.keep(LinksShown(count=len(pairs), links=tuple([found[pair] for pair in page])))
+            by_pair[status.source, status.target] = self._shown(status)
+            if len(by_pair) == len(page):
+                promise.keep(LinksShown(count=len(pairs), links=tuple([by_pair[pair] for pair in page])))
 
         for pair in page:
             self._tell(pair, "describe", answered)
@@ -121,7 +122,7 @@ class LinkTable(Part):
     # -- changing --------------------------------------------------------------------------------------------
 
     @handles(SetConnections)
-    def change(self, request: SetConnections) -> Promise:
+    def change(self, request: SetConnections) -> Promise[Connections]:
         """Cut and restore links, all or none: all names are validated before the first change."""
         self._directory.hosts.check_controls(self._door.id)
         promise = self._door.context.promise()
@@ -146,7 +147,7 @@ class LinkTable(Part):
         return promise
 
     @handles(SetLinkPolicyRequest)
-    def set_policy(self, request: SetLinkPolicyRequest) -> Promise:
+    def set_policy(self, request: SetLinkPolicyRequest) -> Promise[LinkShown]:
         if unknown := [name for name in request.only or () if name not in LinkPolicy.__struct_fields__]:
             raise InvalidRequest(f"a LinkPolicy has no field {unknown[0]!r}", path="$.only")
         self._directory.hosts.check_controls(self._door.id)
@@ -334,7 +335,7 @@ class LinkTable(Part):
                     hint=f"cut at most {MOST_AT_ONCE:,} at once, for example the links of one node",
                 )
             else:
-                pairs = [(one, other) for one in sources for other in targets if one != other]
+                pairs = [(source, target) for source in sources for target in targets if source != target]
             changes |= dict.fromkeys(pairs, up)
         return changes
 

@@ -8,6 +8,7 @@ from ...leader.answers.kinds import Page, Value
 from ...leader.answers.nodes import NODES
 from ...messages import DescribeNode, Message
 from ...requests import DescribeLoads, DescribeVoters
+from ...responses import VoterList
 from ...system import Promise
 from ..base.part import Part, handles
 from ..base.questions import Answers
@@ -19,7 +20,7 @@ class NodeLists(Part):
     """Answers about all nodes of a cluster at once."""
 
     @handles(DescribeVoters)
-    def voters(self, request: DescribeVoters) -> Promise:
+    def voters(self, request: DescribeVoters) -> Promise[VoterList]:
         """All voters that respond, in the order of the nodes. They are asked at the same time, so that their logs can
         be compared."""
         known = self._voters()
@@ -29,9 +30,9 @@ class NodeLists(Part):
             me = self._door.context.name
             return DescribeNode(ref=ref, reply_to=me, log=request.log, last=request.last)
 
-        def answered(answers: Answers) -> dict[str, Any]:
-            found = [answers[name].value for name in asked if name in answers]
-            voters = [value for value in found if value["state"] not in WITHOUT_A_VOTE]
+        def answered(answers: Answers) -> VoterList:
+            views = [answers[name].value for name in asked if name in answers]
+            voters = [value for value in views if value["state"] not in WITHOUT_A_VOTE]
             return {"metadata": {"count": len(voters)}, "results": voters}
 
         return self._questions.ask(asked, message).then(answered)

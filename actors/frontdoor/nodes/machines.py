@@ -21,7 +21,7 @@ class Machines(Part):
         self._replicas = replicas
 
     @handles(DescribeMachines)
-    def describe(self, _: DescribeMachines) -> Promise:
+    def describe(self, _: DescribeMachines) -> Promise[MachineList]:
         usage, known = self._replicas.machines(), self._door.context.promise()
         asked = self._questions.ask_leader(MACHINES())
         asked.on_settled(lambda answer: known.keep(answer.value if answer.error is None else self._without_leader()))
@@ -37,11 +37,13 @@ class Machines(Part):
 
     def _listed(self, machines: list[KnownMachine], usage: dict[str, Any]) -> MachineList:
         # The front door learns of a new node a moment after the leader.
-        known = [one for one in machines if one["nodes"][0] in self._directory.nodes]
+        known = [machine for machine in machines if machine["nodes"][0] in self._directory.nodes]
         # A host that reports its silent engine still votes.
-        voting = [one for one in known if one["is_ready"] or "engine" in one["facts"].get("conditions", ())]
-        ready = [node for one in voting for node in one["nodes"] if node in self._voters()]
-        views = [self._view(one, ready, usage) for one in known]
+        voting = [
+            machine for machine in known if machine["is_ready"] or "engine" in machine["facts"].get("conditions", ())
+        ]
+        ready = [node for machine in voting for node in machine["nodes"] if node in self._voters()]
+        views = [self._view(machine, ready, usage) for machine in known]
         return {"metadata": {"count": len(views)}, "results": views}
 
     def _view(self, machine: KnownMachine, ready_voters: list[str], usage: dict[str, Any]) -> MachineView:

@@ -46,9 +46,10 @@ class Peers(Part):
             for host in table.hosts.all
             if host.id in problems
         }
-        for address in {**before, **self._faults} if context.is_alive(HOST_CONDITIONS) else ():
-            result = ProbeResult(part="peers", subject=address, fault=self._faults.get(address, ""))
-            context.send(HOST_CONDITIONS, result)
+        if context.is_alive(HOST_CONDITIONS):
+            for address in before | self._faults:
+                result = ProbeResult(part="peers", subject=address, fault=self._faults.get(address, ""))
+                context.send(HOST_CONDITIONS, result)
         if self._faults:
             context.after_aligned(REPEAT_S, CheckPeers())
 

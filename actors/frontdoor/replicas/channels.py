@@ -31,7 +31,7 @@ from ...messages import (
 )
 from ...replicas.channels.sessions import Sessions
 from ...requests import OpenChannel, UseChannel
-from ...responses import ServiceDetail, TaskView
+from ...responses import ChannelOpened, ChannelView, ServiceDetail, TaskView
 from ...runtimes.interface import EngineRefused, ObservedReplica, ReplicaKey
 from ...runtimes.reasons import signal_number
 from ...runtimes.simulated.commands import SimulatedReplicas
@@ -63,7 +63,7 @@ class Channels(Part):
         """Turns, and the hosts that will answer them."""
 
     @handles(OpenChannel)
-    def open(self, request: OpenChannel) -> Promise:
+    def open(self, request: OpenChannel) -> Promise[ChannelOpened]:
         """Start a command in a replica, or connect to one of its ports. The answer is the ID of the channel."""
         task = _task(request.task)
         if bool(request.command or (request.entrypoint and not request.port)) == bool(request.port):
@@ -78,7 +78,7 @@ class Channels(Part):
             return self._check_owner(task, request.by).then(lambda _: self._open(task, request))
         return self._open(task, request)
 
-    def _check_owner(self, task: int, by: Author) -> Promise:
+    def _check_owner(self, task: int, by: Author) -> Promise[None]:
         """Fails with NotPermitted unless the replica belongs to a stack that they may deploy."""
         refused = NotPermitted(f"token {by.name} may not run commands in the replica {task}", hint=HOW_TO_PERMIT)
 
@@ -86,20 +86,20 @@ class Channels(Part):
             if service.get("stack") not in (by.stacks or ()):
                 raise refused
 
-        def found(view: TaskView) -> Promise:
+        def check_service(view: TaskView) -> Promise[None]:
             return self._questions.ask_leader(SERVICE(view["service"]), refused).then(known)
 
-        return self._questions.ask_leader(TASK(str(task)), refused).then(found)
+        return self._questions.ask_leader(TASK(str(task)), refused).then(check_service)
 
-    def _open(self, task: int, request: OpenChannel) -> Promise:
+    def _open(self, task: int, request: OpenChannel) -> Promise[ChannelOpened]:
         target = msgspec.convert(request, ChannelTarget, from_attributes=True)
 
-        def found(engine: str | None) -> Promise:
+        def open_on(engine: str | None) -> Promise[ChannelOpened]:
             return self._open_simulated(task, target) if engine is None else self._start(engine, task, target)
 
-        return self._replicas.find(task).then(found)
+        return self._replicas.find(task).then(open_on)
 
-    def _start(self, engine: str, task: int, target: ChannelTarget) -> Promise:
+    def _start(self, engine: str, task: int, target: ChannelTarget) -> Promise[ChannelOpened]:
         host = engine.partition("@")[2]
         if host:
             self._directory.hosts.check_controls(self._door.id)
@@ -118,7 +118,7 @@ class Channels(Part):
                 target=target,
             )
 
-        def answered(answers: Answers) -> dict[str, str]:
+        def answered(answers: Answers) -> ChannelOpened:
             value = answers[engine].value if engine in answers else None
             if value is None:
                 raise Conflict(f"task {task} has just ended, or its host does not respond", hint="try again")
@@ -128,10 +128,10 @@ class Channels(Part):
 
         return self._questions.ask_actors({engine: engine}, message, START_S).then(answered)
 
-    def _open_simulated(self, task: int, target: ChannelTarget) -> Promise:
+    def _open_simulated(self, task: int, target: ChannelTarget) -> Promise[ChannelOpened]:
         """Agents simulate replicas without an engine. Their sessions are here, as they need nothing else."""
 
-        def known(view: TaskView) -> dict[str, str]:
+        def known(view: TaskView) -> ChannelOpened:
             name = f"{view['service']}.{view['slot']}"
             if view["state"] != TaskState.RUNNING.name:
                 raise Conflict(f"{name} is not running, but {view['state']}")
@@ -159,21 +159,21 @@ class Channels(Part):
         missing = NotFound(f"no replica with the task {task} in cluster {self._door.id}", hint=hint, command=command)
         return self._questions.ask_leader(TASK(str(task)), missing).then(known)
 
-    def _opened(self, channel: str, host: str) -> dict[str, str]:
+    def _opened(self, channel: str, host: str) -> ChannelOpened:
         return {"id": f"{channel}-{host}" if host else channel}
 
     @handles(UseChannel)
-    def use(self, request: UseChannel) -> Promise:
+    def use(self, request: UseChannel) -> Promise[ChannelView]:
         """Exchange data with what a channel leads to."""
-        found = _CHANNEL.fullmatch(request.channel)
-        if found is None:
+        parts = _CHANNEL.fullmatch(request.channel)
+        if parts is None:
             raise self._gone(request.channel)
         if request.signal:
             try:
                 signal_number(request.signal)
             except EngineRefused as error:
                 raise InvalidRequest(str(error), path="$.signal") from None
-        hosts, host = self._directory.hosts, found["host"] or ""
+        hosts, host = self._directory.hosts, parts["host"] or ""
         if host not in ("", hosts.me, *hosts.connected):
             raise _silent(host)
         turn = msgspec.convert(request, ChannelTurn, from_attributes=True)
@@ -186,7 +186,7 @@ class Channels(Part):
                 name=name,
                 cluster=self._cluster,
                 task=_task(request.task),
-                channel=found["channel"],
+                channel=parts["channel"],
                 turn=turn,
             )
 

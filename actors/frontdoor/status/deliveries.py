@@ -56,7 +56,7 @@ class Deliveries:
         """Its failures no longer delay the next attempt."""
         self._failed.pop(receiver.url, None)
 
-    def send(self, receiver: Receiver, notification: Notification | None) -> Promise:
+    def send(self, receiver: Receiver, notification: Notification | None) -> Promise[str]:
         """Kept with the reason if it did not arrive. Without a notification, the URL is only checked, unless it is that
         of a heartbeat."""
         me = self._door.context.name

@@ -34,7 +34,7 @@ OTHERS_S = 1.0
 FIRST_LEADER_S = 15.0
 """How long after the start the lack of a leader is no problem yet."""
 
-Found = tuple[list[ProblemView], Activity | None, int]
+Findings = tuple[list[ProblemView], Activity | None, int]
 """Problems, what is going on if a leader knows it, and the number of all problems."""
 
 
@@ -63,39 +63,39 @@ class Health(Part):
         self._started_s = self._door.context.now()
 
     @handles(DescribeHealth)
-    def describe(self, request: DescribeHealth) -> Promise:
+    def describe(self, request: DescribeHealth) -> Promise[HealthView]:
         """The problems of the cluster, and the sentence that sums them up. Those of other clusters on the same server
         are summed up in one sentence for each."""
         if not request.by.reads_all:
             return self._services_of(request.by.stacks or ()).then(
-                lambda own: self._gather().then(lambda found: _health_of_own(found, own, self._door.id))
+                lambda own: self._gather().then(lambda findings: _health_of_own(findings, own, self._door.id))
             )
 
-        def gathered(found: Found) -> Promise:
-            return self._ask_others().then(lambda others: self._view(found, _summed_up(others)))
+        def gathered(findings: Findings) -> Promise[HealthView]:
+            return self._ask_others().then(lambda others: self._view(findings, _summed_up(others)))
 
         return self._gather().then(gathered)
 
-    def own_problems(self, by: Author) -> Promise:
+    def own_problems(self, by: Author) -> Promise[list[ProblemView]]:
         """List the problems that somebody may see, without asking other clusters."""
         if not by.reads_all:
             return self.describe(DescribeHealth(by=by)).then(lambda health: health["problems"])
         return self.of_own_cluster().then(lambda health: health["problems"])
 
-    def of_own_cluster(self) -> Promise:
+    def of_own_cluster(self) -> Promise[HealthView]:
         """Gather the health of this cluster alone."""
-        return self._gather().then(lambda found: self._view(found, []))
+        return self._gather().then(lambda findings: self._view(findings, []))
 
-    def of_all_clusters(self) -> Promise:
-        """The health of this cluster and of the others on the same server, by ID."""
+    def of_all_clusters(self) -> Promise[dict[str, HealthView]]:
+        """Gather the health of this cluster and of the others on the same server, by ID."""
 
-        def gathered(found: Found) -> Promise:
-            return self._ask_others().then(lambda others: {self._door.id: self._view(found, []), **others})
+        def gathered(findings: Findings) -> Promise[dict[str, HealthView]]:
+            return self._ask_others().then(lambda others: {self._door.id: self._view(findings, []), **others})
 
         return self._gather().then(gathered)
 
-    def _services_of(self, stacks: tuple[str, ...]) -> Promise:
-        """The services of these stacks, as far as there are any."""
+    def _services_of(self, stacks: tuple[str, ...]) -> Promise[list[ServiceSummary]]:
+        """List the services of those of these stacks that exist."""
         promise = self._door.context.promise()
         services: list[ServiceSummary] = []
 
@@ -118,8 +118,8 @@ class Health(Part):
     def answer(self, message: AskHealth) -> None:
         """Another cluster asks."""
 
-        def gathered(found: Promise) -> None:
-            answer = NodeAnswer(ref=message.ref, node=self._door.id, value=self._view(found.result(), []))
+        def gathered(findings: Promise[Findings]) -> None:
+            answer = NodeAnswer(ref=message.ref, node=self._door.id, value=self._view(findings.result(), []))
             self._door.context.send(message.reply_to, answer)
 
         self._gather().on_settled(gathered)
@@ -128,33 +128,33 @@ class Health(Part):
     def answer_secrets(self, message: AskSecrets) -> None:
         """Cluster 0 is going to notify people of problems. Without a leader, there is no answer."""
 
-        def answered(found: Promise) -> None:
-            if found.error is None:
-                answer = NodeAnswer(ref=message.ref, node=self._door.id, value=found.value)
+        def answered(secrets: Promise) -> None:
+            if secrets.error is None:
+                answer = NodeAnswer(ref=message.ref, node=self._door.id, value=secrets.value)
                 self._door.context.send(message.reply_to, answer)
 
         self._questions.ask_leader(SECRETS(names=message.services)).on_settled(answered)
 
-    def _gather(self) -> Promise:
-        """What is Found by asking the leader, then the engines and web servers."""
+    def _gather(self) -> Promise[Findings]:
+        """Collect the problems from the leader, and then from the engines and web servers."""
         of_leader, of_dns = self._door.context.promise(), self._dns.problems()
         asked = self._questions.ask_leader(HEALTH())
         asked.on_settled(lambda answer: of_leader.keep(self._with_storage(self._of_leader(answer))))
-        with_engines = of_leader.then(lambda found: self._replicas.problems().then(partial(_with_more, found)))
-        with_dns = with_engines.then(lambda found: of_dns.then(partial(_with_more, found)))
-        return with_dns.then(lambda found: self._domains.problems().then(partial(_with_more, found)))
+        with_engines = of_leader.then(lambda findings: self._replicas.problems().then(partial(_with_more, findings)))
+        with_dns = with_engines.then(lambda findings: of_dns.then(partial(_with_more, findings)))
+        return with_dns.then(lambda findings: self._domains.problems().then(partial(_with_more, findings)))
 
-    def _ask_others(self) -> Promise:
-        """The health of other clusters, by ID. Those that do not answer in time are omitted, because they may just be
+    def _ask_others(self) -> Promise[dict[str, HealthView]]:
+        """Ask the other clusters for their health, by ID. Those that answer late are omitted, because they may just be
         starting."""
         if not self._door.context.is_alive(ORCHESTRATOR):
             return kept({})
         me = self._door.context.name
 
-        def found(answers: Answers) -> dict[str, HealthView]:
+        def read_views(answers: Answers) -> dict[str, HealthView]:
             return {cluster: answer.value for cluster, answer in sorted(answers.items())}
 
-        def listed(answers: Answers) -> Promise:
+        def listed(answers: Answers) -> Promise[Answers]:
             clusters = [id for answer in answers.values() for id in answer.value if id != self._door.id]
             if not clusters:
                 return kept({})
@@ -163,13 +163,13 @@ class Health(Part):
 
         asks = {ORCHESTRATOR: ORCHESTRATOR}
         clusters = self._questions.ask_actors(asks, lambda ref, _: AskClusters(ref=ref, reply_to=me), OTHERS_S)
-        return clusters.then(listed).then(found)
+        return clusters.then(listed).then(read_views)
 
-    def _of_leader(self, answer: Promise) -> Found:
+    def _of_leader(self, answer: Promise) -> Findings:
         if answer.error is None:
             value: Any = answer.value
-            found = [*self._claims_problems(), *value["problems"]], value["activity"], value["count"]
-            return _with_more(found, self._without_nodes.list_problems())
+            findings = [*self._claims_problems(), *value["problems"]], value["activity"], value["count"]
+            return _with_more(findings, self._without_nodes.list_problems())
         if isinstance(answer.error, Conflict):
             return [problem("old-version")], None, 1
         stacks = self._directory.hosts.fenced if self._door.id == "0" else ()
@@ -182,14 +182,14 @@ class Health(Part):
     def _condition_problems(self) -> Iterator[ProblemView]:
         """List the conditions that this host has heard of. With a leader, all hosts show the leader's instead."""
         table, nodes = self._directory.hosts, self._directory.nodes.values()
-        troubled = [
-            TroubledHost(table.address_of(host), tuple([one.name for one in nodes if table.host_of(one) == host]), own)
-            for host, own in table.conditions.items()
-        ]
+        troubled = []
+        for host, conditions in table.conditions.items():
+            names = tuple([node.name for node in nodes if table.host_of(node) == host])
+            troubled.append(TroubledHost(table.address_of(host), names, conditions))
         return condition_problems(troubled)
 
-    def _with_storage(self, found: Found) -> Found:
-        problems, activity, count = found
+    def _with_storage(self, findings: Findings) -> Findings:
+        problems, activity, count = findings
         explained = with_storage_problems(problems, self._storage.current())
         return explained, activity, count + len(explained) - len(problems)
 
@@ -212,7 +212,7 @@ class Health(Part):
             f"{cut_off}{replicas}{', except in stacks with copies' if table.fenced else ''}."
         )
 
-    def _view(self, gathered: Found, others: list[ProblemView]) -> HealthView:
+    def _view(self, gathered: Findings, others: list[ProblemView]) -> HealthView:
         own, activity, count = gathered
         cuts = len({frozenset(cut) for cut in self._directory.cuts})
         if cuts:
@@ -226,25 +226,25 @@ class Health(Part):
         if activity is not None:
             summary = self._summarize(activity, own)
             activity = activity | {"closed": [names.of_node(node) for node in activity["closed"]]}
-        found = [*(in_cluster(names.in_problem(one), self._door.id) for one in own), *others]
-        return health_of(found, activity, summary, count=count + len(others))
+        all_problems = [*(in_cluster(names.in_problem(problem), self._door.id) for problem in own), *others]
+        return health_of(all_problems, activity, summary, count=count + len(others))
 
     def _summarize(self, activity: Activity, problems: list[ProblemView]) -> str:
         """Real replicas are run for their sites and data, and simulated ones to watch Raft."""
         if self._replicas.has_engines or not activity.get("is_simulated", True):
-            is_pending = any(one["kind"] == "certificate-pending" for one in problems)
+            is_pending = any(problem["kind"] == "certificate-pending" for problem in problems)
             return sites_and_data(activity, with_domains=self._domains.are_served and not is_pending)
         leader = self._claims.current
         return f"{leader.node} leads {counted(activity['nodes'], 'node')} in term {leader.term}." if leader else ""
 
 
-def _with_more(found: Found, more: list[ProblemView]) -> Found:
-    """The leader may have described an engine already, and knows more."""
-    problems, activity, count = found
-    engines = [one.get("about") for one in problems if one["kind"] == "engine-away"]
-    more = [one for one in more if one["kind"] != "engine-away" or one.get("about") not in engines]
+def _with_more(findings: Findings, more: list[ProblemView]) -> Findings:
+    """Add problems, except for an engine that the leader has described already, because it knows more."""
+    problems, activity, count = findings
+    engines = [problem.get("about") for problem in problems if problem["kind"] == "engine-away"]
+    more = [problem for problem in more if problem["kind"] != "engine-away" or problem.get("about") not in engines]
     recovering = activity.get("recovering", ()) if activity else ()
-    more = [one for one in more if one["kind"] != "requests-fail" or one["service"] not in recovering]
+    more = [problem for problem in more if problem["kind"] != "requests-fail" or problem["service"] not in recovering]
     joined = without_repeated_disks([*problems, *more])
     return joined, activity, count + len(joined) - len(problems)
 
@@ -254,17 +254,17 @@ def _summed_up(others: dict[str, HealthView]) -> list[ProblemView]:
     return [of_cluster(cluster, health) for cluster, health in others.items() if needs_attention(health)]
 
 
-def _health_of_own(found: Found, own: list[ServiceSummary], cluster: str) -> HealthView:
-    """For people who may only see these services."""
+def _health_of_own(findings: Findings, own: list[ServiceSummary], cluster: str) -> HealthView:
+    """Describe the health for people who may only see these services."""
     names = [service["name"] for service in own]
-    mine = [one for one in found[0] if one.get("service") in names or one["kind"] == "no-leader"]
+    mine = [problem for problem in findings[0] if problem.get("service") in names or problem["kind"] == "no-leader"]
     activity = Activity(
         services=len(own),
         running=sum(service["running"] for service in own),
         pending=sum(service["pending"] for service in own),
         starting=sum(service["placed"] - service["running"] for service in own),
-        updating=[one["name"] for one in own if one.get("update", {}).get("state") == "updating"],
+        updating=[service["name"] for service in own if service.get("update", {}).get("state") == "updating"],
         nodes=0,
         closed=[],
     )
-    return health_of([in_cluster(one, cluster) for one in mine], activity)
+    return health_of([in_cluster(problem, cluster) for problem in mine], activity)

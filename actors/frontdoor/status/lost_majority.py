@@ -39,7 +39,7 @@ class LostMajority:
 
         def answered(answers: Answers) -> None:
             if answers:
-                self.receivers = max([one.value for one in answers.values()], key=lambda value: value[0])[1]
+                self.receivers = max([answer.value for answer in answers.values()], key=lambda value: value[0])[1]
 
         here = tuple(filter(directory.is_here, nodes))
         self._shared.questions.ask(here, lambda ref, _: AskReceivers(ref=ref, reply_to=me)).then(answered)
@@ -49,7 +49,7 @@ class LostMajority:
         this host was probably cut off, and the others have said so."""
         now_s = self._shared.door.context.now()
         if not self._told and NO_LEADER in (lasting := problems.news((), now_s)):
-            causes = [subject for subject, one in lasting.items() if one["kind"] in _CAUSES]
+            causes = [subject for subject, problem in lasting.items() if problem["kind"] in _CAUSES]
             self._told = tuple([told_problem(subject, lasting[subject], str) for subject in (NO_LEADER, *causes)])
             self._newest = self._notification("problem", self._told)
         elif NO_LEADER in problems.over(self._told, now_s):

@@ -35,7 +35,7 @@ class Metrics(Part):
             self._exits.pop(event.data["service"], None)
 
     @handles(DescribeMetrics)
-    def describe(self, _: DescribeMetrics) -> Promise:
+    def describe(self, _: DescribeMetrics) -> Promise[ClusterMetrics]:
         """Everything that answers in time."""
         nodes, me = self._nodes(), self._door.context.name
         leader = self._claims.leader if self._claims.leader in nodes else None
@@ -48,7 +48,7 @@ class Metrics(Part):
         def answered(answers: Answers) -> ClusterMetrics:
             members = [answers[node].value for node in nodes if node in answers]
             counted = [member.pop("counts") for member in members]
-            databases = {name: one for member in members for name, one in member.pop("databases").items()}
+            databases = {name: database for member in members for name, database in member.pop("databases").items()}
             pools = {stack: pool for member in members for stack, pool in member.pop("pools").items()}
             ports = answers.get(PORT_PUBLISHER)
             return {
@@ -57,7 +57,7 @@ class Metrics(Part):
                 "counts": next((counts for counts in counted if counts is not None), None),
                 "databases": databases,
                 "pools": pools,
-                "replicas": [one for name in self._engines if name in answers for one in answers[name].value],
+                "replicas": [replica for name in self._engines if name in answers for replica in answers[name].value],
                 "ports": [] if ports is None else ports.value,
                 "exits": {
                     service: (succeeded, failed) for service, (succeeded, failed) in self._exits.items()

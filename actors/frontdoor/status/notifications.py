@@ -79,8 +79,8 @@ class Notifications(Part):
         self._lasting = self._lasting or LastingProblems(context.now())
         self._health.of_all_clusters().on_settled(partial(self._looked, self._lasting))
 
-    def _looked(self, problems: LastingProblems, found: Promise) -> None:
-        clusters = found.result()
+    def _looked(self, problems: LastingProblems, health: Promise) -> None:
+        clusters = health.result()
         problems.look(clusters, self._door.context.now())
 
         def answered(answer: Promise) -> None:
@@ -94,7 +94,7 @@ class Notifications(Part):
 
         self._ask().on_settled(answered)
 
-    def _ask(self) -> Promise:
+    def _ask(self) -> Promise[Notifying]:
         """Everything about notifications."""
         return self._questions.ask_leader(NOTIFYING()).then(_read)
 
@@ -106,11 +106,12 @@ class Notifications(Part):
             self._send(known)
             return
         now_s = self._door.context.now()
-        new = {subject: one for subject, one in problems.news(known.told, now_s).items() if subject != NO_LEADER}
+        news = problems.news(known.told, now_s)
+        new = {subject: problem for subject, problem in news.items() if subject != NO_LEADER}
         over = tuple(problems.over(known.told, now_s))
 
-        def cleaned(found: Promise) -> None:
-            began = found.result()
+        def cleaned(redacted: Promise) -> None:
+            began = redacted.result()
             if began or over:
                 self._change(commands.TellProblems(began=began, over=over))
             else:
@@ -118,7 +119,7 @@ class Notifications(Part):
 
         self._clean(new).on_settled(cleaned)
 
-    def _clean(self, problems: dict[str, ProblemView]) -> Promise:
+    def _clean(self, problems: dict[str, ProblemView]) -> Promise[tuple[ToldProblem, ...]]:
         """The problems without secrets. Those of clusters whose secrets are not known now are omitted, and follow
         later."""
         if not problems:
@@ -157,9 +158,9 @@ class Notifications(Part):
     def _send(self, known: Notifying) -> None:
         """The oldest notification to each receiver that has not got it. Other hosts wait for their turn."""
         now_s = self._door.context.now()
-        self._waiting_s = {one.id: self._waiting_s.get(one.id, now_s) for one in known.waiting}
+        self._waiting_s = {waits.id: self._waiting_s.get(waits.id, now_s) for waits in known.waiting}
         for receiver in known.readers:
-            first = next((one for one in known.waiting if receiver.name in one.receivers), None)
+            first = next((waits for waits in known.waiting if receiver.name in waits.receivers), None)
             if first is not None and now_s - self._waiting_s[first.id] >= HELP_S * self._turn():
                 self._deliveries.attempt(receiver, first, partial(self._delivered, receiver, first))
 
@@ -183,8 +184,8 @@ class Notifications(Part):
 
     def _beat(self, known: Notifying, clusters: dict[str, HealthView]) -> None:
         """The heartbeats that are due. One that fails is repeated with the next look."""
-        now_s, monitors = self._door.context.now(), [one for one in known.receivers if one.is_heartbeat]
-        if not self._leads() or not is_well(clusters, [one.name for one in monitors]):
+        now_s, monitors = self._door.context.now(), [receiver for receiver in known.receivers if receiver.is_heartbeat]
+        if not self._leads() or not is_well(clusters, [receiver.name for receiver in monitors]):
             return
 
         def done(monitor: Receiver, problem: str) -> None:
@@ -201,13 +202,13 @@ class Notifications(Part):
     # -- for users
 
     @handles(DescribeReceivers)
-    def list(self, _: DescribeReceivers) -> Promise:
+    def list(self, _: DescribeReceivers) -> Promise[ReceiverList]:
         """All receivers, without the secrets in their URLs."""
         self._directory.hosts.check_controls(self._door.id)
         return self._ask().then(_shown)
 
     @handles(AddReceiver)
-    def add(self, request: AddReceiver) -> Promise:
+    def add(self, request: AddReceiver) -> Promise[ReceiverView]:
         """The URL is checked first, but nothing is sent."""
         self._check_notifier()
         name, url = read_receiver(request.name, request.url, is_heartbeat=request.is_heartbeat)
@@ -224,18 +225,18 @@ class Notifications(Part):
         return checked("") if request.is_heartbeat else self._deliveries.send(receiver, None).then(checked)
 
     @handles(RemoveReceiver)
-    def remove(self, request: RemoveReceiver) -> Promise:
+    def remove(self, request: RemoveReceiver) -> Promise[Done]:
         """It is not notified any more."""
         done: Done = {"status": "ok", "name": request.receiver}
         return self._sender.change(commands.RemoveReceiver(name=request.receiver), request.by).then(lambda _: done)
 
     @handles(SendTestMessage)
-    def test(self, request: SendTestMessage) -> Promise:
+    def test(self, request: SendTestMessage) -> Promise[Done]:
         """Send a message or a heartbeat now, from this host."""
         self._check_notifier()
 
-        def found(known: Notifying) -> Promise:
-            receiver = next((one for one in known.receivers if one.name == request.receiver), None)
+        def send_test(known: Notifying) -> Promise[Done]:
+            receiver = next((stored for stored in known.receivers if stored.name == request.receiver), None)
             if receiver is None:
                 raise NotFound(f"there is no receiver {request.receiver}", hint="raftyard notify list")
             at_ms = self._door.context.wall_ns() // NS_PER_MS
@@ -250,7 +251,7 @@ class Notifications(Part):
             self._report(receiver, problem)
             return {"status": "ok", "name": request.receiver}
 
-        return self._ask().then(found)
+        return self._ask().then(send_test)
 
     def _check_notifier(self) -> None:
         self._directory.hosts.check_controls(self._door.id)
@@ -263,7 +264,10 @@ def _read(answer: dict[str, Any]) -> Notifying:
 
 
 def _shown(known: Notifying) -> ReceiverList:
-    views = [_view(one, sum(one.name in waits.receivers for waits in known.waiting)) for one in known.receivers]
+    views = [
+        _view(receiver, sum(receiver.name in waits.receivers for waits in known.waiting))
+        for receiver in known.receivers
+    ]
     return ReceiverList(metadata={"count": len(views)}, results=views)
 
 

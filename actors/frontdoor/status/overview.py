@@ -39,7 +39,7 @@ class Overview(Part):
         self._failures = storage.last
 
     @handles(DescribeCluster)
-    def describe(self, question: DescribeCluster) -> Promise:
+    def describe(self, question: DescribeCluster) -> Promise[ClusterView]:
         """A page of the nodes, with the links, services and leader of the cluster."""
         if question.detail == "state":
             return self._questions.ask_leader(STATE()).then(

@@ -65,10 +65,10 @@ class StorageFailures(Part):
     def repeat(self, _: _Repeat) -> None:
         """For as long as a node here fails."""
         context, others = self._door.context, self._directory.hosts.others
-        here = [one for one in self.current() if self._directory.is_here(one.node)]
+        here = [failure for failure in self.current() if self._directory.is_here(failure.node)]
         for host in others:
-            for one in here:
-                context.send(f"{context.name}@{host}", StorageFailing(node=one.node, reason=one.reason))
+            for failure in here:
+                context.send(f"{context.name}@{host}", StorageFailing(node=failure.node, reason=failure.reason))
         self._is_repeating = bool(here and others)
         if self._is_repeating:
             context.after(REPEAT_S, _Repeat())

@@ -18,11 +18,11 @@ OTHERS_S = ANSWER_S + 1.0
 class RemovalChecks(Part):
     """Asks the leader, which knows all copies. Everything fails with Conflict if data would be lost."""
 
-    def check(self, nodes: Collection[str]) -> Promise:
+    def check(self, nodes: Collection[str]) -> Promise[None]:
         """Whether these nodes may leave."""
         return self._lost_with(nodes).then(lambda lost: _refuse(lost, " and ".join(nodes)))
 
-    def check_host(self, nodes: Mapping[str, Collection[str]]) -> Promise:
+    def check_host(self, nodes: Mapping[str, Collection[str]]) -> Promise[None]:
         """Whether a host may leave with these nodes, by cluster."""
         me = self._door.context.name
         own, others = nodes.get(self._door.id, ()), [cluster for cluster in nodes if cluster != self._door.id]
@@ -38,7 +38,7 @@ class RemovalChecks(Part):
             lost = [f"{volume} in cluster {cluster}" for cluster in others for volume in answers[cluster].value or ()]
             _refuse(lost, "that host")
 
-        def go_on(lost: list[str] | None) -> Promise | None:
+        def go_on(lost: list[str] | None) -> Promise[None] | None:
             _refuse(lost, " and ".join(own))
             if lost is None or not others:
                 return None
@@ -58,7 +58,7 @@ class RemovalChecks(Part):
 
         self._lost_with(message.nodes).on_settled(listed)
 
-    def _lost_with(self, nodes: Collection[str]) -> Promise:
+    def _lost_with(self, nodes: Collection[str]) -> Promise[list[str] | None]:
         """The volumes whose newest data could leave with these nodes. None if no replica is real."""
         promise = self._door.context.promise()
 

@@ -19,7 +19,7 @@ from ...requests import (
     RestoreVolume,
     UseVolume,
 )
-from ...responses import VolumeSummary
+from ...responses import Done, VolumeBackups, VolumeChoice, VolumeList, VolumeSummary, VolumeUsed
 from ...state.values import commands
 from ...system import Promise
 from ...units import NS_PER_MS
@@ -37,31 +37,31 @@ class Volumes(Part):
         self._replicas = replicas
 
     @handles(DescribeVolumes)
-    def list(self, question: DescribeVolumes) -> Promise:
+    def list(self, question: DescribeVolumes) -> Promise[VolumeList]:
         asked = VOLUMES(offset=question.offset, limit=question.limit)
         listed = self._questions.ask_leader(asked)
         return listed.then(self._measured) if question.sizes else listed
 
     @handles(DescribeVolume)
-    def describe(self, question: DescribeVolume) -> Promise:
+    def describe(self, question: DescribeVolume) -> Promise[VolumeSummary]:
         asked, missing = VOLUME(question.volume), _unknown_volume(question.volume)
 
-        def found(volume: VolumeSummary) -> Any:
+        def measure(volume: VolumeSummary) -> Any:
             # Clients follow a move by asking all the time, and engines look at every file to measure their volumes.
             if volume["move"] and volume["move"]["state"] != "failed":
                 return volume
             return self._measured({"results": [volume]}).then(lambda _: volume)
 
-        return self._questions.ask_leader(asked, missing).then(found)
+        return self._questions.ask_leader(asked, missing).then(measure)
 
     @handles(DescribeVolumeChoice)
-    def describe_choice(self, question: DescribeVolumeChoice) -> Promise:
+    def describe_choice(self, question: DescribeVolumeChoice) -> Promise[VolumeChoice]:
         name, node = question.volume, resolve(self._directory, question.node)
         asked = self._questions.ask_leader(VOLUME(name), _unknown_volume(name))
         return asked.then(lambda volume: {"name": name, "node": node, "dangers": list_choice_dangers(volume, node)})
 
     @handles(UseVolume)
-    def use(self, request: UseVolume) -> Promise:
+    def use(self, request: UseVolume) -> Promise[VolumeUsed]:
         node = resolve(self._directory, request.node)
         command = commands.UseVolume(name=request.volume, node=node, accepts_loss=request.accept_loss)
         self._sender.check_host(command)
@@ -73,38 +73,38 @@ class Volumes(Part):
         return self._questions.ask_any_leader(VOLUME(request.volume), CHANGE_S).then(send)
 
     @handles(MoveVolume)
-    def move(self, request: MoveVolume) -> Promise:
+    def move(self, request: MoveVolume) -> Promise[VolumeSummary]:
         command = commands.MoveVolume(name=request.volume, node=resolve(self._directory, request.node))
         changed = self._sender.change(command, request.by)
         return changed.then(lambda _: self.describe(DescribeVolume(volume=request.volume)))
 
     @handles(CancelVolumeMove)
-    def cancel_move(self, request: CancelVolumeMove) -> Promise:
+    def cancel_move(self, request: CancelVolumeMove) -> Promise[VolumeSummary]:
         command = commands.EndVolumeMove(volume=request.volume)
         changed = self._sender.change(command, request.by)
         return changed.then(lambda _: self.describe(DescribeVolume(volume=request.volume)))
 
     @handles(RemoveVolume)
-    def remove(self, request: RemoveVolume) -> Promise:
+    def remove(self, request: RemoveVolume) -> Promise[Done]:
         """First the log forgets the copy, so that no replica starts with it. Then its engine removes it."""
         node = resolve(self._directory, request.node)
         command = commands.ForgetVolume(name=request.volume, node=node, accepts_loss=request.accept_loss)
         return self._sender.change(command, request.by).then(lambda _: self._removed(node, request.volume))
 
     @handles(DescribeVolumeBackups)
-    def backups(self, question: DescribeVolumeBackups) -> Promise:
+    def backups(self, question: DescribeVolumeBackups) -> Promise[VolumeBackups]:
         hint = "add x-raftyard: {backup: ...} to the volume in the Compose file"
         missing = NotFound(f"{question.volume} has no backups", hint=hint)
         return self._questions.ask_leader(BACKUPS(question.volume), missing)
 
     @handles(BackUpVolume)
-    def back_up(self, request: BackUpVolume) -> Promise:
+    def back_up(self, request: BackUpVolume) -> Promise[Done]:
         now_ms = self._door.context.wall_ns() // NS_PER_MS
         command = commands.StartBackupJob(volume=request.volume, kind="backup", handled_ms=now_ms)
         return self._changed(command, request)
 
     @handles(RestoreVolume)
-    def restore(self, request: RestoreVolume) -> Promise:
+    def restore(self, request: RestoreVolume) -> Promise[Done]:
         node = "" if request.node is None else resolve(self._directory, request.node)
         command = commands.RestoreVolume(volume=request.volume, snapshot=request.snapshot, node=node)
         return self._changed(command, request)
@@ -139,11 +139,11 @@ def _unknown_volume(name: str) -> NotFound:
 
 
 def _measurements(name: str, nodes: list[str], engines: list[dict[str, Any]]) -> dict[str, Any]:
-    found = [
+    matching = [
         volume
         for engine in engines
         if not set(nodes).isdisjoint(engine["nodes"])
         for volume in engine["volumes"]
         if volume["name"] == name
     ]
-    return {key: value for key, value in found[0].items() if key != "name"} if found else {}
+    return {key: value for key, value in matching[0].items() if key != "name"} if matching else {}

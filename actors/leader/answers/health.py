@@ -43,7 +43,7 @@ def assess_health(
     time of day, if this node leads. `silent`: the nodes in their grace period, with its length. `stuck`: what keeps
     backup jobs from ending, by volume. `of_controllers`: the problems of hosts, and of databases with standbys."""
     activity = _summarize_activity(state)
-    found = [
+    problems = [
         *node_problems(state, without_engine, activity),
         *(silence_problems(state, tuple(silent), ceil(min(silent.values()))) if silent else ()),
         *explain_waiting(service_problems(state, now_ms), pools),
@@ -56,7 +56,7 @@ def assess_health(
         *(() if wall_ms is None else token_problems(state.access.tokens(), wall_ms)),
         *(still_simulated(state.services()) if state.node_table().has_real else ()),
     ]
-    return {"problems": by_severity(found)[:MAX_PROBLEMS], "count": len(found), "activity": activity}
+    return {"problems": by_severity(problems)[:MAX_PROBLEMS], "count": len(problems), "activity": activity}
 
 
 def _summarize_activity(state: ClusterState) -> Activity:
@@ -88,7 +88,7 @@ def _count_served_domains(state: ClusterState) -> tuple[int, int]:
 
 def _count_volumes_with_backups(state: ClusterState) -> tuple[int, int]:
     used = [name for name, users in state.volumes.users(state.volume_table().known_volumes()).items() if users]
-    records, configured = state.volumes.backups(), {one.volume for one in state.volumes.backed_up()}
+    records, configured = state.volumes.backups(), {volume.volume for volume in state.volumes.backed_up()}
     return sum(name in configured and name in records and records[name].newest is not None for name in used), len(used)
 
 
@@ -105,11 +105,11 @@ def _describe_health(source: Source, _: Question) -> Value:
     if source.cluster == "0" and loop.term.leader.context.is_alive(ARCHIVER):
         others += cluster_backup_problems(source.state, loop.term.wall_ms())
     wall_ms, pools = loop.term.wall_ms(), pool_conditions(source.state, loop)
-    found = assess_health(source.state, source.now_ms, without_engine, wall_ms, silent, stuck, others, pools)
-    found["activity"]["spreading"] = loop.controllers.spreader.in_progress(source.state)
+    health = assess_health(source.state, source.now_ms, without_engine, wall_ms, silent, stuck, others, pools)
+    health["activity"]["spreading"] = loop.controllers.spreader.in_progress(source.state)
     if recovering := list_recovering(source.state, pools, source.now_ms):
-        found["activity"]["recovering"] = recovering
-    return found
+        health["activity"]["recovering"] = recovering
+    return health
 
 
 HEALTH = QuestionKind("health", _describe_health)

@@ -28,8 +28,22 @@ from . import (
 from .kinds import Address, QuestionKind, Source
 
 _SUBJECTS = (
-    *(access, cluster, domains, drains, health, history, machines, nodes),
-    *(notifying, rebalancing, removals, rollouts, services, stacks, tasks, volumes),
+    access,
+    cluster,
+    domains,
+    drains,
+    health,
+    history,
+    machines,
+    nodes,
+    notifying,
+    rebalancing,
+    removals,
+    rollouts,
+    services,
+    stacks,
+    tasks,
+    volumes,
 )
 KINDS = {kind.about: kind for subject in _SUBJECTS for kind in vars(subject).values() if isinstance(kind, QuestionKind)}
 

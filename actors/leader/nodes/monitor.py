@@ -132,7 +132,7 @@ class NodeMonitor(Controller):
             engine=engine,
             leader_has_majority=has_majority,
             health=node.health,
-            faulty_parts=tuple([one.part for one in conditions]) if knows_conditions else None,
+            faulty_parts=tuple([condition.part for condition in conditions]) if knows_conditions else None,
             has_alternative=bool(conditions or engine == "silent") and self._has_alternative(node),
             stranded_ms=self._stranded_ms(node, now_ns) if engine == "silent" else None,
         )

@@ -41,8 +41,8 @@ def confirms_running(report: Report, state: ClusterState) -> bool:
 
 
 def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
-    """The parts of the report besides states of tasks, without known ones. None if there are no others. `since` is the
-    last log entry before the leader was elected."""
+    """Make a command of what the report says besides the states of tasks, or return None if all of that is known.
+    `since` is the last log entry before the leader was elected."""
     observed, record = report.observed, state.node(report.node)
     if record is None:
         return None
@@ -51,7 +51,7 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
         has_lost_engine = record.runtimes and report.incarnation > record.incarnation
         return Observe(node=report.node, runtimes=()) if has_lost_engine else None
     alive = state.tasks_on(report.node).ids
-    ended = tuple([one for one in observed.ended if one.task in alive])
+    ended = tuple([end for end in observed.ended if end.task in alive])
     runtimes = None if observed.runtimes == record.runtimes else observed.runtimes
     # Older hosts could not read these.
     engine = None if observed.engine == record.engine or state.rules < Rules.VOLUMES_ARE_RECORDED else observed.engine
@@ -71,7 +71,7 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
     news, pins = (runtimes, engine, notices, volumes, machine), _new_pins(observed.pins, state)
     hostnames = observed.hostnames if state.rules >= Rules.CONTAINERS_ARE_LIKE_COMPOSE else ()
     hostnames = tuple([named for named in hostnames if state.is_new_hostname(*named)])
-    if all(one is None for one in news) and not pins and not ended and not hostnames:
+    if all(field is None for field in news) and not pins and not ended and not hostnames:
         return None
     since = 0 if runtimes is None or state.rules < Rules.SIMULATIONS_STAY else since
     return msgspec.structs.replace(

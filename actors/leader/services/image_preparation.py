@@ -40,7 +40,7 @@ class ImagePreparation:
 
     def record_images(self, node: str, images: tuple[ImageStatus, ...]) -> bool:
         """Record a node's report. Returns whether plans that wait should be made again."""
-        now = {(one.service, one.version): one for one in images}
+        now = {(status.service, status.version): status for status in images}
         if now == self._told.get(node, {}):
             return False
         self._told[node] = now
@@ -124,9 +124,9 @@ class ImagePreparation:
 
     def templates(self, state: ClusterState, node: str) -> tuple[Template, ...]:
         """List the templates that a node should prepare for."""
-        found = [state.template_to_start(service) for service, _ in self._asked.get(node, ())]
         asked = self._asked.get(node, {})
-        return tuple([one for one in found if one is not None and (one.service, one.version) in asked])
+        templates = filter(None, [state.template_to_start(service) for service, _ in asked])
+        return tuple([template for template in templates if (template.service, template.version) in asked])
 
     def waiting_nodes(self) -> tuple[str, ...]:
         return tuple(self._asked)

@@ -26,9 +26,9 @@ def describe_plan(state: ClusterState, plan: ServicePlan) -> str:
     return f"{action}, and stop {stopped:,}" if stopped else action
 
 
-def describe_reasons(found: Iterable[reasons.Reason]) -> str:
+def describe_reasons(of_plan: Iterable[reasons.Reason]) -> str:
     """Say why the scheduler changes a service, which is "it"."""
-    return "; ".join(map(_describe_reason, found))
+    return "; ".join(map(_describe_reason, of_plan))
 
 
 def _describe_reason(reason: reasons.Reason) -> str:

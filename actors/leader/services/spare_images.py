@@ -104,7 +104,11 @@ class SpareImages(Controller):
             )
         templates = [state.template_to_start(service.name) for service in state.service_table()] if images else []
         return LocalImages(
-            by_service={one.service: described[one.image] for one in templates if one and one.image in described},
+            by_service={
+                template.service: described[template.image]
+                for template in templates
+                if template and template.image in described
+            },
             arches={node.name: node.machine.arch for node in nodes},
         )
 
@@ -187,7 +191,8 @@ class SpareImages(Controller):
 
     def _status_of(self, node: str, template: Template) -> ImageStatus | None:
         key = template.service, template.version
-        return next((one for one in self._statuses.get(node, ()) if (one.service, one.version) == key), None)
+        statuses = self._statuses.get(node, ())
+        return next((status for status in statuses if (status.service, status.version) == key), None)
 
 
 def _container_nodes(state: ClusterState) -> list[NodeRecord]:
@@ -198,7 +203,9 @@ def _container_nodes(state: ClusterState) -> list[NodeRecord]:
 def _list_for_targets(state: ClusterState) -> Iterator[tuple[str, Template]]:
     """Yield (node, template) for the hosts with copies of a stack, so that a takeover does not wait for images."""
     for pool in state.volume_table().pools.values():
-        templates = [one for one in map(state.template_to_start, pool.services) if one is not None and one.image]
+        templates = [
+            template for template in map(state.template_to_start, pool.services) if template and template.image
+        ]
         for node in state.node_table().with_engine(*pool.target_engines):
             yield from ((node.name, template) for template in templates)
 
@@ -217,7 +224,7 @@ def _list_resting_images(state: ClusterState) -> list[str]:
 def _find_local_images(state: ClusterState, known: Collection[str]) -> dict[str, _Image]:
     """Find the images without a registry from which replicas would start, by their pinned names. These include the
     `known` ones, which the log does not reveal."""
-    found: dict[str, _Image] = {}
+    by_name: dict[str, _Image] = {}
     services = state.service_table()
     for service in services:
         local = {
@@ -231,9 +238,9 @@ def _find_local_images(state: ClusterState, known: Collection[str]) -> dict[str,
         for version in dict.fromkeys([version for version in needed if version in local]):
             template = template_of_version(services.all, service, version)
             if runtime_of(template.spec, ("container",)) == "container":
-                image = found.setdefault(template.image, _Image(template))
+                image = by_name.setdefault(template.image, _Image(template))
                 image.serving.update(tasks.node_numbers())
                 for same in [tasks.of_version(other) for other in local if local[other] == template.image]:
                     image.assigned.update(same.node_numbers())
                     image.started.update(same.at_least(TaskState.READY).node_numbers())
-    return found
+    return by_name

@@ -66,7 +66,8 @@ class Spreader(Controller):
     def in_progress(self, state: ClusterState) -> list[str]:
         """List the services whose additional replica is starting, or whose surplus one has not stopped yet."""
         moved = [record for name in self._evening_out if name not in self._moves and (record := state.service(name))]
-        return [*self._moves, *(one.name for one in moved if len(state.tasks_of_service(one.name)) > one.replicas)]
+        stopping = [record.name for record in moved if len(state.tasks_of_service(record.name)) > record.replicas]
+        return [*self._moves, *stopping]
 
     def due_commands(self) -> list[AddReplica]:
         """End the moves that are over, and return those to start now. Earlier ones must have been applied."""

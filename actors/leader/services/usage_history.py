@@ -37,7 +37,7 @@ class UsageHistory:
         shape = len(METRICS), kept
         samples = {name: np.frombuffer(data, np.float32) for name, data in saved.used.items()}
         self._used: dict[str, NDArray[np.float32]] = {
-            name: one.reshape(shape).copy() for name, one in samples.items() if one.size == np.prod(shape)
+            name: values.reshape(shape).copy() for name, values in samples.items() if values.size == np.prod(shape)
         }
         """For each service, a row for each metric and a column for each sample. NaN where nothing was measured."""
 

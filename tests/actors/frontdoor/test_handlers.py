@@ -1,12 +1,14 @@
 """The parts of a front door mark their own handlers, so no table shows what is missing or handled twice."""
 
 from collections import Counter
+from typing import get_args, get_origin, get_type_hints
 
 from yard import Yard
 
 from raftyard.actors import requests
 from raftyard.actors.cluster import MISDIRECTED
 from raftyard.actors.leader.answers.questions import KINDS
+from raftyard.actors.system import Promise
 from raftyard.actors.transport import worker_limits
 
 BASES = (requests.Request, requests.PageRequest, requests.CommandRequest, requests.ServiceCommandRequest)
@@ -29,3 +31,18 @@ def test_workers_cannot_ask_the_questions_whose_answers_contain_secrets():
     not_needed = {"dangers", "releases", "stack-rollback"}
     with_secrets = {"certificates", "cluster-backups", "copy", "dns-zone", "logins", "notifying", "secrets", "tokens"}
     assert refused == with_secrets | not_needed
+
+
+def test_a_handler_promises_what_its_request_declares():
+    """mypy compares a handler with its own annotation, and clients rely on the request's."""
+    with Yard() as yard:
+        handlers = {kind: handler for part in yard.front()._parts.all for kind, handler in part.handlers().items()}
+    promised = {
+        kind: get_args(answer)[0]
+        for kind, handler in handlers.items()
+        if issubclass(kind, requests.Request) and get_origin(answer := get_type_hints(handler)["return"]) is Promise
+    }
+    declared = {kind: get_args(kind.__orig_bases__[0])[0] for kind in promised}
+
+    assert len(promised) > 50
+    assert {kind for kind in promised if promised[kind] != declared[kind]} == {requests.ChangeService}  # Adds `is_new`.
