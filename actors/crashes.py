@@ -8,7 +8,7 @@ collectors: list[dict[int, tuple[str, BaseException]]] = []
 
 
 def record_crash(name: str, error: BaseException) -> None:
-    """Record that an actor has failed, although nobody made it fail."""
+    """Record that an actor has failed, although nobody made it fail. Without a name: a wait was refused."""
     for crashes in collectors:
         crashes[id(error)] = name, error
 

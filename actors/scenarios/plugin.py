@@ -8,6 +8,7 @@
 
 `--scenario-seeds N` runs every file, and every test with the fixture, with N seeds (starting at `--scenario-seed`).
 An actor that crashes fails the test, unless the test has the marker `expect_crash` or gets the exception itself.
+So does a wait that virtual time refuses, even if the program catches the exception.
 The plugin is part of every pytest run where Raftyard is installed, so it imports nothing before it is needed.
 """
 
@@ -149,12 +150,22 @@ def _fail_unless_expected(item: pytest.Item, crashes: list[tuple[str, BaseExcept
     from traceback import format_exception
 
     expected = tuple(marker.kwargs.get("raises", BaseException) for marker in item.iter_markers("expect_crash"))
+    unexpected = [crash for crash in crashes if not (isinstance(crash[1], expected) or _has_reached(item, crash[1]))]
     reports = [
-        f"the actor {name!r} crashed: {error!r}\n\n{''.join(format_exception(error))}"
-        for name, error in [crash for crash in crashes if not isinstance(crash[1], expected)][:_MAX_CRASHES_SHOWN]
+        f"{f'the actor {name!r} crashed' if name else 'a wait was refused'}: {error!r}\n\n"
+        + "".join(format_exception(error))
+        for name, error in unexpected[:_MAX_CRASHES_SHOWN]
     ]
     if reports:
         pytest.fail("\n".join([*reports, "If this is intended, add @pytest.mark.expect_crash."]), pytrace=False)
+
+
+def _has_reached(item: pytest.Item, error: BaseException) -> bool:
+    """Whether the function of the test has caught the error, and not the program that it tests."""
+    from traceback import walk_tb
+
+    name = getattr(item, "originalname", None)
+    return any(frame.f_code.co_name == name for frame, _ in walk_tb(error.__traceback__))
 
 
 @pytest.fixture

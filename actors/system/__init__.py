@@ -20,6 +20,11 @@
 # callables.py  functions that do not run when called   wall.py   the time of day
 # forked.py     objects in forked processes         long_work.py   one piece of long work at a time
 # testkit.py    probes that expect messages         pykka_bridge.py   Pykka's references and proxies
+#
+# Ordinary Pykka actors are hosted by plain_actors.py. In virtual time, they can wait:
+#
+# stack.py      where a handler is suspended        waits.py     its turns, timeouts, faults and deadlocks
+# standard_waits.py   events, queues and sleep      other_threads.py   real threads that end waits
 # child_calls.py   calls in a short-lived process   run_queue.py   where actors wait for a thread
 # plain_actors.py   ordinary Pykka classes
 """
@@ -31,6 +36,7 @@ from .errors import (
     ActorError,
     AskInHandler,
     AskTimeout,
+    Deadlock,
     MailboxFull,
     NameTaken,
     NoSuchActor,
@@ -52,6 +58,7 @@ __all__ = [
     "AskInHandler",
     "AskTimeout",
     "Context",
+    "Deadlock",
     "Event",
     "EventLog",
     "Live",

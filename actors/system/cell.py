@@ -16,6 +16,7 @@ from .promise import Promise
 if TYPE_CHECKING:
     from .actor import Actor
     from .context import Context, Timer
+    from .stack import Stack
 
 
 class Control(Enum):
@@ -88,6 +89,7 @@ class Cell:
         "restart",
         "runq",
         "slow",
+        "stack",
         "state",
         "watchers",
         "watching",
@@ -140,6 +142,7 @@ class Cell:
         self.intake = None
         self.lock = None
         self.marks: dict[type, bytes] = {}  # virtual: what each class of messages adds to the digest
+        self.stack: Stack | None = None  # virtual: where the handlers of an ordinary Pykka actor run
         self.gate = Lock()
         self.runq = None
 

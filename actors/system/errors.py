@@ -7,6 +7,7 @@
     ├── AskTimeout      ask: no answer in time (also a TimeoutError)
     ├── ActorCrashed    ask: the actor crashed before it answered
     ├── AskInHandler    waiting inside a handler: a bug in the program, on both clocks
+    │   └── Deadlock    Pykka actors wait for each other in virtual time
     └── SystemClosed    the system has been closed
 """
 
@@ -74,6 +75,22 @@ class AskInHandler(ActorError):
             f"{doing} inside a handler would make the actor wait for others; "
             "send a message, and handle the answer as another message"
         )
+
+
+class Deadlock(AskInHandler):
+    """In virtual time, a wait can never end. The message says who waits for whom."""
+
+    def __init__(self, what: str, hint: str | None = None) -> None:
+        hint = hint or "give one of the waits a timeout, or send a message without waiting for its answer"
+        ActorError.__init__(self, f"a deadlock: {what}", hint=hint)
+
+
+class Interrupted(BaseException):
+    """Ends a waiting handler, whose actor has been crashed with `fault`, or whose system is closing."""
+
+    def __init__(self, fault: BaseException | None) -> None:
+        super().__init__(fault or "the system is closing")
+        self.fault = fault
 
 
 class SystemClosed(ActorError):

@@ -304,9 +304,9 @@ class Live(System):
     def timer_cancelled(self) -> None:
         self._timers.cancelled()
 
-    def await_promise(self, promise: Promise, timeout_s: float | None) -> None:
+    def await_promise(self, promise: Promise, timeout_s: float | None, answerer: Cell | None) -> None:
         """See System.await_promise. Outside of handlers, the future itself waits."""
-        if not promise.kept:
+        if not promise.kept and timeout_s != 0:
             self.refuse_in_handler(BLOCKING)
 
     def allow_waiting(self) -> None:

@@ -8,24 +8,26 @@ a system. docs/decisions/pykka.md has the reasons.
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from functools import cache, lru_cache, wraps
 from random import Random
-from threading import Lock, local
+from threading import Lock, Semaphore, local
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
-from weakref import WeakKeyDictionary
 
 import pykka
 from pykka._envelope import Envelope
 
 from .actor import Actor
-from .errors import ActorCrashed, AskInHandler, NoSuchActor
+from .errors import BLOCKING, ActorCrashed, Interrupted, NoSuchActor
 from .messages import Restart
 from .promise import Promise
 from .pykka_bridge import FromPykka, Reply
+from .stack import interruptible
+from .standard_waits import find_simulation, list_own_systems, wait_for_notification
+from .waits import Awaited
 
 if TYPE_CHECKING:
     from .context import Context
@@ -38,10 +40,6 @@ _OWN_RUNTIME = ("_create_actor_inbox", "_start_actor_loop", "_actor_loop", "_act
 class _ThisThread(local):
     system: System | None = None
     """Where Pykka actors that are created now belong."""
-
-    def __init__(self) -> None:
-        self.used: WeakKeyDictionary[System, None] = WeakKeyDictionary()
-        """The systems in which this thread has created Pykka actors."""
 
 
 _thread = _ThisThread()
@@ -79,7 +77,7 @@ class PlainHost(Actor):
     def on_start(self) -> None:
         self.connect()
         self.context.system.allow_waiting()
-        with starting_in(self.context.system):
+        with starting_in(self.context.system), interruptible():
             self._pykka_actor.on_start()
         self._has_started = True
 
@@ -87,13 +85,13 @@ class PlainHost(Actor):
         return self._handle_receive(message)
 
     def _handle_receive(self, message: Any) -> Any:
-        with starting_in(self.context.system):
+        with starting_in(self.context.system), interruptible():
             return self._pykka_actor._handle_receive(message)
 
     def on_stop(self) -> None:
         self._disconnect()
         if self._has_started:
-            with starting_in(self.context.system):
+            with starting_in(self.context.system), interruptible():
                 self._pykka_actor.on_stop()
 
     def on_failure(
@@ -101,7 +99,7 @@ class PlainHost(Actor):
     ) -> None:
         self._disconnect()
         if self._has_started:  # Pykka does not call it after a failure of on_start.
-            with starting_in(self.context.system):
+            with starting_in(self.context.system), suppress(Interrupted), interruptible():
                 self._pykka_actor.on_failure(kind, error, trace)
 
     def _disconnect(self) -> None:
@@ -156,7 +154,6 @@ def _adopt(plain: pykka.Actor, system: System) -> None:
     plain.actor_urn = UUID(int=Random(f"{system.seed}/{kind}/{number}").getrandbits(128), version=4).urn
     plain.actor_inbox = _Inbox(system)
     plain._actor_ref = ref = _Ref(plain)
-    _thread.used[system] = None
 
     def start() -> None:
         pykka.ActorRegistry.unregister(ref)  # The host registers it, unless this fails.
@@ -186,7 +183,7 @@ class _Inbox:
         message, promise = FromPykka(envelope.message, has_caller=envelope.reply_to is not None), Promise()
         if isinstance(envelope.reply_to, Reply):
             answer = Promise()
-            envelope.reply_to.follow(self._system, answer)
+            envelope.reply_to.follow(self._system, answer, None if self._context is None else self._context.cell)
             promise.on_settled(lambda _: self._answer(message, promise, answer))
         with self._lock:
             context = self._context
@@ -227,12 +224,14 @@ class _Ref(pykka.ActorRef[Any]):
             self.actor_inbox.put(Envelope(message, reply_to=future))
         else:
             future.set_exception((pykka.ActorDeadError, pykka.ActorDeadError(f"{self} not found"), None))
+        if block and timeout == 0 and future.is_answer:  # `get` would let the actor answer, which takes no time
+            raise pykka.Timeout(f"{timeout} seconds")
         return future.get(timeout=timeout) if block else future
 
 
 @cache
 def _wrap_pykka() -> None:
-    initialize, get = pykka.Actor.__init__, pykka.ThreadingFuture.get
+    initialize = pykka.Actor.__init__
 
     @wraps(initialize)
     def initialize_in_system(actor: pykka.Actor, *args: Any, **kwargs: Any) -> None:
@@ -240,17 +239,34 @@ def _wrap_pykka() -> None:
         if _thread.system is not None and not isinstance(actor, Actor):
             _adopt(actor, _thread.system)
 
-    @wraps(get)
-    def get_without_deadlock(future: pykka.ThreadingFuture[Any], *, timeout: float | None = None) -> Any:
-        """A future that the program has created itself may wait for an actor that needs this thread."""
-        if future._result is None and future._get_hook is None and not isinstance(future, Reply):
-            for system in tuple(_thread.used):
-                try:
-                    system.run_ready(lambda: future._result is not None)
-                except AskInHandler:
-                    if timeout != 0:
-                        raise
-        return get(future, timeout=timeout)
-
     pykka.Actor.__init__ = initialize_in_system  # type: ignore[method-assign, assignment]
-    pykka.ThreadingFuture.get = get_without_deadlock  # type: ignore[method-assign, assignment]
+    pykka.ThreadingFuture.get = _simulate_get(pykka.ThreadingFuture.get)  # type: ignore[method-assign]
+
+
+def _simulate_get(real_get: Callable[..., Any]) -> Callable[..., Any]:
+    """Wrap `ThreadingFuture.get`, so that the futures that a program makes itself wait in virtual time."""
+
+    @wraps(real_get)
+    def get(future: pykka.ThreadingFuture[Any], *, timeout: float | None = None) -> Any:
+        if future._result is not None or (isinstance(future, Reply) and future.is_answer):
+            return real_get(future, timeout=timeout)
+        waits = find_simulation()
+        if waits is None:
+            if future._get_hook is None and timeout != 0:
+                for own in list_own_systems():
+                    own.system.refuse_in_handler(BLOCKING)
+            return real_get(future, timeout=timeout)
+        with future._condition:
+            if not _is_set(future) and not wait_for_notification(future._condition, timeout, waits, Awaited.FUTURE):
+                raise pykka.Timeout(f"{timeout} seconds")
+        if future._get_hook is None:
+            return real_get(future, timeout=timeout)
+        # Pykka holds a lock while the hook waits, so that it only runs once. A semaphore lets other actors run.
+        with vars(future).setdefault("_hook_turn", Semaphore()):
+            return pykka.Future.get(future, timeout=timeout)
+
+    return get
+
+
+def _is_set(future: pykka.ThreadingFuture[Any]) -> bool:
+    return future._result is not None or future._get_hook is not None

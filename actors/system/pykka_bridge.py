@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Any
 
 import pykka
 
-from ..crashes import forget_crash, record_crash
+from ..crashes import record_crash
 from .errors import AskInHandler
 from .promise import Promise
 
 if TYPE_CHECKING:
     from pykka._envelope import Envelope
 
+    from .cell import Cell
     from .context import Context
     from .system import System
 
@@ -47,7 +48,7 @@ class FromPykka:
 
 def error_for_caller(name: str, error: Exception) -> Promise:
     """Make the answer to a request whose handler has raised an exception."""
-    if isinstance(error, AskInHandler):
+    if type(error) is AskInHandler:
         # The same code works in Pykka, so its author has no reason to look at the future.
         _logger.error("a handler cannot wait name=%s", name, exc_info=error)
         record_crash(name, error)
@@ -59,26 +60,26 @@ def error_for_caller(name: str, error: Exception) -> Promise:
 
 
 class Reply(pykka.ThreadingFuture[Any]):
-    """A Pykka future whose `get` runs the system in virtual time, and refuses to wait inside a handler."""
+    """A Pykka future whose `get` waits on the system's clock."""
 
-    _awaited: tuple[System, Promise] | None = None
+    _awaited: tuple[System, Promise, Cell | None] | None = None
 
-    def follow(self, system: System, promise: Promise) -> None:
+    def follow(self, system: System, promise: Promise, answerer: Cell | None) -> None:
         """Resolve with the result of `promise`. Pykka creates futures without arguments, so this is set later."""
-        self._awaited = system, promise
+        self._awaited = system, promise, answerer
         promise.on_settled(self._settle)
 
     def get(self, *, timeout: float | None = None) -> Any:
         """The answer. Raises pykka.Timeout after `timeout` seconds on the system's clock."""
         if self._awaited is not None:
-            system, promise = self._awaited
-            try:
-                system.await_promise(promise, timeout)
-            except AskInHandler:
-                if timeout != 0:  # Polling does not wait.
-                    raise
-            forget_crash(promise.error)
+            system, promise, answerer = self._awaited
+            system.await_promise(promise, timeout, answerer)
         return super().get(timeout=timeout)
+
+    @property
+    def is_answer(self) -> bool:
+        """Whether an actor resolves it. Pykka also uses this class for the results of `map` and the like."""
+        return self._awaited is not None
 
     def _settle(self, promise: Promise) -> None:
         if promise.error is None:
@@ -97,7 +98,7 @@ class Inbox:
         """Queue the message as a request. After a `tell`, nobody waits for the answer."""
         context, promise = self._context, Promise()
         if isinstance(envelope.reply_to, Reply):
-            envelope.reply_to.follow(context.system, promise)
+            envelope.reply_to.follow(context.system, promise, context.cell)
         if context.is_current:
             message = FromPykka(envelope.message, has_caller=envelope.reply_to is not None)
             context.system.post_request(context.cell, message, promise)

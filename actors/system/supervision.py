@@ -87,8 +87,7 @@ class Supervision(ABC):
             cell.state, cell.end = State.ENDING, "gave-up"
         self._wind_down(cell)
 
-    @staticmethod
-    def _log_crash(cell: Cell, error: BaseException, *, with_trace: bool) -> None:
+    def _log_crash(self, cell: Cell, error: BaseException, *, with_trace: bool) -> None:
         if with_trace:
             record_crash(cell.name, error)
         _logger.log(

@@ -106,8 +106,9 @@ class System(Supervision):
         """Called when a timer is cancelled, whose entry in the heap is no longer needed."""
 
     @abstractmethod
-    def await_promise(self, promise: Promise, timeout_s: float | None) -> None:
-        """Return when `promise` is resolved, or raise pykka.Timeout, or AskInHandler inside a handler."""
+    def await_promise(self, promise: Promise, timeout_s: float | None, answerer: Cell | None) -> None:
+        """Return when `promise` is resolved, or raise pykka.Timeout. Inside the handler of an `Actor`, raise
+        AskInHandler, unless the timeout is 0."""
 
     @abstractmethod
     def refuse_in_handler(self, doing: str) -> None:
@@ -149,9 +150,6 @@ class System(Supervision):
 
     def allow_waiting(self) -> None:
         """Let the calling actor wait for answers, if the clock has given it its own thread."""
-
-    def run_ready(self, is_done: Callable[[], bool]) -> None:
-        """Handle the waiting messages until `is_done`, if they need the calling thread. Raises AskInHandler."""
 
     def _prepare(self, cell: Cell) -> None:
         """A cell was created, without an actor yet. Does nothing by default."""
@@ -538,8 +536,8 @@ class System(Supervision):
         """Return the answer, or raise the error."""
         try:
             return promise.result()
-        except ActorError as error:
-            forget_crash(error.error if isinstance(error, ActorCrashed) else error)
+        except ActorCrashed as error:
+            forget_crash(error.error)
             raise
 
     def post_request(self, cell: Cell, message: Any, promise: Promise) -> None:

@@ -1,9 +1,11 @@
-"""Virtual time: one thread, one heap, one seed. Hours pass in seconds, and every run is reproducible."""
+"""Virtual time: one handler at a time, one heap, one seed. Hours pass in seconds, and every run is reproducible."""
 
 from __future__ import annotations
 
+import threading
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from hashlib import sha256
 from heapq import heapify, heappop, heappush
 from math import inf
@@ -13,12 +15,15 @@ from typing import Any
 import msgspec
 import pykka
 
-from ..crashes import forget_crash
+from ..crashes import forget_crash, record_crash
 from .cell import Cell, Control, Item, State
 from .context import Context, Timer
-from .errors import BLOCKING, AskInHandler, AskTimeout
+from .errors import BLOCKING, AskInHandler, AskTimeout, Deadlock, Interrupted
+from .plain_actors import PlainHost
 from .promise import Promise
+from .standard_waits import simulate_waits, stop_simulating
 from .system import Scheduled, System
+from .waits import Awaited, Waits
 
 _MANY_CANCELLED = 512  # the number of cancelled timers in the heap before it is cleaned up
 EPOCH_NS = 1_767_225_600 * 1_000_000_000
@@ -97,7 +102,8 @@ class WrongVirtualContext(VirtualContext):
 
 
 class Virtual(System):
-    """Runs actors in virtual time, in the thread that calls `run`, `step` or `ask`.
+    """Runs actors in virtual time, in the thread that calls `run`, `step` or `ask`. Ordinary Pykka actors
+    have their own stacks, so they can wait.
 
     Equal seeds give identical runs in any process. A `shuffle_seed` changes the order of simultaneous events in
     different actors, reproducibly, while the messages of each actor keep their order. `codec_check` encodes and
@@ -137,6 +143,9 @@ class Virtual(System):
             self.events.observe(lambda event: digest.fold(event.line()))
         self._raise_crashes = raise_crashes
         self._surfaced: BaseException | None = None
+        self._can_inline = shuffle_seed is None and not codec_check
+        self._waits: Waits | None = None
+        self._older_threads = threading.enumerate()
 
     # -- time
 
@@ -153,11 +162,14 @@ class Virtual(System):
     def run(self, for_s: float | None = None, *, until_ns: int | None = None) -> None:
         """Run for `for_s` seconds of virtual time, or until a certain time."""
         end = self._end_of_run(for_s, until_ns)
-        with _Running(self, "run()"):
+        self._enter("run()")
+        try:
             while True:
                 self._drain()
                 if not self._advance(end):
                     break
+        finally:
+            self._leave()
         self.clock_ns = max(self.clock_ns, end)
 
     def run_until(self, predicate: Callable[[], bool], within_s: float) -> bool:
@@ -185,18 +197,27 @@ class Virtual(System):
 
     def ask(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:
         """See System.ask. Runs the system until there is an answer."""
+        waits = self._waits
+        if waits is not None and waits.is_on_stack:
+            promise = self._post_ask(name, message)
+            if waits.wait(promise, timeout_s, self._cells[name]):
+                return promise.result()
+            raise AskTimeout(f"{name!r} did not answer {type(message).__name__} within {timeout_s:g} s of virtual time")
         self.refuse_in_handler("ask()")
         promise = self._post_ask(name, message)
         if not self._run_to_promise(promise, timeout_s):
             detail = f"within {timeout_s:g} s of virtual time"
             if not self.ready and not self.heap:
                 detail = "and nothing is left to happen: a deadlock"
-            raise AskTimeout(f"{name!r} did not answer {type(message).__name__} {detail}")
+            raise AskTimeout(f"{name!r} did not answer {type(message).__name__} {detail}{self._describe_waiting()}")
         return self._result_of_ask(promise)
 
     def refuse_in_handler(self, doing: str) -> None:
-        if self._is_running:
-            raise AskInHandler(doing)
+        """See System.refuse_in_handler. A test fails even if the actor catches the exception."""
+        if self._is_in_handler():
+            error = AskInHandler(doing)
+            record_crash("", error)
+            raise error
 
     async def ask_async(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:
         """Like `ask`, because virtual time does not block."""
@@ -218,20 +239,34 @@ class Virtual(System):
         self._take_turn_now(name)
 
     def close(self, timeout_s: float = 5.0) -> None:
-        """Stop all actors now, newest first. Waiting messages are not handled."""
+        """Stop all actors now, newest first. Waiting handlers are interrupted. Waiting messages are not handled, except
+        while the `on_stop` of a Pykka actor waits, for at most `timeout_s`."""
         if self._is_closed:
             return
-        with _Running(self, "close()"):
-            self._is_closed = True
+        self._enter("close()")
+        self._is_closed, self._raise_crashes = True, False
+        waits = self._waits
+        try:
+            if waits is not None:
+                waits.interrupt_handlers()
             for cell in reversed(tuple(self._cells.values())):
-                if cell.state in (State.RUNNING, State.RESTARTING):
-                    self._begin_stop(cell)
-                elif (
-                    cell.state is not State.ENDED
-                ):  # it was waiting for its children, which have ended by now
-                    self._wind_down(cell)
+                if waits is None or cell.stack is None:
+                    self._close_cell(cell)
+                else:
+                    waits.close_cell(cell, partial(self._close_cell, cell), timeout_s)
+        finally:
+            if waits is not None:
+                waits.end_stacks()
+                stop_simulating(waits)
+            self._leave()
         self.ready.clear()
         self.heap.clear()
+
+    def _close_cell(self, cell: Cell) -> None:
+        if cell.state in (State.RUNNING, State.RESTARTING):
+            self._begin_stop(cell)
+        elif cell.state is not State.ENDED:  # it was waiting for its children, which have ended by now
+            self._wind_down(cell)
 
     # -- for contexts, timers and futures
 
@@ -248,17 +283,26 @@ class Virtual(System):
             heapify(self.heap)
             self._cancelled = 0
 
-    def await_promise(self, promise: Promise, timeout_s: float | None) -> None:
-        if self._is_running and not promise.kept:
-            raise AskInHandler(BLOCKING)
-        if not self._run_to_promise(promise, timeout_s):
-            if timeout_s is None:
-                raise pykka.Timeout("no answer, and nothing is left to happen: a deadlock")
-            raise pykka.Timeout(f"no answer in {timeout_s} s of virtual time")
+    def await_promise(self, promise: Promise, timeout_s: float | None, answerer: Cell | None) -> None:
+        if promise.kept:
+            return
+        waits, is_kept = self._waits, False
+        if self._is_in_handler() and not (waits is not None and waits.is_on_stack):
+            if timeout_s != 0:
+                self.refuse_in_handler(BLOCKING)
+        elif waits is None:
+            is_kept = self._run_to_promise(promise, timeout_s)
+        else:
+            is_kept = waits.wait(promise, timeout_s, answerer or Awaited.FUTURE)
+        if is_kept:
+            return
+        if timeout_s is None:
+            raise pykka.Timeout("no answer, and nothing is left to happen: a deadlock")
+        raise pykka.Timeout(f"no answer in {timeout_s} s of virtual time{self._describe_waiting()}")
 
-    def run_ready(self, is_done: Callable[[], bool]) -> None:
-        self.refuse_in_handler(BLOCKING)
-        self.run_until(is_done, 0.0)
+    def _describe_waiting(self) -> str:
+        """Only for the test. Actors may have timeouts all the time."""
+        return "" if self._waits is None or self._is_running else self._waits.describe_waiting()
 
     def _run_to_promise(self, promise: Promise, timeout_s: float | None) -> bool:
         end = None
@@ -273,6 +317,36 @@ class Virtual(System):
 
     # -- implementation
 
+    def _is_in_handler(self) -> bool:
+        return self._is_running and (self._waits is None or self._waits.is_inside)
+
+    def _enter(self, doing: str) -> None:
+        """Mark the system as running, so that code inside of it cannot run it."""
+        if self._is_running:
+            self.refuse_in_handler(doing)
+        if self._waits is not None:
+            self._waits.begin_driving()
+        self._is_running = True
+
+    def _leave(self) -> None:
+        self._is_running = False
+        if self._waits is not None:
+            self._waits.end_driving()
+
+    def _launched(self, cell: Cell) -> None:
+        if not isinstance(cell.actor, PlainHost):
+            return
+        if self._waits is None:
+            self._waits, self._can_inline = Waits(self, self._older_threads), False
+            if self._is_running:
+                self._waits.begin_driving()
+        self._waits.add_stack(cell)
+        simulate_waits(self._waits)
+
+    def _post_control(self, cell: Cell, control: Control, message: Any = None, *, first: bool = False) -> None:
+        if self._waits is None or cell.stack is None or not self._waits.apply_fault(cell, control, message):
+            super()._post_control(cell, control, message, first=first)
+
     def _wake(self, cell: Cell) -> None:
         self.ready.append(cell)
 
@@ -284,6 +358,8 @@ class Virtual(System):
     def _advance(self, end: int | None) -> bool:
         """Advance to the next time at which something is due, and prepare everything for it. Returns False if there
         is nothing until `end`."""
+        if self._waits is not None and self._waits.hold_clock(end):
+            return True
         heap = self.heap
         while heap:
             t_ns = heap[0][0]
@@ -315,11 +391,14 @@ class Virtual(System):
 
     def _drain(self) -> None:
         """Handle everything that is due at the current time, including what that causes."""
-        is_plain = not (self.observers or self._trace or self._codec)
-        if is_plain and self._shuffle is None:
+        if self._can_inline and not (self.observers or self._trace):
             self._drain_plain()
         while self.ready:
-            self._take_turn(self._next())
+            cell = self._next()
+            if cell.stack is not None:
+                self._take_turn(cell)
+            elif cell.mailbox:
+                self._handle_next(cell)
 
     def _drain_plain(self) -> None:
         """`_drain` with inlined code for messages and timers, which is 1.5 to 2 times as fast."""
@@ -339,6 +418,10 @@ class Virtual(System):
                 via is not None
                 and not (type(via) is Timer and via.is_waiting and via.incarnation == cell.incarnation)
             ):
+                if cell.stack is not None:  # the start of the first Pykka actor
+                    mailbox.appendleft(item)
+                    ready.appendleft(cell)
+                    return
                 if digest is not None:
                     digest.mark(cell, item, self.clock_ns)
                 self._handle(cell, item)
@@ -371,10 +454,21 @@ class Virtual(System):
         ready[chosen], ready[-1] = ready[-1], ready[chosen]
         return ready.pop()
 
-    def _take_turn(self, cell: Cell) -> None:
-        """Handle one item of a cell, with all observers."""
+    def _take_turn(self, cell: Cell) -> bool:
+        """Let a cell do the next thing. Returns False if there is none."""
+        if self._waits is not None and cell.stack is not None:
+            return self._waits.take_turn(cell)
         if not cell.mailbox:
-            return
+            return False
+        self._handle_next(cell)
+        return True
+
+    def _mark_continuation(self, cell: Cell) -> None:
+        if self._digest is not None:
+            self._digest.fold(f"continue {cell.number} {self.clock_ns}".encode())
+
+    def _handle_next(self, cell: Cell) -> None:
+        """Handle one item of a cell, with all observers."""
         item = cell.mailbox.popleft()
         if self._codec is not None and not isinstance(item[3], Control):
             item = (self._codec.copy(item[0]), *item[1:])
@@ -399,45 +493,53 @@ class Virtual(System):
             raise error
 
     def _step(self, end: int | None) -> bool:
-        with _Running(self, "step()"):
-            while True:
-                while self.ready:
-                    cell = self._next()
-                    if cell.mailbox:
-                        self._take_turn(cell)
+        self._enter("step()")
+        try:
+            return self._step_inside(end)
+        finally:
+            self._leave()
+
+    def _step_inside(self, end: int | None) -> bool:
+        while True:
+            while self.ready:
+                cell = self._next()
+                if cell.stack is not None:
+                    if self._take_turn(cell):
                         return True
-                if not self._advance(end):
-                    return False
+                elif cell.mailbox:
+                    self._handle_next(cell)
+                    return True
+            if not self._advance(end):
+                return False
+            if not self.ready:  # Another thread has had time, and may have done what the caller waits for.
+                return True
 
     def _take_turn_now(self, name: str) -> None:
         """The first message from outside is handled immediately. The remaining turn is harmless."""
         if not self._is_running and (cell := self._cells.get(name)) is not None:
-            with _Running(self, "crash()"):
+            self._enter("crash()")
+            try:
                 self._take_turn(cell)
+            finally:
+                self._leave()
 
     def _crashed(self, cell: Cell, error: BaseException, *, on_purpose: bool = False) -> None:
+        if isinstance(error, Interrupted):
+            if error.fault is None:
+                return
+            error, on_purpose = error.fault, True
         super()._crashed(cell, error, on_purpose=on_purpose)
-        if self._raise_crashes and not on_purpose:
+        if self._raise_crashes and not on_purpose and not isinstance(error, Deadlock):
             self._surfaced = error
         elif isinstance(error, KeyboardInterrupt):
             raise error  # Ctrl-C, because this thread belongs to the program
 
-
-class _Running:
-    """Marks a system as running, so that code inside of it cannot wait for it."""
-
-    __slots__ = ("_system",)
-
-    def __init__(self, system: Virtual, doing: str) -> None:
-        if system._is_running:
-            raise AskInHandler(doing)
-        self._system = system
-
-    def __enter__(self) -> None:
-        self._system._is_running = True
-
-    def __exit__(self, *_: object) -> None:
-        self._system._is_running = False
+    def _log_crash(self, cell: Cell, error: BaseException, *, with_trace: bool) -> None:
+        if not isinstance(error, Interrupted):
+            # A deadlock is reported when it arises.
+            super()._log_crash(cell, error, with_trace=with_trace and not isinstance(error, Deadlock))
+        elif error.fault is not None:
+            super()._log_crash(cell, error.fault, with_trace=False)
 
 
 class _Codec:

@@ -34,6 +34,13 @@ def test_python_in_the_documentation_runs(page: Path, block: str) -> None:
         exec(code, {"__name__": "documentation"})
 
 
+@pytest.mark.slow
+def test_the_example_finds_a_race_between_pykka_actors() -> None:
+    [block] = [block for _, block in BLOCKS if "def test_the_last_item" in block]
+    exec(block, names := {"__name__": "documentation"})
+    names["test_the_last_item_can_be_sold_twice"]()
+
+
 def test_every_path_that_a_page_names_exists() -> None:
     named = [(page, path) for page in PAGES for path in PATHS.findall(page.read_text())]
     missing = [(page, path) for page, path in named if not (ROOT / path).exists() and "NAME" not in path]

@@ -125,6 +125,12 @@ class Waiting(pykka.ThreadingActor):
     def wait(self):
         self.actor_ref.ask("anything")
 
+def quietly(wait):
+    try:
+        wait()
+    except Exception:
+        pass
+
 @pytest.fixture
 def system():
     with Virtual() as system:
@@ -150,6 +156,13 @@ def test_fails_in_real_time_without_logs():
 
 def test_fails_for_a_future_that_nobody_reads(system):
     system.ref("waiting").proxy().wait()
+    system.run(1)
+
+def test_fails_for_a_deadlock_that_the_program_catches(system):
+    quietly(system.ref("waiting").proxy().wait().get)
+
+def test_fails_for_a_refusal_that_an_actor_catches(system):
+    Probe(system).do(lambda _: quietly(lambda: system.ask("fragile", "asked")))
     system.run(1)
 
 @pytest.mark.expect_crash(raises=KeyError)
@@ -189,8 +202,9 @@ def test_passes_with_faults(system):
 def test_an_actor_that_crashes_fails_the_test_unless_it_is_expected(pytester: pytest.Pytester, folder: Path):
     (folder / "test_mine.py").write_text(CRASHES)
     ran = pytester.runpytest_inprocess("--strict-markers")
-    ran.assert_outcomes(failed=4, passed=5, errors=1, xfailed=1)
+    ran.assert_outcomes(failed=6, passed=5, errors=1, xfailed=1)
     text = ran.stdout.str()
-    assert text.count("FAILED test_mine.py::test_fails_") == 4
+    assert text.count("FAILED test_mine.py::test_fails_") == 6
     assert "the actor 'fragile' crashed: ValueError('dropped it')" in text and "in on_receive" in text
-    pytester.runpytest_inprocess("-o", "fail_on_actor_crash=false", "-k", "fails_").assert_outcomes(passed=4)
+    unchecked = pytester.runpytest_inprocess("-o", "fail_on_actor_crash=false", "-k", "fails_ and not nobody")
+    unchecked.assert_outcomes(passed=5)

@@ -3,6 +3,7 @@
 import asyncio
 import queue
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from unittest.mock import Mock
 
@@ -11,7 +12,7 @@ import pytest
 from pykka import ActorDeadError, ActorRegistry, ThreadingActor
 from pykka.messages import ProxyCall
 
-from raftyard.actors.system import Actor, AskInHandler, Live, NameTaken, Probe, Terminated, Virtual
+from raftyard.actors.system import Actor, Live, NameTaken, Probe, Terminated, Virtual
 
 
 @pytest.fixture(params=["pykka", Virtual, Live])
@@ -228,6 +229,90 @@ def test_a_message_without_a_handler_is_logged(runtime, caplog):
     assert "Unexpected message received by Till" in caplog.text
 
 
+def wait_for_queue(other):
+    results = queue.Queue()
+    other.tell(lambda _: results.put(1))
+    return results.get(timeout=60)
+
+
+WAITS = (
+    lambda other: other.ask("x"),
+    lambda other: other.stop(),
+    lambda other: other.proxy().notes.map(len).join(other.ask("x", block=False)).get(timeout=60),
+    lambda other: pykka.get_all([other.ask(n, block=False) for n in range(3)]),
+    lambda other: other.stop(block=False) and other.actor_stopped.wait(),
+    lambda _: Till.start().proxy().add(1).get(),
+    lambda _: Countdown.start(1, done := pykka.ThreadingFuture()) and done.get(),
+    wait_for_queue,
+)
+
+
+@pytest.mark.parametrize("wait", WAITS)
+def test_a_handler_waits_for_other_actors(runtime, wait):
+    other = Diary.start()
+    assert Diary.start().ask(lambda _: wait(other))
+
+
+def test_hooks_wait_for_other_actors(runtime):
+    class Parent(ThreadingActor):
+        def on_start(self):
+            self.child = Diary.start(notes)
+            self.child.ask("hello")
+
+        def on_stop(self):
+            notes.append(self.child.stop())
+
+    notes = []
+    assert Parent.start().stop()
+    assert notes == ["start", "hello", "stop", True]
+
+
+def test_the_exception_of_an_answer_reaches_the_handler_that_waits(runtime):
+    other = Diary.start()
+    with pytest.raises(ZeroDivisionError):
+        Diary.start().ask(lambda _: other.ask(divide_by_zero))
+
+
+def test_a_waiting_actor_handles_no_other_message(runtime):
+    notes, go_on = [], pykka.ThreadingFuture()
+    ref = Diary.start(notes)
+    ref.tell(lambda _: notes.append(go_on.get()))
+    ref.tell("second")
+    Diary.start().ask(lambda _: go_on.set("first"))
+    assert ref.stop() and notes == ["start", "first", "second", "stop"]
+
+
+def test_two_actors_wait_for_one_mapped_future(runtime):
+    source, calls = pykka.ThreadingFuture(), []
+    mapped = source.map(lambda value: calls.append(value) or value + 1)
+    answers = [Diary.start().ask(lambda _: mapped.get(), block=False) for _ in range(2)]
+    Diary.start().tell(lambda _: source.set(1))
+    assert pykka.get_all(answers) == [2, 2] and calls == [1]
+
+
+def test_each_actor_has_its_own_thread_local_data(runtime):
+    data = threading.local()
+    refs = [Diary.start() for _ in range(2)]
+    for ref in refs:
+        ref.ask(lambda diary: setattr(data, "urn", diary.actor_urn))
+    assert [ref.ask(lambda _: data.urn) for ref in refs] == [ref.actor_urn for ref in refs]
+
+
+def test_the_program_waits_for_an_event_that_an_actor_sets(runtime):
+    done = threading.Event()
+    Diary.start().tell(lambda _: done.set())
+    assert done.wait(60)
+
+
+def test_a_handler_waits_for_a_thread_that_asks_another_actor(runtime):
+    def delegate(_):
+        with ThreadPoolExecutor(1) as pool:
+            return pool.submit(other.ask, "from a thread").result(timeout=60)
+
+    other = Diary.start()
+    assert Diary.start().ask(delegate, timeout=60) == 2
+
+
 # -- in a system
 
 
@@ -302,24 +387,6 @@ def test_classes_that_cannot_run_are_refused_with_the_reason(system):
         with pytest.raises(TypeError, match=reason):
             system.spawn(cls, "refused")
     assert system.names() == ()
-
-
-WAITS = (lambda other: other.ask("x"), lambda other: other.stop(), lambda other: other.proxy().notes.map(len).get())
-
-
-@pytest.mark.parametrize("wait", [*WAITS, lambda _: pykka.ThreadingFuture().get()])
-def test_in_virtual_time_blocking_in_a_handler_raises(wait):
-    with Virtual() as system, system.capture_pykka():
-        other = Diary.start()
-        with pytest.raises(AskInHandler, match="blocking on a future"):
-            Diary.start().ask(lambda _: wait(other))
-
-
-@pytest.mark.parametrize("wait", WAITS)
-def test_in_real_time_a_handler_may_block(wait):
-    with Live() as system, system.capture_pykka():
-        other = Diary.start()
-        assert Diary.start().ask(lambda _: wait(other))
 
 
 def test_a_timeout_passes_in_virtual_time():

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import inspect
+import queue
+import threading
 
 import pykka
 import pykka.messages
@@ -27,6 +29,12 @@ def test_an_envelope_is_a_message_and_a_future() -> None:
     envelope = Envelope("hello", reply_to=None)
     assert (envelope.message, envelope.reply_to) == ("hello", None)
     assert issubclass(pykka.messages._ActorStop, object)
+
+
+def test_futures_and_the_standard_library_wait_in_conditions() -> None:
+    assert {"_condition", "_result", "_get_hook"} <= vars(pykka.ThreadingFuture()).keys()
+    assert {"_waiters", "_is_owned", "_release_save", "_acquire_restore"} <= set(dir(threading.Condition()))
+    assert callable(threading._time) and callable(queue.time)
 
 
 def test_a_reference_takes_what_our_actors_offer() -> None:

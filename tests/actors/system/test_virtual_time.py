@@ -172,6 +172,7 @@ def test_an_ask_that_nothing_can_answer_is_called_a_deadlock() -> None:
         assert system.now_ns == 2_000_000_000
 
 
+@pytest.mark.expect_crash(raises=AskInHandler)
 def test_running_the_system_from_a_handler_is_refused() -> None:
     with Virtual() as system:
         probe = Probe(system)

@@ -1,0 +1,56 @@
+"""Keeps virtual time from running away from real threads, which may be about to end a wait."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Sequence
+from time import sleep
+
+from .stack import Stack
+
+POLL_NS = 1_000_000
+MAX_PATIENCE_NS = 2_000_000_000
+"""How long a system waits in vain for threads that are older than it. Most of them belong to somebody else."""
+
+
+def sleep_briefly() -> None:
+    """Let other threads run, in real time."""
+    sleep(POLL_NS / 1e9)
+
+
+class OtherThreads:
+    """The threads beside the one that runs a system."""
+
+    def __init__(self, older: Sequence[threading.Thread]) -> None:
+        self._older = older
+        self._patience_ns = MAX_PATIENCE_NS
+        self._now_ns = self._waited_ns = 0
+
+    def has_new(self) -> bool:
+        """Whether a thread runs that was started after the system."""
+        return any(thread not in self._older for thread in _list_others())
+
+    def note_activity(self) -> None:
+        """A thread has ended a wait, so waiting for it was not in vain."""
+        self._patience_ns = MAX_PATIENCE_NS
+
+    def hold_clock(self, now_ns: int, due_ns: int | None, *, with_older: bool) -> bool:
+        """Wait for a moment, unless the time until `due_ns` has really passed, or there is no thread to wait for.
+        Returns whether it has waited."""
+        if now_ns != self._now_ns:
+            self._now_ns, self._waited_ns = now_ns, 0
+        if due_ns is not None and now_ns + self._waited_ns >= due_ns:
+            return False
+        if not self.has_new():
+            if not (with_older and self._patience_ns > 0 and _list_others()):
+                return False
+            self._patience_ns -= POLL_NS
+        sleep_briefly()
+        self._waited_ns += POLL_NS
+        return True
+
+
+def _list_others() -> list[threading.Thread]:
+    """Threads that Python has not started, such as pytest-xdist's, seem to live forever, so they are left out."""
+    this = threading.current_thread()
+    return [t for t in threading.enumerate() if t is not this and not isinstance(t, Stack | threading._DummyThread)]

@@ -1,0 +1,363 @@
+"""Lets ordinary Pykka actors wait in virtual time: turns on their stacks, timeouts, faults and deadlocks.
+
+A handler that waits suspends its stack, and its cell leaves its mailbox alone. The end of the wait is a turn like any
+other, so the seed decides who continues first.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from enum import Enum
+from functools import partial
+from heapq import heapify
+from math import inf
+from threading import Lock, Thread, get_ident
+from typing import TYPE_CHECKING, Any
+
+from ..crashes import record_crash
+from .cell import Cell, Control, State
+from .errors import Deadlock, Interrupted, OnPurpose
+from .messages import Restart
+from .other_threads import OtherThreads, sleep_briefly
+from .promise import Promise
+from .stack import Stack, current_stack
+
+if TYPE_CHECKING:
+    from .virtual import Virtual
+
+_logger = logging.getLogger("raftyard")
+
+MAX_IGNORED_INTERRUPTIONS = 100
+_REAL_WAIT = re.compile(r"^with\b|\.(?:acquire|get)\(")
+
+
+class Awaited(Enum):
+    """What somebody waits for, if it is not the answer of a certain actor."""
+
+    FUTURE = "a future"
+    CONDITION = "an event, a queue or a condition"
+    SLEEP = "the end of a sleep"
+
+
+@dataclass(eq=False)
+class _Wait:
+    promise: Promise
+    awaited: Cell | Awaited
+    has_timeout: bool
+    has_expired: bool = False
+
+    @property
+    def is_over(self) -> bool:
+        return self.promise.kept or self.has_expired
+
+
+@dataclass(eq=False)
+class _Runner:
+    """The state of a cell that has a stack."""
+
+    cell: Cell
+    stack: Stack
+    wait: _Wait | None = None
+    is_paused: bool = False
+    missed_turns: int = 0
+    ignored_interruptions: int = 0
+
+
+class Waits:
+    """The part of a `Virtual` that only exists once it has an ordinary Pykka actor."""
+
+    def __init__(self, system: Virtual, older_threads: Sequence[Thread]) -> None:
+        self.system = system
+        self._runners: dict[Cell, _Runner] = {}
+        self._by_stack: dict[Stack | None, _Runner] = {}
+        self._abandoned: list[Stack] = []
+        self._open_waits: dict[_Wait, None] = {}  # those that a real thread could end
+        self._threads = OtherThreads(older_threads)
+        self._deadlock: Deadlock | None = None
+        self._driver: int | None = None  # the thread that is running the system
+        self._driving = Lock()
+
+    # -- who runs
+
+    def begin_driving(self) -> None:
+        """Wait until no other thread runs the system. The program's threads do so while they wait for answers."""
+        self._driving.acquire()
+        self._driver = get_ident()
+
+    def end_driving(self) -> None:
+        """Let other threads run the system."""
+        self._driver = None
+        self._driving.release()
+
+    @property
+    def is_on_stack(self) -> bool:
+        """Whether the caller is an actor that may wait."""
+        return (stack := current_stack()) in self._by_stack or stack in self._abandoned
+
+    @property
+    def is_inside(self) -> bool:
+        """Whether the system has called the caller."""
+        return self._driver == get_ident() or self.is_on_stack
+
+    # -- turns
+
+    def add_stack(self, cell: Cell) -> None:
+        """Give a cell its stack, whose thread starts with the first turn."""
+        cell.stack = stack = Stack(cell.name)
+        self._runners[cell] = self._by_stack[stack] = _Runner(cell, stack)
+
+    def take_turn(self, cell: Cell) -> bool:
+        """Continue the cell's waiting handler, or handle its next item. Returns False if it can do neither."""
+        runner = self._runners[cell]
+        if runner.wait is None:
+            if not cell.mailbox:
+                return False
+            self._run(runner, partial(self.system._handle_next, cell))
+        elif runner.stack.interruption is not None or (runner.wait.is_over and not runner.is_paused):
+            self.system._mark_continuation(cell)
+            self._run(runner, None)
+        else:
+            runner.missed_turns += 1
+            return False
+        return True
+
+    def _run(self, runner: _Runner, work: Callable[[], object] | None) -> None:
+        try:
+            error = runner.stack.call(work, partial(self._refuse_real_wait, runner))
+        except BaseException:  # also Ctrl-C, or the timeout of a test
+            self._abandon(runner)
+            raise
+        if runner.ignored_interruptions > MAX_IGNORED_INTERRUPTIONS:
+            self._abandon(runner)
+        elif runner.wait is None:
+            self._end_turn(runner)
+        deadlock, self._deadlock = self._deadlock, None
+        if failure := deadlock or error:
+            raise failure
+
+    def _end_turn(self, runner: _Runner) -> None:
+        self.system.ready.extend([runner.cell] * runner.missed_turns)
+        runner.missed_turns = runner.ignored_interruptions = 0
+        if runner.cell.state is State.ENDED:
+            self._forget(runner)
+            runner.stack.end()
+
+    def _forget(self, runner: _Runner) -> None:
+        runner.cell.stack = None
+        del self._runners[runner.cell], self._by_stack[runner.stack]
+
+    def _abandon(self, runner: _Runner) -> None:
+        """Kill an actor whose handler does not return, on a new stack."""
+        cell = runner.cell
+        runner.stack.abandon()
+        self._abandoned.append(runner.stack)
+        self._forget(runner)
+        self.add_stack(cell)
+        cell.restart = Restart.never()
+        if cell.state is State.RUNNING:
+            self.system._post_control(cell, Control.CRASH, OnPurpose(f"{cell.name!r} was abandoned"), first=True)
+        else:
+            cell.state = State.ENDING
+            self.system._post_control(cell, Control.WIND_DOWN, first=True)
+
+    # -- waiting
+
+    def wait(self, promise: Promise, timeout_s: float | None, awaited: Cell | Awaited) -> bool:
+        """Wait in a handler or outside of actors, and return whether the promise is resolved. Raises Deadlock."""
+        if current_stack() in self._abandoned:
+            raise Interrupted(None)
+        timeout_ns = None if timeout_s is None or timeout_s == inf else _to_ns(timeout_s)
+        wait = _Wait(promise, awaited, has_timeout=timeout_ns is not None)
+        if isinstance(awaited, Awaited):
+            self._open_waits[wait] = None
+            promise.on_settled(self._note_thread)
+        try:
+            if (runner := self._by_stack.get(current_stack())) is not None:
+                self._wait_on_stack(runner, wait, timeout_ns)
+            else:
+                self._wait_outside(wait, timeout_ns)
+        finally:
+            self._open_waits.pop(wait, None)
+        return promise.kept
+
+    def _wait_on_stack(self, runner: _Runner, wait: _Wait, timeout_ns: int | None) -> None:
+        system, cell, stack = self.system, runner.cell, runner.stack
+        if stack.interruption is not None:
+            self._repeat_interruption(runner, stack.interruption)
+
+        def wake(_: object = None) -> None:
+            if runner.wait is wait:
+                system._wake(cell)
+
+        def expire() -> None:
+            wait.has_expired = True
+            wake()
+
+        runner.wait = wait
+        try:
+            if timeout_ns is None:
+                self._refuse_cycle(runner)
+            else:
+                clock = system._wrong_clocks.get(cell.name)
+                system.schedule(system.clock_ns + (timeout_ns if clock is None else clock.really(timeout_ns)), expire)
+            wait.promise.on_settled(wake)
+            stack.suspend()
+        finally:
+            runner.wait = None
+        if wait.has_timeout and not wait.has_expired:
+            system.heap[:] = [entry for entry in system.heap if entry[2] is not expire]
+            heapify(system.heap)
+        if stack.interruption is not None:
+            raise stack.interruption
+
+    def _wait_outside(self, wait: _Wait, timeout_ns: int | None) -> None:
+        system = self.system
+        end_ns = None if timeout_ns is None else system.clock_ns + timeout_ns
+        while not wait.promise.kept and (end_ns is None or system.clock_ns <= end_ns):
+            if self._driver is not None:
+                sleep_briefly()
+            elif not system._step(end_ns) and not wait.promise.kept:
+                if end_ns is not None:
+                    system.clock_ns = max(system.clock_ns, end_ns)
+                elif isinstance(wait.awaited, Awaited) or self._list_waiting():
+                    what = f"the program waits for {_name(wait.awaited)}, and nothing is left to happen"
+                    raise _report_deadlock(what + self.describe_waiting())
+                return
+
+    def hold_clock(self, end_ns: int | None) -> bool:
+        """Wait for a moment in real time, if a thread may be about to end a wait. Returns False if the clock can
+        advance."""
+        if not self._open_waits:
+            return False
+        system = self.system
+        times_ns = [t_ns for t_ns in (end_ns, system.heap[0][0] if system.heap else None) if t_ns is not None]
+        with_older = any(wait.awaited is not Awaited.SLEEP for wait in tuple(self._open_waits))
+        is_held = self._threads.hold_clock(system.clock_ns, min(times_ns, default=None), with_older=with_older)
+        return is_held or bool(system.ready)
+
+    def _note_thread(self, _: Promise) -> None:
+        if not self.is_inside:
+            self._threads.note_activity()
+
+    # -- deadlocks
+
+    def describe_waiting(self) -> str:
+        """Return who waits for whom, as further clauses of a sentence."""
+        return "".join(f"; {_describe_wait(runner)}" for runner in self._list_waiting())
+
+    def _list_waiting(self) -> list[_Runner]:
+        return [runner for runner in self._runners.values() if runner.wait is not None]
+
+    def _refuse_cycle(self, first: _Runner) -> None:
+        """Raise Deadlock in the handler that closes a cycle, which lets the others continue, and also in the thread
+        that runs the system, because the handler may catch it."""
+        cycle = [first]
+        while (wait := cycle[-1].wait) and isinstance(wait.awaited, Cell) and not (wait.has_timeout or wait.is_over):
+            following = self._runners.get(wait.awaited)
+            if following is first:
+                what = "; ".join(_describe_wait(runner) for runner in (*cycle[1:], first))
+                self._deadlock = self._deadlock or _report_deadlock(what)
+                raise Deadlock(what)
+            if following is None or following.stack.interruption is not None:
+                return
+            cycle.append(following)
+
+    def _refuse_real_wait(self, runner: _Runner) -> None:
+        """Raise Deadlock if the idle handler is in a wait that cannot be simulated, and that only another actor could
+        end. Nothing but its line of code tells that from a slow server or a debugger."""
+        line, place = runner.stack.current_line(), runner.stack.describe_place()
+        if _REAL_WAIT.search(line) and not self._threads.has_new():
+            what = f"{runner.cell.name} blocks all actors {place}, because locks and SimpleQueue are not simulated"
+            hint = "release locks before waiting, or use threading.Semaphore and queue.Queue, which are simulated"
+            raise _report_deadlock(what + self.describe_waiting(), hint)
+
+    # -- faults
+
+    def apply_fault(self, cell: Cell, control: Control, message: Any) -> bool:
+        """Crash, pause or resume an actor whose handler waits. Returns False if the control message has to be
+        queued."""
+        runner = self._runners[cell]
+        if runner.wait is None:
+            return False
+        match control:
+            case Control.CRASH:
+                runner.is_paused, runner.stack.interruption = False, Interrupted(message)
+            case Control.PAUSE | Control.RESUME:
+                runner.is_paused = control is Control.PAUSE
+                self.system._control(cell, (None, None, None, control), control)
+            case _:
+                return False
+        self.system._wake(cell)
+        return True
+
+    def _repeat_interruption(self, runner: _Runner, interruption: Interrupted) -> None:
+        runner.ignored_interruptions += 1
+        if runner.ignored_interruptions > MAX_IGNORED_INTERRUPTIONS:
+            what = f"{runner.cell.name} cannot be ended, because it waits again {runner.stack.describe_place()}"
+            self._deadlock = _report_deadlock(what, "catch Exception instead of BaseException")
+            runner.stack.suspend()
+        raise interruption.with_traceback(None)
+
+    # -- closing
+
+    def interrupt_handlers(self) -> None:
+        """End all waiting handlers except for `on_stop`, so that their actors can stop."""
+        runners = [runner for runner in self._list_waiting() if runner.cell.state is not State.STOPPING]
+        for runner in reversed(runners):
+            self._interrupt(runner)
+
+    def close_cell(self, cell: Cell, stop: Callable[[], None], timeout_s: float) -> None:
+        """Call `stop` on the cell's stack. Other actors run while its `on_stop` waits, for at most `timeout_s`."""
+        system = self.system
+        end_ns = system.clock_ns + _to_ns(min(timeout_s, 1e9))
+        while (runner := self._runners.get(cell)) is not None:
+            with suppress(Deadlock):  # It has been reported, and the others still have to stop.
+                if runner.wait is None:
+                    self._run(runner, stop)
+                elif cell.state is not State.STOPPING:
+                    self._interrupt(runner)
+                elif not system._step_inside(end_ns):
+                    _logger.error("actor does not stop name=%s: %s", cell.name, _describe_wait(runner))
+                    self._interrupt(runner)
+
+    def _interrupt(self, runner: _Runner) -> None:
+        runner.is_paused, runner.stack.interruption = False, Interrupted(None)
+        with suppress(Deadlock):
+            self._run(runner, None)
+
+    def end_stacks(self) -> None:
+        """End the threads that are left after all actors have stopped."""
+        for runner in self._list_waiting():
+            self._interrupt(runner)
+        for runner in tuple(self._runners.values()):
+            if runner.wait is None:
+                self._forget(runner)
+                runner.stack.end()
+        for stack in self._abandoned:
+            stack.join(0.1)
+
+
+def _to_ns(timeout_s: float) -> int:
+    """The shortest timeout lets time pass, because callers retry until their deadline."""
+    return max(1, round(timeout_s * 1e9)) if timeout_s > 0 else 0
+
+
+def _name(awaited: Cell | Awaited) -> str:
+    return awaited.value if isinstance(awaited, Awaited) else awaited.name
+
+
+def _describe_wait(runner: _Runner) -> str:
+    assert runner.wait is not None
+    state = "is paused and waits" if runner.is_paused else "waits"
+    return f"{runner.cell.name} {state} for {_name(runner.wait.awaited)} {runner.stack.describe_place()}"
+
+
+def _report_deadlock(what: str, hint: str | None = None) -> Deadlock:
+    deadlock = Deadlock(what, hint)
+    _logger.error("%s", deadlock)
+    record_crash("", deadlock)
+    return deadlock
