@@ -146,7 +146,7 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     member_address: str = ""
     version: int = 0
     name: str = ""
-    """That of a container."""
+    """The name of a container. Empty for a process."""
     hostname: str = ""
     engine_health: Literal["", "passing", "failing"] = ""
     """The verdict of the engine's own health check, which proxies read. Empty if it has none."""
@@ -499,7 +499,8 @@ class Runtime(Protocol):
         ...
 
     def create(self, wanted: DesiredReplica) -> str:
-        """Create a replica with all its files, start it, and return its ID."""
+        """Create a replica with all its files, start it, and return its ID. It gets its `public_name` if that is
+        free."""
         ...
 
     def start(self, id: str) -> None:

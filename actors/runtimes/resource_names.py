@@ -104,6 +104,13 @@ def content_of(file: MountedFile) -> bytes:
     return base64.b64decode(file.content) if file.is_base64 else file.content.encode()
 
 
+def public_name(wanted: DesiredReplica) -> str:
+    """Return the name by which users address a replica's container. Empty if its unique name will do."""
+    if wanted.kind != "container":
+        return ""
+    return wanted.spec.container_name or compose_name(wanted)
+
+
 def compose_name(wanted: DesiredReplica) -> str:
     """Return the name that Compose would give the container: `shop-db-1`. Empty unless it is like Compose's, which only
     cluster 0 can be, because the volumes of others have other names."""

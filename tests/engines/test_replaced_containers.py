@@ -82,7 +82,7 @@ def test_a_volume_that_exists_with_other_options_is_reported(containers: DockerR
     assert outdated(4) == ("shop_files",)
 
 
-def test_a_container_has_the_name_that_its_service_gives_it(containers: DockerRuntime):
+def test_a_new_container_gets_the_name_that_its_service_gives_it_if_that_is_free(containers: DockerRuntime):
     def create(task: int, slot: int = 1) -> str:
         made = wanted(task, kind="container", image="busybox:1", container_name="photos_db")
         return containers.create(msgspec.structs.replace(made, slot=slot))
@@ -94,12 +94,15 @@ def test_a_container_has_the_name_that_its_service_gives_it(containers: DockerRu
     first = create(1)
     assert named() == first
     second = create(2)  # Updates may start the next replica before the previous one ends.
-    assert named() == second
+    assert named() == first
+    containers.rename(first, "replaced_photos_db")
+    containers.rename(second, "photos_db")
     other = create(3, slot=2)
     assert named() == second
     assert len(containers.list_replicas()) == 3
     for id in (first, second):
         containers.kill(id)
+    containers.rename(second, "ended_photos_db")
     third = create(4)
     assert named() == third
     for id in (first, second, other, third):

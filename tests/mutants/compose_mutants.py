@@ -1,14 +1,19 @@
 """Deliberate bugs in the rules for containers that are kept, as under Docker Compose."""
 
-from noticing import Mutant, load_tests
+from noticing import Mutant, Simulation, load_tests
 
 kept = load_tests("test_like_compose")
+stories = load_tests("test_kept_campaign")
+NAMES = Simulation("stories of names", stories.test_containers_have_their_names_after_updates_and_faults, range(20))
 
 KEPT_CONTAINERS: dict[str, Mutant] = {
     "starts a kept container without the checks of its data": (
         "_start_replica", "_find_obstacle(checks,", "_find_obstacle(checks if kept is None else checks[:1],",
         kept.test_a_kept_container_waits_for_another_writer,
         kept.test_kept_containers_do_not_start_while_an_heir_might_have_taken_over,
+    ),
+    "loses container_name in an update": (
+        "listed", "if not name or", "if not name or self._table.wanted[replica.key].spec.container_name or", NAMES,
     ),
     "keeps a container that the fence has stopped": (
         "_can_keep", " or self._is_fenced(container.key)", "",

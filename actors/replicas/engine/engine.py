@@ -506,7 +506,7 @@ class Engine(Actor):
             self._touched.pop(wanted.key, None)
             self.report()
         elif existing is None:
-            self._create_replica(wanted)
+            self._names.free_name(wanted, then=partial(self._create_replica, wanted))
         elif kept is None:
             self.calls.run(Runtime.start, existing.id, lane="call", then=self._when_done(existing, "start"))
         else:

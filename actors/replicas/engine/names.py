@@ -1,11 +1,14 @@
-"""Gives running containers their names from Compose, such as `shop-web-1`, if others had them at their creation."""
+"""Gives containers the names that users know them by: their `container_name`, or that of Compose, `shop-web-1`.
+
+A runtime only gives a new container its name if that is free. Nothing but this part takes a name from a container.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from ...runtimes.interface import ObservedReplica, Runtime
-from ...runtimes.resource_names import compose_name
+from ...runtimes.interface import DesiredReplica, ObservedReplica, Runtime
+from ...runtimes.resource_names import public_name
 from ...system import Context
 from ...units import ns_from_s
 from ..engine_messages import CallResult
@@ -20,42 +23,48 @@ RETRY_S = 30.0
 class ContainerNames:
     """Part of an Engine."""
 
-    def __init__(
-        self,
-        context: Context,
-        table: ReplicaTable,
-        calls: RuntimeCalls,
-        refresh: Callable[[], None],
-    ) -> None:
+    def __init__(self, context: Context, table: ReplicaTable, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
         self._context = context
         self._table = table
         self._calls = calls
         self._refresh = refresh
+        self._holders: dict[str, ObservedReplica] = {}
+        """The replicas of the last list, by their names."""
         self._in_progress: dict[str, str] = {}
         """The names that are being given, each with the ID of the container that had it, if any."""
         self._failed_ns: dict[tuple[str, str, str], int] = {}
-        """By (ID, name, ID of the container that had it)."""
+        """When renamings have failed, by (ID, name, ID of the container that had it)."""
 
     def listed(self, listing: Listing) -> None:
-        """Give the names that are free, and those of leaving replicas, which must be among the `known` ones."""
+        """Give running replicas their names, if these are free or belong to replicas that are leaving."""
         now_ns = self._context.now_ns()
         self._failed_ns = {key: at for key, at in self._failed_ns.items() if now_ns - at < ns_from_s(RETRY_S)}
-        holders = {one.name: one.id for one in listing.replicas}
-        leaving = {one.id for one in listing.known if one.key not in self._table.wanted}
-        for one in self._table.running.values():
-            wanted = self._table.wanted[one.key]
-            name = compose_name(wanted) if one.name and not wanted.spec.container_name else ""
-            holder = holders.get(name, "")
-            is_available = name not in self._in_progress and (not holder or holder in leaving)
-            if name and is_available and (one.id, name, holder) not in self._failed_ns:
-                self._give(one.id, name, holder)
+        self._holders = {replica.name: replica for replica in listing.replicas if replica.name}
+        leaving = {replica.id for replica in listing.known if replica.key not in self._table.wanted}
+        for replica in self._table.running.values():
+            name = public_name(self._table.wanted[replica.key])
+            if not name or name in self._in_progress:
+                continue
+            holder = self._holders[name].id if name in self._holders else ""
+            if (not holder or holder in leaving) and (replica.id, name, holder) not in self._failed_ns:
+                self._give_name(replica.id, name, holder)
+
+    def free_name(self, wanted: DesiredReplica, then: Callable[[], None]) -> None:
+        """Take the name of a replica that is about to be created from its predecessor, because programs and logging
+        drivers read it at their start. If that fails, the replica gets the name once it runs."""
+        name = public_name(wanted)
+        holder = self._holders.get(name)
+        if holder is not None and name not in self._in_progress and _is_predecessor(holder, wanted):
+            self._take_name(holder.id, name, then)
+        else:
+            then()
 
     def may_stop(self, old: ObservedReplica) -> bool:
         """Check that a replica is not passing on its name. That way, the names are right when an update has ended."""
         return old.id not in self._in_progress.values()
 
-    def _give(self, id: str, name: str, holder: str) -> None:
-        def rename(_: CallResult[None] | None = None) -> None:
+    def _give_name(self, id: str, name: str, holder: str) -> None:
+        def rename() -> None:
             self._calls.run(Runtime.rename, id, name, lane="call", then=finish)
 
         def finish(result: CallResult[None]) -> None:
@@ -65,7 +74,17 @@ class ContainerNames:
             self._refresh()
 
         self._in_progress[name] = holder
-        if holder:  # It gets the name that Compose gives to containers that it replaces.
-            self._calls.run(Runtime.rename, holder, f"{holder[:12]}_{name}", lane="call", then=rename)
+        if holder:
+            self._take_name(holder, name, rename)
         else:
             rename()
+
+    def _take_name(self, holder: str, name: str, then: Callable[[], None]) -> None:
+        """Rename a container as Compose does with those that it replaces."""
+        self._calls.run(Runtime.rename, holder, f"{holder[:12]}_{name}", lane="call", then=lambda _: then())
+
+
+def _is_predecessor(holder: ObservedReplica, wanted: DesiredReplica) -> bool:
+    """Check whether a new replica replaces this one. A running one in another slot keeps its name until it leaves."""
+    is_same_service = (holder.key.cluster, holder.service) == (wanted.key.cluster, wanted.service)
+    return is_same_service and (holder.state == "ended" or holder.slot == wanted.slot)

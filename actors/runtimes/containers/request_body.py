@@ -11,7 +11,7 @@ import msgspec
 
 from ...state.specs.containers import Healthcheck, security_option
 from ...state.specs.service import HostPort, ServiceSpec
-from ..interface import DesiredReplica, ReplicaKey
+from ..interface import DesiredReplica
 from ..resource_names import volume_name
 from .commands.hooks import hook_labels
 from .compose_likeness import HOSTNAME, like_compose
@@ -121,19 +121,8 @@ def _all_labels(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, str]:
 
 def container_name(wanted: DesiredReplica) -> str:
     """Return a name that is unique across all installations on the engine. Only a complete container has it."""
-    return _unique_name(wanted.service, wanted.slot, wanted.key)
-
-
-def container_name_of(labels: Mapping[str, str]) -> str:
-    """Return the unique name that an existing container with these labels was given."""
-    home, cluster, task, service, slot = [
-        labels[LABEL + name] for name in ("home", "cluster", "task", "service", "slot")
-    ]
-    return _unique_name(service, int(slot), ReplicaKey(home, cluster, int(task)))
-
-
-def _unique_name(service: str, slot: int, key: ReplicaKey) -> str:
-    name = f"{service}.{slot}.{key.home[:8]}-{key.cluster}-{key.task}"
+    key = wanted.key
+    name = f"{wanted.service}.{wanted.slot}.{key.home[:8]}-{key.cluster}-{key.task}"
     return re.sub(r"[^a-zA-Z0-9_.-]", "-", name)
 
 

@@ -48,7 +48,7 @@ from ..machine_usage import MachineMeter
 from ..output_store import LINES, OUTPUT, OutputStore
 from ..permissions import HostAccess, Policy
 from ..reasons import why_ended
-from ..resource_names import compose_name
+from ..resource_names import public_name
 from ..traefik_labels import needs_shown_health
 from .access_checks import AccessChecks
 from .client.api import EngineApi, EngineFailure, Identity, refusing
@@ -77,7 +77,6 @@ from .request_body import (
     EngineFacts,
     build_request,
     container_name,
-    container_name_of,
     image_of,
     still_fits,
 )
@@ -341,40 +340,17 @@ class DockerRuntime:
             if failure.is_name_taken:
                 raise EngineConflict(f"there is a container {container_name(wanted)} already") from failure
             raise
-        self._give_own_name(id, wanted)
+        if name := public_name(wanted):
+            self._try_name(id, name)
 
-    def _give_own_name(self, id: str, wanted: DesiredReplica) -> None:
-        """Give the container the name in the spec, which its predecessor may still have. If another program's container
-        or another replica has it, this one keeps its unique name."""
-        name = wanted.spec.container_name or compose_name(wanted)
-        if not name:
-            return
-        for is_last in (False, True):
-            try:
-                with self._api.client() as client:
-                    client.rename(id, name)
-                return
-            except EngineFailure as failure:
-                if not failure.is_name_taken:
-                    raise
-            if is_last or not self._takes_name_back(name, wanted):
-                return
-
-    def _takes_name_back(self, name: str, wanted: DesiredReplica) -> bool:
-        """Rename the container of a previous replica."""
+    def _try_name(self, id: str, name: str) -> None:
+        """Give a container this name if it is free. Otherwise, `replicas/engine/names.py` does so later."""
         try:
             with self._api.client() as client:
-                other = client.inspect_container(name)
-                labels, is_running = other["Config"]["Labels"] or {}, other["State"]["Running"]
-                if (labels.get(f"{LABEL}home"), labels.get(f"{LABEL}service")) != (self._home, wanted.service):
-                    return False
-                if is_running and labels[f"{LABEL}slot"] != str(wanted.slot):
-                    return False
-                client.rename(other["Id"], container_name_of(labels))
+                client.rename(id, name)
         except EngineFailure as failure:
-            if failure.status != 404:
+            if not failure.is_name_taken:
                 raise
-        return True
 
     def _call_with_retries(self, call: str, *arguments: object) -> None:
         """Make a call that can safely be repeated. When Podman is busy, some fail for unrelated reasons: `broken

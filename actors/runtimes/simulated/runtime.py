@@ -48,6 +48,7 @@ from ..interface import (
 )
 from ..last_output import LINES
 from ..permissions import HostAccess
+from ..resource_names import public_name
 from ..traefik_labels import find_traefik_ports, needs_shown_health
 from .commands import SimulatedReplicas
 from .databases import SimulatedDatabases
@@ -97,6 +98,8 @@ class _Replica(msgspec.Struct, kw_only=True, eq=False):
     wanted: DesiredReplica
     state: Literal["created", "running", "ended"] = "created"
     whole: bool = False
+    name: str = ""
+    """Empty while its ID stands for its unique name."""
     exit_code: int | None = None
     started_ns: int = 0
     ignores_stop: bool = False
@@ -125,6 +128,8 @@ class SimulatedEngine:
         """The last one that its client has sent."""
         self.rivals: Mapping[str, ComposeRival] = {}
         """What Docker Compose runs, by the full name of the service."""
+        self.foreign_names: set[str] = set()
+        """The names of the containers of other programs."""
         self.faults = faults
         self.good = faults
         """The behaviour without faults."""
@@ -209,6 +214,8 @@ class SimulatedEngine:
                 return _single(Step(kind="stopping", id=arguments[0]))
             case "resume":
                 return _single(Step(kind="resume", id=arguments[0], wanted=arguments[1]))
+            case "rename":
+                return _single(Step(kind="rename", id=arguments[0], name=arguments[1]))
             case "show_health":
                 return _single(Step(kind="pass" if arguments[1] else "fail", id=arguments[0]))
             case "was_interrupted":
@@ -239,7 +246,7 @@ class SimulatedEngine:
             raise EngineRefused(f"the replica cannot be created: {error.strerror}")
         id: str = yield Step(kind="new", wanted=wanted)
         try:
-            yield Step(kind="rename", id=id)
+            yield Step(kind="complete", id=id)
         except EngineConflict:
             yield Step(kind="remove", id=id)
             raise
@@ -367,10 +374,16 @@ class SimulatedEngine:
 
     def _change(self, step: Step, replica: _Replica) -> Any:
         match step.kind:
-            case "rename":
+            case "complete":
                 if any(other.whole and other.wanted.key == replica.wanted.key for other in self._replicas.values()):
                     raise EngineConflict(f"the name of task {replica.wanted.key.task} is taken")
                 replica.whole = True
+                if (name := public_name(replica.wanted)) and not self._is_name_taken(name):
+                    replica.name = name
+            case "rename":
+                if self._is_name_taken(step.name):
+                    raise EngineRefused(f"the name {step.name} is already in use")
+                replica.name = step.name
             case "start":
                 self._begin_to_run(replica)
             case "resume":
@@ -402,6 +415,9 @@ class SimulatedEngine:
             case "test":
                 return self._test(replica)
         return None
+
+    def _is_name_taken(self, name: str) -> bool:
+        return name in self.foreign_names or any(replica.name == name for replica in self._replicas.values())
 
     def _new(self, wanted: DesiredReplica) -> str:
         self._made += 1
@@ -627,6 +643,7 @@ def _seen(replica: _Replica, cut_off: Collection[str] = ()) -> ObservedReplica:
         slot=wanted.slot,
         version=wanted.version,
         stack=wanted.stack,
+        name=(replica.name or replica.id) if wanted.kind == "container" else "",
         address="127.0.0.1",
         ports=tuple(
             [(port.target or port.published, 20_000 + int(replica.id[1:])) for port in wanted.spec.ports]

@@ -18,6 +18,7 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
     kind: Literal[
         "list",
         "new",
+        "complete",
         "rename",
         "start",
         "resume",
@@ -37,6 +38,7 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
     ]
     id: str = ""
     wanted: DesiredReplica | None = None
+    name: str = ""
     image: str = ""
     asks_registry: bool = False
 

@@ -1,4 +1,4 @@
-"""The random stories of volumes and of copies, with containers that are kept and crash often."""
+"""Random stories of volumes, copies and names, with containers that are kept and crash often."""
 
 from contextlib import suppress
 from random import Random
@@ -6,10 +6,11 @@ from random import Random
 import pytest
 from campaign_slices import slice_of
 from copies_story import DURATIONS_S, FAULTS, disturb
+from engine_yard import EngineYard
 from kept_shop import LIKE, KeptShop
 from volume_story import VolumeStory
 
-from raftyard.actors.requests import ChangeStack
+from raftyard.actors.requests import ChangeStack, RestartService
 from raftyard.actors.scenarios import Simulation, StepFailed
 from raftyard.actors.scenarios.format import ClusterShape
 
@@ -64,3 +65,48 @@ def test_kept_containers_of_a_stack_with_copies_write_on_one_host_at_a_time(seed
             sim.wait(max(DURATIONS_S) + 5)
             shop.check_one_writer()
             shop.check_nothing_is_deleted()
+
+
+@pytest.mark.parametrize("seed", slice_of(range(100), 2))
+def test_containers_have_their_names_after_updates_and_faults(seed):
+    """Update services in both orders among faults. Whenever that has settled, each running container has its name."""
+    random = Random(seed)
+
+    def deploy(yard):
+        services = {
+            name: {
+                "image": f"{name}:{random.randrange(1_000)}",
+                "restart": "always",
+                "deploy": {"update_config": {"order": random.choice(("start-first", "stop-first"))}},
+            }
+            for name in ("web", "api")
+        }
+        services["web"]["container_name"] = "the-web"
+        yard.later(ChangeStack(stack="shop", body={"services": services} | LIKE))
+
+    def restart_program(yard):
+        yard.kill_program()
+        yard.start_program()
+
+    def list_names(yard):
+        return sorted((seen.service, seen.name) for seen in yard.engine.seen() if seen.state == "running")
+
+    events = (
+        deploy,
+        restart_program,
+        lambda yard: yard.later(RestartService(service=random.choice(("shop_web", "shop_api")))),
+        lambda yard: yard.engine.kill(yard.system.now_ns),
+        lambda yard: yard.engine.restart(yard.system.now_ns, random.uniform(0, 3)),
+    )
+    with EngineYard(seed, nodes=1) as yard:
+        yard.begin()
+        deploy(yard)
+        yard.until_running(2)
+        for _ in range(3):
+            deploy(yard)
+            for _ in range(random.randrange(4)):
+                yard.run(random.choice((0.1, 0.5, 5)) * random.random())
+                random.choice(events)(yard)
+            yard.run(15)
+            yard.until(lambda: list_names(yard) == [("shop_api", "shop-api-1"), ("shop_web", "the-web")], 60)
+        assert not yard.engine.broken
