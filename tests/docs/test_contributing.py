@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from raftyard.actors.parsing.compose.document import service_keys
+
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
@@ -19,33 +21,30 @@ EDITS = re.findall(r"^--- (\S+)\n (.*\n)((?:\+.*\n)+)", DIFF, re.MULTILINE)
 
 USE = """
 import json
-from raftyard.actors import Link, LinkPolicy, Live, OrchestratorSettings, Probe, Virtual, start_orchestrator
-from raftyard.actors.messages import node_actor
-from raftyard.api import Client, create_server
-from raftyard.cli import main
-from raftyard.server.rest_to_actors import ActorClusters
+from raftyard.actors import OrchestratorSettings, Virtual, start_orchestrator
+from raftyard.actors.messages import cluster_actor
+from raftyard.actors.parsing.compose.document import read_stack
+from raftyard.actors.requests import ChangeStack
+from raftyard.actors.runtimes.containers.request_body import EngineFacts, build_request
+from raftyard.actors.state.access.admin_parts import admin_parts
+from raftyard.actors.state.values.commands import rules_for
+from wanted_replicas import wanted
 
-with Live() as system:
-    server = create_server(ActorClusters(system))
-    start_orchestrator(system, OrchestratorSettings(nodes=2))
-    server.start()
-    client = Client(f"http://localhost:{server.open(0)}")
-    main(["link", "update", "node_0", "node_1", "--late", "0.1", "--url", client.url], standalone_mode=False)
-    found = {
-        "link": client.ask("GET", "links/node_0/node_1"),
-        "event": client.ask("GET", "events", kinds="link-changed")["results"][0]["data"],
-        "schemas": client.ask_server("GET", "openapi.json")["components"]["schemas"],
-    }
-    server.stop()
-
+document = {"services": {"web": {"image": "nginx", "cgroup_parent": "shop.slice"}}}
 with Virtual() as system:
-    target = Probe(system, node_actor("0", "b"))
-    system.spawn(Link, "link", "0", "a", "b", LinkPolicy(late=1.0))
-    system.send("link", "hello")
-    target.expect(str, within_s=2.0)
-    found["delay_ns"] = system.now_ns
+    start_orchestrator(system, OrchestratorSettings(nodes=1))
+    stack = system.ask(cluster_actor("0"), ChangeStack(stack="shop", body=document), timeout_s=10)
 
-print(json.dumps(found))
+[(_, spec)] = read_stack("shop", document).services
+request = build_request(wanted(engine_options=spec.engine_options), EngineFacts())
+result = {
+    "stored": stack["services"][0]["spec"]["engine_options"],
+    "warnings": stack["warnings"],
+    "sent": request.body["HostConfig"]["CgroupParent"],
+    "rules": rules_for(spec),
+    "needs_admin": [part.text for part in admin_parts(spec, {})],
+}
+print(json.dumps(result))
 """
 
 
@@ -60,15 +59,23 @@ def changed_copy(folder: Path) -> None:
         (package / path).write_text(source.replace(line, line + re.sub(r"(?m)^\+", "", added)))
 
 
-def test_a_new_fault_of_links_takes_two_files(tmp_path: Path) -> None:
+def test_the_key_of_the_exercise_is_still_unsupported() -> None:
+    assert "cgroup_parent" in service_keys()["ignored"]
+
+
+def test_a_new_compose_key_reaches_docker(tmp_path: Path) -> None:
     changed_copy(tmp_path)
 
-    environment = os.environ | {"PYTHONPATH": str(tmp_path)}
+    folders = (tmp_path, ROOT / "tests/support/parts")
+    environment = os.environ | {"PYTHONPATH": os.pathsep.join(map(str, folders))}
     ran = subprocess.run([sys.executable, "-c", USE], cwd=tmp_path, env=environment, capture_output=True, text=True)
 
     assert ran.returncode == 0, ran.stderr
-    found = json.loads(ran.stdout.splitlines()[-1])
-    assert len(EDITS) == DIFF.count("--- ") == 2
-    assert found["link"]["late"] == found["event"]["late"] == 0.1
-    assert found["schemas"]["LinkFaults"]["properties"]["late"] == {"type": "number", "minimum": 0, "maximum": 1}
-    assert found["delay_ns"] == 1_000_000_000
+    assert len(EDITS) == DIFF.count("--- ") == 4
+    assert json.loads(ran.stdout.splitlines()[-1]) == {
+        "stored": {"cgroup_parent": "shop.slice"},
+        "warnings": [],
+        "sent": "shop.slice",
+        "rules": 17,
+        "needs_admin": ["has cgroup_parent"],
+    }
