@@ -20,7 +20,7 @@ from ..simulated_daemon import SimulatedDaemon
 PortKey = tuple[str, str, HostPort]
 """The cluster, the service, and the address of a published port."""
 ServiceRanks = Mapping[str, Mapping[str, str]]
-"""By cluster and service, see `Runtime.service_ranks`."""
+"""By cluster and service, see `Routing.service_ranks`."""
 
 __all__ = [
     *("Backend", "PortKey", "PortStatus", "Proxy", "ProxyAway", "ProxyState", "PublishedPort", "SimulatedProxy"),
@@ -52,7 +52,7 @@ class PublishedPort(Message, frozen=True, kw_only=True, gc=False):
     number: int = 0
     """For a port without a fixed number: the one that it has on other hosts. 0: choose one."""
     rank: str = ""
-    """That of the replicas that serve it, see `Runtime.ranks` and `Runtime.service_ranks`."""
+    """That of the replicas that serve it, see `Routing.ranks` and `Routing.service_ranks`."""
     versions: tuple[tuple[Backend, int, int], ...] = ()
     """Each backend with the number of its service, and its template."""
     is_cut_off: bool = False

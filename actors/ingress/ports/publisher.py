@@ -89,7 +89,7 @@ class ServePorts(Message, frozen=True, kw_only=True, gc=False):
     ports: tuple[PublishedPort, ...]
     is_complete: bool = True
     ranks: dict[str, dict[str, str]] = {}
-    """See `Runtime.service_ranks`."""
+    """See `Routing.service_ranks`."""
 
 
 class PortsServed(Message, frozen=True, kw_only=True, gc=False):

@@ -43,7 +43,8 @@ class EngineImages:
         self._calls = calls
         self._refresh = refresh
         self.sources = ImageSources(context, kind, runtime, calls, refresh)
-        self.keeper = ImageKeeper(self.sources.pull, self._refuse, context.now_ns)
+        # A bound `context.now_ns` would not follow a scenario that makes the clock wrong.
+        self.keeper = ImageKeeper(self.sources.pull, self._refuse, lambda: context.now_ns())
         self.newest = NewestImages(self.sources.look_up)
         self._inventory = ImageInventory(context, table, calls, refresh, report, self.keeper)
         self._uploads = ImageUploads(context, runtime, calls, self.keeper)

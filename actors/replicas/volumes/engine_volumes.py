@@ -44,16 +44,19 @@ class EngineVolumes:
         refresh: Callable[[], None],
         report: Callable[[], None],
     ) -> None:
+        def now_ns() -> int:
+            return context.now_ns()  # The bound method would not follow a scenario that makes the clock wrong.
+
         self._context = context
         self._table = table
         self._calls = calls
         self._refresh = refresh
-        self.storage = EngineStorage(calls, context.now_ns, report)
+        self.storage = EngineStorage(calls, now_ns, report)
         self._copies = VolumeCopies(kind, runtime, context)
         self._backups = BackupJobs(calls, self.storage)
         self._expected = ExpectedVolumes(context, table, calls, refresh, report, self.storage)
         self.jobs = VolumeJobs(
-            self.storage, self._copies, self._backups, context.now_ns, lambda: table.wanted.values(), report
+            self.storage, self._copies, self._backups, now_ns, lambda: table.wanted.values(), report
         )
 
     def receive(self, message: object) -> bool:

@@ -89,7 +89,7 @@ class EngineStorage:
 
     def list_volumes(self, replicas: tuple[ObservedReplica, ...]) -> None:
         """Find out which volumes exist, if it is time and the engine has had news since. Others may create and remove
-        them, too. `replicas` is the latest result of `Runtime.list_replicas`."""
+        them, too. `replicas` is the latest list, see `Runtime.list_replicas`."""
         if self._now_ns() >= self._names_ns and not (replicas and replicas is self._listed_with):
             self._listed_with = replicas
             self._read_names(lambda _: None)
