@@ -14,7 +14,10 @@ from .verdicts import Verdicts
 MAX_REMAINING_SHARE = 0.5
 """Advice helps if at most this share of a downtime or a loss remains, and nothing gets worse."""
 
-Remedy = Literal["read-only", "replicas", "standbys", "copies", "cache", "backup", "update"]
+Remedy = Literal["read-only", "replicas", "standbys", "copies", "cache", "backup", "update", "restart"]
+Cost = Literal["start-first", "rollback", "hourly", "unpaused", "keep", "pruning", "restore", "cache"]
+"""What a simulation cannot weigh, so that the user has to. `pruning`: `keep` also applies to existing backups. `cache`:
+the data may not be worth a backup."""
 _RELEASES: tuple[Kind, ...] = ("good-release", "bad-release")
 
 
@@ -38,12 +41,17 @@ class Proposal(msgspec.Struct, frozen=True, kw_only=True):
     """The paths that it mounts read-only."""
     new_volumes: tuple[str, ...] = ()
     """The named volumes that take the place of anonymous ones."""
+    costs: frozenset[Cost] = frozenset()
+    paused: tuple[str, ...] = ()
+    """The services that its backups pause."""
 
     @property
     def kinds(self) -> tuple[Kind, ...]:
         """The events that it affects."""
         if self.remedy == "update":
             return _RELEASES
+        if self.remedy == "restart":
+            return ("crash",)
         return ("lose", *_RELEASES) if self.remedy in ("replicas", "standbys") else ("lose",)
 
 

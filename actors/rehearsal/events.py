@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import Any, Literal, NamedTuple
 
 from ..parsing.compose.extensions import OURS
-from ..scenarios.format import ClusterSettings, ClusterShape, HostShape
+from ..scenarios.format import ClusterSettings, ClusterShape, EngineFault, HostShape
 from ..state.specs.backups import VolumeBackup
 from ..state.specs.volumes import name_of
 from .copies import find_source
 from .hosts import name_node, write_constraint
 from .project import REPLACE_AFTER_S, Document, Project, merge_documents
 
-Kind = Literal["lose", "isolate", "drain", "reboot", "good-release", "bad-release"]
+Kind = Literal["lose", "isolate", "drain", "reboot", "crash", "good-release", "bad-release"]
 REBOOT_S = 30.0
 """How long the hosts are off during a reboot."""
 CRASH_S = 3.0
@@ -20,6 +20,7 @@ CRASH_S = 3.0
 MAX_RESTORE_DELAY_S = 5.0
 """Longer delays of `on_loss: restore` are shortened to this, and the rest is added to the downtime."""
 _NEVER_S = 86_400.0
+_ALL_CONTAINERS = 1_000_000
 
 
 class Action(NamedTuple):
@@ -51,6 +52,7 @@ def list_events(project: Project) -> list[Event]:
     return [
         *[Event(f"{kind}-{host.name}", kind, number) for kind in kinds for number, host in hosts],
         Event("reboot-all", "reboot"),
+        Event("crash-all", "crash"),
         Event("good-release", "good-release"),
         Event("bad-release", "bad-release"),
     ]
@@ -100,6 +102,8 @@ def make_action(project: Project, event: Event) -> Action:
         return Action(event.kind, name_node(event.host))
     if event.kind == "reboot":
         return Action("reboot", "all", for_=f"{REBOOT_S:g}s")
+    if event.kind == "crash":
+        return Action("engine", EngineFault(out_of_memory=_ALL_CONTAINERS))
     broken = find_broken_services(project, event)
     crash = {OURS: {"simulate": {"start_s": _NEVER_S, "run_s": CRASH_S, "exit_code": 1}}}
     changes = {
@@ -112,7 +116,7 @@ def make_action(project: Project, event: Event) -> Action:
 def find_broken_services(project: Project, event: Event) -> frozenset[str]:
     """Find the services whose new version crashes. Jobs succeed, because a failed one would hold the release back."""
     released = project.released if event.kind == "bad-release" else ()
-    return frozenset([name for name in released if not project.specs[name].is_job])
+    return frozenset([name for name in released if project.is_lasting(name)])
 
 
 def find_backups(project: Project) -> dict[str, VolumeBackup]:

@@ -4,10 +4,19 @@ from __future__ import annotations
 
 from pathlib import PurePosixPath
 
+from msgspec.structs import replace
+
 from ..state.specs.containers import Mount
 from ..state.specs.update_defaults import list_joined, why_runs_once
 from ..state.specs.volumes import Owner, is_written_alone
-from .known_images import find_declared_volume, is_proxy, looks_like_store, looks_single
+from .known_images import (
+    find_declared_volume,
+    is_proxy,
+    looks_like_proxy,
+    looks_like_store,
+    looks_single,
+    looks_stateful,
+)
 from .project import Project
 
 _WEB_PORTS = frozenset({80, 443, 3000, 4000, 5000, 8000, 8080, 8443})
@@ -19,7 +28,8 @@ def list_unread_services(project: Project) -> list[str]:
     return [
         name
         for name, spec in project.specs.items()
-        if not spec.is_job and name not in surroundings.read_volumes and name not in surroundings.with_image_volumes
+        if project.is_lasting(name)
+        if name not in surroundings.read_volumes and name not in surroundings.with_image_volumes
         if not find_declared_volume(spec.image) and not is_proxy(spec.image)
     ]
 
@@ -29,7 +39,7 @@ def list_stores_without_volume(project: Project) -> list[str]:
     return [
         name
         for name, spec in project.specs.items()
-        if not spec.is_job and _is_store(project, name) and name not in project.image_volumes
+        if project.is_lasting(name) and _is_store(project, name) and name not in project.image_volumes
         if all(mount.read_only or mount.source in project.surroundings.settings for mount in spec.volumes)
     ]
 
@@ -46,12 +56,34 @@ def may_run_twice(project: Project, name: str) -> bool:
         return False
     if spec.standbys or name in project.image_volumes or any(map(is_written_alone, spec.volumes)):
         return False
-    is_one_off = project.document["services"][project.shorten(name)].get("restart") in ("no", False)
-    if is_one_off or _is_store(project, name) or looks_single(project.shorten(name), _find_image(project, name)):
+    stays_ended = project.document["services"][project.shorten(name)].get("restart") in ("no", False)
+    if stays_ended or _is_store(project, name) or looks_single(project.shorten(name), _find_image(project, name)):
         return False
     is_own_code = name in project.built or any(other.image == spec.image for other in others)
     is_web = bool(spec.domains) or is_proxy(spec.image) or not _WEB_PORTS.isdisjoint(_list_ports(project, name))
     return is_own_code or is_web or bool(spec.depends_on)
+
+
+def has_data(project: Project, name: str) -> bool:
+    """Check whether a service writes to a volume or a directory, or seems to keep data elsewhere."""
+    spec = project.specs[name]
+    mounts = [mount for mount in spec.volumes if mount.source not in project.surroundings.settings]
+    writes = any(is_written_alone(replace(mount, shared=False)) for mount in mounts)
+    is_stateful = _is_store(project, name) or looks_stateful(project.shorten(name), _find_image(project, name))
+    return writes or name in project.image_volumes or is_stateful
+
+
+def may_migrate(project: Project, name: str) -> bool:
+    """Check whether a service has data, or depends on one that has, directly or not."""
+    reached = [name]
+    for one in reached:
+        reached += [other for other in project.specs[one].depends_on if other not in reached]
+    return any(has_data(project, one) for one in reached)
+
+
+def passes_visitors(project: Project, name: str) -> bool:
+    """Check whether a service seems to be a proxy, whose pause would also be one of the services behind it."""
+    return looks_like_proxy(project.shorten(name), _find_image(project, name)) and not _is_store(project, name)
 
 
 def _is_store(project: Project, name: str) -> bool:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
+from itertools import pairwise
 
 _POSTGRES = frozenset({"postgres", "postgis", "pgvector"})
 _CACHES = frozenset({"redis", "valkey"})
@@ -18,6 +20,7 @@ _STORES = {
 }
 _VOLUMES = _STORES | dict.fromkeys(("wordpress", "nextcloud"), "/var/www/html")
 _PROXIES = frozenset({"haproxy", "httpd", "nginx"})
+_OF_PROXIES = _PROXIES | frozenset("caddy envoy gateway ingress openresty proxy swag traefik varnish".split())
 _INFRASTRUCTURE = frozenset({*_STORES, *_PROXIES, "caddy", "elasticsearch", "memcached", "traefik"})
 _OF_STORES = re.compile(
     r"^(?:[a-z]*(?:db|sql)|(?:postgres|mongo|elastic|sqlite|redis)[a-z]*|database|store|storage|queue|broker|[a-z]*mq"
@@ -29,9 +32,16 @@ _WITH_STATE = frozenset(
     "pihole portainer postfix prosody pushgateway smtp traefik vaultwarden wordpress".split()
 )
 """Programs that keep sessions, certificates or small databases of their own."""
-_ALONE = frozenset(
-    "acme backup beat celerybeat certbot cleanup clock configurator consumer create cron import init migrate "
-    "migration migrations migrator ofelia pull replacer scheduler seed setup watchdog watchtower".split()
+_ONE_OFF = frozenset(
+    "bootstrap collectstatic configurator create createbuckets import init install migrate migration migrations "
+    "migrator pull seed setup".split()
+)
+_RESIDENT = frozenset(
+    "agent api app beat bot consumer cron daemon queue scheduler server service sidekiq web worker".split()
+)
+_ALONE = _ONE_OFF | frozenset(
+    "acme backup beat celerybeat certbot cleanup clock consumer cron ofelia replacer scheduler watchdog "
+    "watchtower".split()
 )
 """Work that must not be done twice."""
 _STORE_PORTS = frozenset({1433, 1521, 2379, 3306, 5432, 5672, 6379, 9042, 9092, 9200, 26257, 27017})
@@ -52,7 +62,14 @@ def is_postgres(image: str) -> bool:
 
 
 def is_cache(image: str) -> bool:
-    return _name_image(image) in _CACHES
+    return _name_image(image) in (*_CACHES, "dragonfly", "keydb", "redis-stack", "redis-stack-server")
+
+
+def saves_nothing(command: Sequence[str]) -> bool:
+    """Check whether the command of a cache turns its snapshots off, and does not turn its log on."""
+    words = [word.strip("'\"") for argument in command for word in argument.split() or [""]]
+    options = [*pairwise(words)]
+    return ("--save", "") in options and ("--appendonly", "yes") not in options and not any(".conf" in w for w in words)
 
 
 def is_proxy(image: str) -> bool:
@@ -79,7 +96,28 @@ def looks_like_store(service: str, image: str, ports: list[int]) -> bool:
 
 def looks_single(service: str, image: str) -> bool:
     """Guess whether two replicas would each have their own state, or repeat each other's work."""
-    return not (_WITH_STATE | _ALONE).isdisjoint(_list_words(service, _name_image(image)))
+    return looks_stateful(service, image) or not _ALONE.isdisjoint(_list_words(service, _name_image(image)))
+
+
+def looks_stateful(service: str, image: str) -> bool:
+    """Guess whether a program keeps state of its own, although it is no database."""
+    return not _WITH_STATE.isdisjoint(_list_words(service, _name_image(image)))
+
+
+def looks_like_proxy(service: str, image: str) -> bool:
+    """Guess whether visitors of other services pass through this one."""
+    return not _OF_PROXIES.isdisjoint(_list_words(service, _name_image(image)))
+
+
+def looks_one_off(service: str) -> bool:
+    """Guess whether a service prepares something, and then exits."""
+    *others, last = _list_words(service) or [""]
+    return last in _ONE_OFF or (not _ONE_OFF.isdisjoint(others) and not looks_resident(last))
+
+
+def looks_resident(service: str) -> bool:
+    """Guess whether a service keeps running."""
+    return not _RESIDENT.isdisjoint(_list_words(service))
 
 
 def _list_words(*names: str) -> list[str]:

@@ -77,7 +77,7 @@ class Performance:
         self._steps: list[Step] = []
         self._progress: dict[str, _Progress] = {}
         self._read_at: list[int] = []
-        self._watched = [name for name, spec in project.specs.items() if not spec.is_job and spec.replicas]
+        self._watched = [name for name, spec in project.specs.items() if project.is_lasting(name) and spec.replicas]
         self._domains = [*find_domains(project)]
         self.absent: frozenset[str] = frozenset()
         """The services and domains that are not served even before an event."""
@@ -118,7 +118,7 @@ class Performance:
         """Cause an event, and wait for its end. Afterwards, this cluster is of no use for other events."""
         first, before, specs = len(self._steps), self._read_progress(), self.project.specs
         self._play_actions([make_action(self.project, event)])
-        outages = self._watch_until_calm(find_broken_services(self.project, event))
+        outages = self._watch_until_calm(find_broken_services(self.project, event), is_crash=event.kind == "crash")
         view, node = self._simulation.view, "" if event.host is None else name_node(event.host)
         waiting = {name: now.pending - before[name].pending for name, now in self._read_progress().items()}
         return Observation(
@@ -137,9 +137,11 @@ class Performance:
         self._steps.append(Step(number=len(self._steps) + 1, **action._asdict()))
         return self._steps[-1]
 
-    def _watch_until_calm(self, broken: Collection[str] = (), *, is_first: bool = False) -> dict[str, list[Interval]]:
+    def _watch_until_calm(
+        self, broken: Collection[str] = (), *, is_first: bool = False, is_crash: bool = False
+    ) -> dict[str, list[Interval]]:
         """Let time pass as a step `wait`, and return the outages. `broken` services are not expected to run. After the
-        first deployment, all are, even if they have no host yet."""
+        first deployment, all are, even if they have no host yet. After a crash, replicas may wait for their restart."""
         outages: dict[str, list[Interval]] = {}
         down: frozenset[str] = frozenset()
         passed_ms, changed_s, known = 0, 0.0, None
@@ -156,6 +158,7 @@ class Performance:
             if seen != known or pending in CERTAIN:
                 changed_s, known = now_s, seen
             is_busy = pending is not None or (is_first and down) or self._is_under_way(progress, down, broken)
+            is_busy = is_busy or (is_crash and any(progress[name].pending for name in down & progress.keys()))
             if now_s >= min(changed_s + (patience_s if is_busy else CALM_S), MAX_EVENT_S):
                 self._add_step(Action("wait", f"{passed_ms}ms"))
                 return outages
@@ -195,7 +198,7 @@ class Performance:
                 return True
             if name in broken and service.update != "rollback_completed":
                 continue
-            is_starting = service.running < service.placed or name in down or self.project.specs[name].is_job
+            is_starting = service.running < service.placed or name in down or not self.project.is_lasting(name)
             if service.placed and is_starting:
                 return True
         return any(name in down and service not in down for name, service in find_domains(self.project).items())

@@ -15,7 +15,8 @@ from ..runtimes.simulated.images import DECLARES_VOLUME
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import staying_mounts
 from .hosts import ConstraintSolver, RehearsedHost, write_constraint
-from .known_images import find_declared_volume, is_infrastructure, is_store
+from .known_images import find_declared_volume, is_cache, is_infrastructure, is_store, saves_nothing
+from .one_offs import is_one_off
 
 START_S, JOB_S = 3.0, 1.0
 """How long a replica needs until it answers, and how long a job runs, unless something else is known."""
@@ -51,6 +52,8 @@ class Surroundings(msgspec.Struct, frozen=True, kw_only=True):
     """The relative paths of the project, by the sources that their mounts have in the simulation."""
     settings: frozenset[str] = frozenset()
     """Those of these sources that contain settings or source code, and no data."""
+    sendable: frozenset[str] = frozenset()
+    """The sources that are only read or contain settings, and that `--send` accepts."""
     replace_after_s: float = REPLACE_AFTER_S
 
 
@@ -64,6 +67,10 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
     released: tuple[str, ...]
     """The services that a release replaces."""
     built: tuple[str, ...] = ()
+    one_offs: tuple[str, ...] = ()
+    """The services that are assumed to do their work once and exit, although they are no jobs."""
+    volatile: tuple[str, ...] = ()
+    """The caches whose commands say that they save nothing."""
     assumed_volumes: tuple[str, ...] = ()
     """The services that got an anonymous volume because of the name of their image."""
     image_volumes: dict[str, list[str]] = {}
@@ -79,9 +86,13 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
         """Return the source of a mount as it is in the file."""
         return self.surroundings.paths.get(source, source)
 
+    def is_lasting(self, service: str) -> bool:
+        """Check whether a service is meant to keep running. The others are never down."""
+        return not self.specs[service].is_job and service not in self.one_offs
+
     def find_start_time_s(self, service: str) -> float:
-        spec = self.specs[service]
-        return (spec.simulate.run_s or 0.0) if spec.is_job else spec.simulate.start_s
+        simulated = self.specs[service].simulate
+        return simulated.start_s if self.is_lasting(service) else simulated.run_s or 0.0
 
 
 def prepare_project(
@@ -93,10 +104,12 @@ def prepare_project(
     specs, solver = dict(given.services), ConstraintSolver(surroundings.hosts, may_assume=not surroundings.is_copied)
     services: dict[str, Document] = {}
     assumed_volumes, image_volumes = [], dict[str, list[str]]()
+    needed, one_offs = {other for spec in specs.values() for other in spec.depends_on}, list[str]()
     for name, spec in specs.items():
         short = name.removeprefix(f"{stack}_")
         service = services[short] = _strip_service(document["services"][short], spec)
-        _set_start_time(service, spec, surroundings.start_times_s.get(name))
+        one_offs += [name] if is_one_off(short, service, spec, is_needed=name in needed) else []
+        _set_start_time(service, spec, surroundings.start_times_s.get(name), ends=spec.is_job or name in one_offs)
         _set_hosts(service, spec, solver)
         if not surroundings.is_copied:
             _drop_devices(service, spec)
@@ -116,8 +129,10 @@ def prepare_project(
         document=reduced,
         specs=dict(read_stack(stack, reduced).services),
         surroundings=msgspec.structs.replace(surroundings, places=_find_places(specs, surroundings)),
-        released=tuple(released or _guess_released(specs, given.built)),
+        released=tuple(released or _guess_released(specs, given.built, one_offs)),
         built=tuple(given.built),
+        one_offs=tuple(one_offs),
+        volatile=tuple([name for name, spec in specs.items() if is_cache(spec.image) and saves_nothing(spec.command)]),
         assumed_volumes=tuple(assumed_volumes),
         image_volumes=image_volumes,
         assumed_hosts=solver.assumed,
@@ -173,10 +188,10 @@ def _strip_backup(given: Document) -> Document:
     return volume
 
 
-def _set_start_time(service: Document, spec: ServiceSpec, known_s: float | None) -> None:
+def _set_start_time(service: Document, spec: ServiceSpec, known_s: float | None, *, ends: bool) -> None:
     """A time that the user has given or a cluster has observed wins over `simulate` in the file."""
     field, written_s, default_s = (
-        ("run_s", spec.simulate.run_s, JOB_S) if spec.is_job else ("start_s", spec.simulate.start_s, START_S)
+        ("run_s", spec.simulate.run_s, JOB_S) if ends else ("start_s", spec.simulate.start_s, START_S)
     )
     time_s = written_s or default_s if known_s is None else known_s
     service[OURS]["simulate"] = service[OURS].get("simulate", {}) | {field: time_s}
@@ -222,7 +237,7 @@ def _find_places(specs: Mapping[str, ServiceSpec], surroundings: Surroundings) -
     return {name: tied[source] for name in sharing for source in sources[name] if source in tied} | places
 
 
-def _guess_released(specs: Mapping[str, ServiceSpec], built: Sequence[str]) -> list[str]:
+def _guess_released(specs: Mapping[str, ServiceSpec], built: Sequence[str], one_offs: Sequence[str]) -> list[str]:
     """Select the services that most probably contain the user's own code."""
     own_images = {specs[name].image for name in built if name in specs}
     guesses = (
@@ -230,4 +245,5 @@ def _guess_released(specs: Mapping[str, ServiceSpec], built: Sequence[str]) -> l
         [name for name, spec in specs.items() if not is_infrastructure(spec.image) and not spec.standbys],
         [name for name, spec in specs.items() if not is_store(spec.image) and not spec.standbys],
     )
-    return next((names for names in guesses if not all(specs[name].is_job for name in names)), [*specs])
+    lasting = {name for name, spec in specs.items() if not spec.is_job and name not in one_offs}
+    return next((names for names in guesses if not lasting.isdisjoint(names)), [*specs])

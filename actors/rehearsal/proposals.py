@@ -8,15 +8,17 @@ from math import inf
 from msgspec.structs import replace
 
 from ..parsing.compose.extensions import OURS
+from ..state.specs.backups import Keep
 from ..state.specs.containers import Mount
 from ..state.specs.directories import overlap
 from ..state.specs.privileges import privileges_of
 from ..state.specs.volumes import name_of, staying_mounts
-from .advice import Proposal, Remedy, measure_harm
+from .advice import Cost, Proposal, Remedy, measure_harm
 from .copies import list_copied_services
 from .events import find_backups
-from .guesses import is_rebuilt, may_run_twice
+from .guesses import has_data, is_rebuilt, may_migrate, may_run_twice, passes_visitors
 from .known_images import is_cache, is_postgres
+from .one_offs import states_restart
 from .overrides import (
     DESTINATION,
     PASSWORD,
@@ -31,6 +33,7 @@ from .project import UNKNOWN_PATH, Document, Project, merge_documents
 from .verdicts import DataVerdict, Verdicts
 
 _HOURLY = "0 * * * *"
+KEEP = {"hourly": 24, "daily": 7, "weekly": 4}
 
 Choices = list[Proposal]
 """The proposals for one weakness, the best first."""
@@ -39,21 +42,46 @@ ChangeProject = Callable[[Document], Project | None]
 
 
 def propose_against_releases(project: Project, rows: Sequence[Verdicts]) -> Iterator[Choices]:
-    """Propose a careful update for each service that a release takes down."""
+    """Propose a careful update for each service that a release takes down. The failed update of a service with data is
+    paused on purpose, because the new version may have migrated that, and no proposal changes this."""
     rows = [row for row in rows if row.event.kind in ("good-release", "bad-release")]
-    for name in [name for name in project.released if measure_harm(project, name, rows).down_s]:
-        spec, choices = project.specs[name], list[Document]()
-        rollback = {} if spec.update.failure_action == "rollback" else {"failure_action": "rollback"}
-        port = next((port.target or port.published for port in spec.ports if port.protocol == "tcp"), 0)
-        if spec.update.order != "stop-first" and (port or spec.healthcheck) and may_run_twice(project, name):
-            order = {} if spec.update.order else {"order": "start-first"}
-            choices += [{"deploy": {"update_config": order}}] if order else []
-            # Only a stack that is not like Compose's needs more than the order.
-            check = {OURS: {"healthcheck": {"tcp": port}}} if spec.healthcheck is None else {}
-            choices.append(({"deploy": {"update_config": order | rollback}} if order or rollback else {}) | check)
-        if rollback and any(row.downtimes[name].own_s == inf for row in rows):
-            choices.append({"deploy": {"update_config": rollback}})
-        yield [_propose_lines(project, name, "update", lines) for lines in choices if lines]
+    for name in project.released:
+        if measure_harm(project, name, rows).down_s and not has_data(project, name):
+            yield [*_propose_updates(project, name, waits=any(row.downtimes[name].own_s == inf for row in rows))]
+
+
+def _propose_updates(project: Project, name: str, *, waits: bool) -> Iterator[Proposal]:
+    spec = project.specs[name]
+    action = "" if spec.update.failure_action else "pause" if may_migrate(project, name) else "rollback"
+    on_failure = {"failure_action": action} if action else {}
+
+    def propose(config: Document, more: Document, *costs: Cost) -> Proposal:
+        change = change_service(project, name, ({"deploy": {"update_config": config}} if config else {}) | more)
+        costs += ("rollback",) if action == "rollback" else ()
+        return Proposal(services=(name,), remedy="update", change=change, costs=frozenset(costs))
+
+    port = next((port.target or port.published for port in spec.ports if port.protocol == "tcp"), 0)
+    if spec.update.order != "stop-first" and (port or spec.healthcheck) and may_run_twice(project, name):
+        order = {} if spec.update.order else {"order": "start-first"}
+        if order:  # What starts first is rolled back by default.
+            yield propose(order | (on_failure if action == "pause" else {}), {}, "start-first")
+        # Only a stack that is not like Compose's needs more than the order.
+        check = {OURS: {"healthcheck": {"tcp": port}}} if spec.healthcheck is None else {}
+        if check or action == "rollback":
+            yield propose(order | on_failure, check, "start-first")
+    if waits and action == "rollback":
+        yield propose(on_failure, {})
+
+
+def propose_against_crashes(project: Project, rows: Sequence[Verdicts]) -> Iterator[Choices]:
+    """Propose a restart for each service that stays down after a crash, unless the file says that it should. Only
+    failures are restarted, because the service may be one that exits when its work is done."""
+    rows = [row for row in rows if row.event.kind == "crash"]
+    for name in project.specs:
+        is_stated = states_restart(project.document["services"][project.shorten(name)])
+        if measure_harm(project, name, rows).down_s == inf and not is_stated:
+            change = change_service(project, name, {"restart": "on-failure"})
+            yield [Proposal(services=(name,), remedy="restart", change=change)]
 
 
 def propose_against_losses(project: Project, rows: Sequence[Verdicts], change: ChangeProject) -> Iterator[Choices]:
@@ -107,11 +135,9 @@ class _Losses:
         kept = [data for data in lost if not self._is_dispensable(data) and data.mount.target != UNKNOWN_PATH]
         if can_move:
             anywhere = [(data, {"anywhere": True}) for data in lost if data not in kept]
-            backups = [(data, self._complete_backup(data, with_restore=True)) for data in kept]
-            restore = self._configure(_combine(read_only, "backup" if kept else "cache", []), [*anywhere, *backups])
+            restore = self._back_up(_combine(read_only, "backup" if kept else "cache", []), kept, anywhere)
             yield from [restore] if restore.change else ()
-        backups = [(data, self._complete_backup(data, with_restore=False)) for data in kept]
-        backup = self._configure(Proposal(services=group, remedy="backup", change={}, moves=False), backups)
+        backup = self._back_up(Proposal(services=group, remedy="backup", change={}, moves=False), kept, [])
         yield from [backup] if backup.change else ()
 
     def propose_copies(self) -> Proposal | None:
@@ -142,18 +168,55 @@ class _Losses:
         return self._has_majority and is_postgres(spec.image) and not spec.standbys and has_volume and is_free
 
     def _is_dispensable(self, data: DataVerdict) -> bool:
-        """Whoever has named the volume of a cache wants to keep its data."""
+        """Whoever has named the volume of a cache may want to keep its data, unless the cache saves nothing."""
         is_unnamed_cache = not data.mount.source and is_cache(self._project.specs[data.service].image)
-        return is_unnamed_cache or (data.mount.type == "volume" and is_rebuilt(data.mount))
+        is_empty = data.service in self._project.volatile and len(self._list_users(data)) == 1
+        return is_unnamed_cache or is_empty or (data.mount.type == "volume" and is_rebuilt(data.mount))
+
+    def _list_users(self, data: DataVerdict) -> list[str]:
+        """List the services that mount a volume, or a directory around or within it."""
+        source, specs = data.mount.source, self._project.specs
+        return [
+            name
+            for name, spec in specs.items()
+            if name == data.service
+            or (source and any(source == mount.source or overlap(source, mount.source) for mount in spec.volumes))
+        ]
+
+    def _back_up(
+        self, proposal: Proposal, kept: Sequence[DataVerdict], others: Sequence[tuple[DataVerdict, Document]]
+    ) -> Proposal:
+        """Add the backups of these volumes to a proposal, with their costs, and the settings of other volumes."""
+        backups = [(data, self._complete_backup(data, with_restore=proposal.moves)) for data in kept]
+        costs = [cost for data, settings in backups for cost in self._list_costs(data, settings)]
+        paused = [self._list_users(data) for data, settings in backups if "pause" in settings.get("backup", ())]
+        configured = self._configure(proposal, [*others, *backups])
+        return replace(configured, costs=frozenset(costs), paused=tuple([name for users in paused for name in users]))
 
     def _complete_backup(self, data: DataVerdict, *, with_restore: bool) -> Document:
         """Return the settings that a volume lacks for a recent backup on another machine."""
-        known = find_backups(self._project).get(data.volume)
+        project = self._project
+        known = find_backups(project).get(data.volume)
         backup: Document = {} if data.has_backup else {"to": REQUIRED[DESTINATION]}
-        backup |= {} if known else {"password": REQUIRED[PASSWORD], "pause": True}
+        if known is None:
+            has_proxy = any(passes_visitors(project, name) for name in self._list_users(data))
+            backup |= {"password": REQUIRED[PASSWORD]} | ({} if has_proxy else {"pause": True})
         backup |= {} if known and known.schedule else {"schedule": _HOURLY}
+        backup |= {"keep": KEEP} if backup and (known is None or known.keep == Keep()) else {}
         restore = {"on_loss": "restore"} if with_restore and not (known and known.restore_after_s is not None) else {}
         return ({"backup": backup} if backup else {}) | restore
+
+    def _list_costs(self, data: DataVerdict, settings: Document) -> list[Cost]:
+        backup = settings.get("backup", {})
+        applies: dict[Cost, bool] = {
+            "hourly": "schedule" in backup,
+            "unpaused": "password" in backup and "pause" not in backup,
+            "keep": "keep" in backup,
+            "pruning": "keep" in backup and "to" not in backup,
+            "restore": "on_loss" in settings,
+            "cache": is_cache(self._project.specs[data.service].image),
+        }
+        return [cost for cost, is_true in applies.items() if is_true]
 
     def _configure(self, proposal: Proposal, wanted: Sequence[tuple[DataVerdict, Document]]) -> Proposal:
         """Add settings of volumes to a proposal. Anonymous volumes need a name for that."""
@@ -202,7 +265,3 @@ def group_by_data(project: Project) -> list[tuple[str, ...]]:
 
 def _combine(proposal: Proposal, remedy: Remedy, changes: Sequence[Document]) -> Proposal:
     return replace(proposal, remedy=remedy, change=merge_documents(proposal.change, changes))
-
-
-def _propose_lines(project: Project, name: str, remedy: Remedy, lines: Document) -> Proposal:
-    return Proposal(services=(name,), remedy=remedy, change=change_service(project, name, lines))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import closing
-from functools import partial
 
 import msgspec
 from msgspec.structs import replace
@@ -12,15 +11,21 @@ from msgspec.structs import replace
 from ..scenarios.format import Scenario
 from ..scenarios.stage import StepFailed
 from .advice import Advice, Proposal, confirm_proposal, select_independent
-from .branches import can_branch, run_in_branch
+from .branches import Players, Run
 from .events import Event, list_events
 from .performance import Observation, Performance
 from .project import Document, Project, merge_documents
-from .proposals import ChangeProject, Choices, propose_against_losses, propose_against_releases
+from .proposals import (
+    ChangeProject,
+    Choices,
+    propose_against_crashes,
+    propose_against_losses,
+    propose_against_releases,
+)
 from .verdicts import Verdicts, judge_event, select_worst
 
 OnProgress = Callable[[int, int, str], None]
-"""Receives the number of finished runs, their expected total, and the name of the next event."""
+"""Receives the number of finished runs, their expected total, and the name of the latest event."""
 
 
 class Report(msgspec.Struct, frozen=True, kw_only=True):
@@ -43,7 +48,8 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Rehearsal:
-    """Plays these events with each seed. With `change`, it also looks for advice."""
+    """Plays these events with each seed. With `change`, it also looks for advice, and `on_first_report` receives the
+    result without that in the meantime. `jobs` limits the number of processes, which has no effect on the result."""
 
     def __init__(
         self,
@@ -52,27 +58,34 @@ class Rehearsal:
         seeds: Sequence[int],
         *,
         change: ChangeProject | None = None,
+        jobs: int | None = None,
         on_progress: OnProgress = lambda *_: None,
+        on_first_report: Callable[[Report], None] = lambda _: None,
     ) -> None:
         self._project = project
         self._events = events
         self._seeds = seeds
         self._change = change
         self._on_progress = on_progress
+        self._on_first_report = on_first_report
+        self._players = Players(jobs)
         self._done = 0
         self._total = len(events) * len(seeds) * (1 if change is None else 2)
 
     def run(self) -> Report:
-        """Play everything. Raises StepFailed if the simulated cluster refuses the stack."""
-        with closing(_Runs(self._project, self._seeds, self._count_run)) as runs:
-            report = runs.report(self._events)
-        return report if self._change is None else self._add_advice(report, self._change)
+        """Play everything. Raises StepFailed if the simulated cluster refuses the stack, and ChildProcessError."""
+        with closing(self._players):
+            with closing(_Runs(self._project, self._seeds, self._observe_events)) as runs:
+                report = runs.report(self._events)
+            self._on_first_report(report)
+            return report if self._change is None else self._add_advice(report, self._change)
 
     def _add_advice(self, report: Report, change: ChangeProject) -> Report:
         """Try the best proposal for each weakness. Those that fail make way for the next, until all have helped."""
         project, rows = self._project, report.rows
         weaknesses: list[Choices] = [
             *propose_against_losses(project, rows, change),
+            *propose_against_crashes(project, rows),
             *propose_against_releases(project, rows),
         ]
         while proposals := select_independent([choices[0] for choices in weaknesses if choices]):
@@ -91,7 +104,7 @@ class Rehearsal:
     def _deploy(self, proposals: Sequence[Proposal], change: ChangeProject) -> _Runs | None:
         changed = change(_merge(proposals))
         try:
-            return None if changed is None else _Runs(changed, self._seeds, self._count_run)
+            return None if changed is None else _Runs(changed, self._seeds, self._observe_events)
         except StepFailed:
             return None
 
@@ -120,17 +133,22 @@ class Rehearsal:
         failed = [one for one, advice in zip(proposals, confirmed, strict=True) if not advice]
         return [one for advice in confirmed for one in advice], failed
 
+    def _observe_events(self, runs: Sequence[Run]) -> list[Observation]:
+        self._total = max(self._total, self._done + len(runs))
+        return self._players.observe_events(runs, self._count_run)
+
     def _count_run(self, event: Event) -> None:
-        self._total = max(self._total, self._done + 1)
-        self._on_progress(self._done, self._total, event.name)
         self._done += 1
+        self._on_progress(self._done, self._total, event.name)
 
 
 class _Runs:
     """The runs of one project. Each event is played once with each seed, on a stack that has just been deployed."""
 
-    def __init__(self, project: Project, seeds: Sequence[int], on_run: Callable[[Event], None]) -> None:
-        self._on_run = on_run
+    def __init__(
+        self, project: Project, seeds: Sequence[int], observe: Callable[[Sequence[Run]], list[Observation]]
+    ) -> None:
+        self._observe = observe
         first = Performance(project, seeds[0])
         # Rows name hosts, so the other seeds must not place the services differently.
         self.project = replace(project, surroundings=replace(project.surroundings, places=first.find_places()))
@@ -144,8 +162,9 @@ class _Runs:
 
     def judge(self, events: Sequence[Event]) -> list[Verdicts]:
         """Return the worst verdicts on each event."""
-        for event in [event for event in events if event not in self._played]:
-            self._played[event] = [self._play_event(prepared, event) for prepared in self._prepared]
+        runs = [(prepared, event) for event in events if event not in self._played for prepared in self._prepared]
+        for (prepared, event), seen in zip(runs, self._observe(runs), strict=True):
+            self._played.setdefault(event, []).append(self._judge_run(prepared, event, seen))
         return [select_worst([verdicts for verdicts, _ in self._played[event]]) for event in events]
 
     def report(self, events: Sequence[Event]) -> Report:
@@ -159,20 +178,10 @@ class _Runs:
             problems=next((prepared.problems for prepared in self._prepared if prepared.problems), ()),
         )
 
-    def _play_event(self, prepared: Performance, event: Event) -> tuple[Verdicts, Scenario]:
-        self._on_run(event)
-        seen, preparation = _observe_event(prepared, event), prepared.describe_preparation()
-        title = f"{self.project.stack}: {event.name}"
+    def _judge_run(self, prepared: Performance, event: Event, seen: Observation) -> tuple[Verdicts, Scenario]:
+        preparation, title = prepared.describe_preparation(), f"{self.project.stack}: {event.name}"
         scenario = replace(preparation, title=title, steps=preparation.steps + seen.steps)
         return judge_event(self.project, event, seen), scenario
-
-
-def _observe_event(prepared: Performance, event: Event) -> Observation:
-    """Play an event without changing this cluster."""
-    if can_branch():
-        return run_in_branch(partial(prepared.play_event, event))
-    with closing(Performance(prepared.project, prepared.seed)) as again:
-        return again.play_event(event)
 
 
 def _merge(proposals: Sequence[Proposal]) -> Document:

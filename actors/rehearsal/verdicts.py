@@ -86,7 +86,7 @@ def judge_event(project: Project, event: Event, seen: Observation) -> Verdicts:
         )
     return Verdicts(
         event=event,
-        downtimes={name: downtimes[name] for name in needs if name in domains or not project.specs[name].is_job},
+        downtimes={name: downtimes[name] for name in needs if name in domains or project.is_lasting(name)},
         data={data.volume: data for data in _judge_data(project, event, seen)},
         unplaced={
             name: count
@@ -161,7 +161,7 @@ def _list_data_mounts(project: Project, service: str) -> list[Mount]:
     """List the mounts to which a service writes data that only one host has. Jobs only keep that in named ones."""
     spec, settings = project.specs[service], project.surroundings.settings
     mounts = (*spec.volumes, *[Mount(target=path) for path in project.image_volumes.get(service, ())])
-    anonymous = [mount for mount in mounts if mount.type == "volume" and not mount.source and not spec.is_job]
+    anonymous = [one for one in mounts if one.type == "volume" and not one.source and project.is_lasting(service)]
     staying = [mount for mount in staying_mounts(spec.volumes) if mount.source not in settings]
     return [mount for mount in (*staying, *anonymous) if not mount.read_only]
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 import click
 
 from raftyard.actors.parsing.printable import printable
-from raftyard.actors.portable.signals import children_ignore_ctrl_c
+from raftyard.actors.portable.parallel import count_workers, start_pool
 from raftyard.actors.storage.text_files import read_text
 
 from ..client.declaring import Commands
@@ -271,7 +271,7 @@ def _shrink(scenario: Scenario, seed: int, wanted: Path | None) -> None:
 def _executor(dask: str | None, jobs: int | None) -> Iterator[Any]:
     """Processes on this machine, or a Dask cluster."""
     if dask is None:
-        with _processes(jobs or os.cpu_count() or 1) as pool:
+        with start_pool(jobs or count_workers()) as pool:
             yield pool
         return
     try:
@@ -286,29 +286,6 @@ def _executor(dask: str | None, jobs: int | None) -> Iterator[Any]:
         yield client.get_executor(pure=False)
     finally:
         client.close()
-
-
-@contextmanager
-def _processes(many: int) -> Iterator[Any]:
-    """A pool of processes. They end immediately at the end of this block, even if they are still busy."""
-    import multiprocessing
-    from concurrent.futures import ProcessPoolExecutor
-
-    others = set(multiprocessing.active_children())
-    # Started instead of forked: a fork of a process with threads may wait for a lock forever.
-    pool = ProcessPoolExecutor(many, mp_context=multiprocessing.get_context("spawn"))
-    try:
-        # A terminal sends Ctrl-C to all processes of the command, but only this one should handle it and end the
-        # others.
-        with children_ignore_ctrl_c():
-            for _ in range(many):
-                pool.submit(int)
-        yield pool
-    finally:
-        pool.shutdown(wait=False, cancel_futures=True)
-        for process in set(multiprocessing.active_children()) - others:
-            process.terminate()
-        pool.shutdown()
 
 
 class _Progress:

@@ -15,6 +15,7 @@ from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder
 from raftyard.actors.rehearsal.overrides import REQUIRED
 from raftyard.actors.rehearsal.project import Document
+from raftyard.actors.rehearsal.proposals import KEEP
 from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Invalid
@@ -26,6 +27,9 @@ class _Dumper(yaml.SafeDumper):
     def generate_anchor(self, node: Any) -> str:
         self.last_anchor_id += 1
         return "backup" if self.last_anchor_id == 1 else f"backup-{self.last_anchor_id}"
+
+    def represent_mapping(self, tag: str, mapping: Any, flow_style: bool | None = None) -> Any:
+        return super().represent_mapping(tag, mapping, flow_style=True if mapping == KEEP else flow_style)
 
 
 def write_override(change: Document) -> str:

@@ -81,15 +81,16 @@ def _read_start_times(_: click.Context, __: click.Parameter, texts: tuple[str, .
 def rehearse(sources: Sources, name: str, **options: Any) -> None:
     """Simulate failures and releases of the Compose project in this directory.
 
-    Each host is lost, cut off and drained, all hosts are rebooted, and a good and a bad release are deployed. The
-    report says what is down for how long and which data is lost, and suggests Compose settings that reduce both. You
-    need neither Docker nor a server.
+    Each host is lost, cut off and drained, all hosts are rebooted, all containers crash, and a good and a bad release
+    are deployed. The report says what is down for how long and which data is lost, and suggests Compose settings that
+    reduce both. You need neither Docker nor a server.
     """
     from .advice_file import check_destination, save_advice
     from .limits import list_violations
     from .project import ProjectReader
+    from .remedies import write_credits
     from .report_json import describe_report
-    from .report_text import write_credits, write_report
+    from .report_text import write_conclusions
     from .words import list_data_guesses
 
     if options["hosts"] is not None and options["url"] is not None:
@@ -104,7 +105,7 @@ def rehearse(sources: Sources, name: str, **options: Any) -> None:
     if options["is_json"]:
         echo_json(describe_report(report, violations))
     else:
-        click.echo("\n".join(write_report(report, with_advice=options["with_advice"])))
+        click.echo("\n".join(write_conclusions(report, with_advice=options["with_advice"])))
     if options["save"] is not None:
         _save_scenarios(report, options["save"])
     if options["save_advice"] is not None:
@@ -121,14 +122,21 @@ def _run_rehearsal(reader: ProjectReader, options: dict[str, Any]) -> Report:
     from raftyard.actors.scenarios.campaign import QUIET
     from raftyard.actors.scenarios.stage import StepFailed
 
+    from .report_text import write_result
+
+    def show_table(report: Report) -> None:
+        if not options["is_json"]:
+            _replace_line("")
+            click.echo("\n".join(write_result(report)))
+
     project, change = reader.read_project(), reader.change_project if options["with_advice"] else None
     events, seeds = _select_events(project, options["events"]), range(1, options["seeds"] + 1)
-    rehearsal = Rehearsal(project, events, seeds, change=change, on_progress=_show_progress)
+    rehearsal = Rehearsal(project, events, seeds, change=change, on_progress=_show_progress, on_first_report=show_table)
     gc.set_threshold(50_000, 20, 50)  # Simulations create many objects, of which few are in cycles.
     try:
         with QUIET:
             return rehearsal.run()
-    except StepFailed as error:
+    except (StepFailed, ChildProcessError) as error:
         raise Failed(f"the stack {project.stack} cannot be rehearsed: {error}") from None
     finally:
         _replace_line("")

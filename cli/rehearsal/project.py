@@ -35,7 +35,7 @@ from ..stacks.file_messages import naming
 from .advice_file import add_override, write_override
 from .local_images import read_image_volumes
 from .real_cluster import copy_cluster
-from .settings_paths import find_settings
+from .settings_paths import find_sendable, find_settings
 
 PROJECT_FOLDER = "/srv/project"
 """Stands for the project's directory on the simulated hosts."""
@@ -87,7 +87,8 @@ class ProjectReader:
         stack, document, folder = self._stack, loaded.document, project_folder(self._sources)
         _, tied = use_paths_in_place(loaded, stack, folder)
         read_stack(stack, document)  # Mistakes are reported with the paths that the user knows.
-        settings, moved = find_settings(loaded, folder), _relocate_paths(loaded)
+        settings = find_settings(loaded, folder)
+        sendable, moved = find_sendable(loaded, settings), _relocate_paths(loaded)
         specs = dict(read_stack(stack, document).services)
         check_schedules(stack, specs.items())
         if self._images is None:
@@ -102,6 +103,7 @@ class ProjectReader:
             read_volumes={name: self._images[one.image] for name, one in specs.items() if one.image in self._images},
             paths={path: _write_relative(source, loaded, folder) for source, path in moved.items()},
             settings=frozenset([moved.get(source, source) for source in settings]),
+            sendable=frozenset([moved[source] for source in sendable]),
         )
         released = [_find_service("--release", stack, name, specs) for name in self._released]
         return prepare_project(stack, document, surroundings, released)

@@ -1,13 +1,17 @@
-"""Says which services still wait for a person after a lost host or a bad release, and why."""
+"""Says which services still wait for a person after a lost host, a crash or a bad release, and why."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from math import inf
 
+from raftyard.actors.errors import command_line
+from raftyard.actors.rehearsal.guesses import may_migrate
+from raftyard.actors.rehearsal.project import Project
 from raftyard.actors.rehearsal.proposals import group_by_data
 from raftyard.actors.rehearsal.rehearsal import Report
 from raftyard.actors.rehearsal.verdicts import Verdicts
+from raftyard.actors.state.specs.privileges import privileges_of
 from raftyard.actors.state.specs.volumes import staying_mounts
 
 from .words import list_names, list_services
@@ -18,11 +22,38 @@ def list_remaining(report: Report) -> Iterator[str]:
     reasons: dict[str, dict[str, None]] = {}
     for row in report.rows:
         waiting = [down.name for down in row.downtimes.values() if down.own_s == inf and not down.is_domain]
-        for name in waiting if row.event.kind in ("lose", "bad-release") else ():
-            reason = _explain_loss(report, row, name) if row.event.kind == "lose" else "until a bad release is undone"
-            reasons.setdefault(reason, {})[name] = None
+        for name in waiting:
+            if reason := _explain_wait(report, row, name):
+                reasons.setdefault(reason, {})[name] = None
     for reason, names in reasons.items():
         yield f"{list_services(report.project, [*names])}: {reason}."
+
+
+def _explain_wait(report: Report, row: Verdicts, name: str) -> str:
+    project = report.project
+    match row.event.kind:
+        case "lose":
+            return _explain_loss(report, row, name)
+        case "crash" if project.specs[name].restart.condition == "none":
+            return "the restart policy allows no restart after a crash"
+        case "crash" if through := row.downtimes[name].through:
+            return f"a new replica waits for {list_services(project, through)}"
+        case "bad-release" if may_migrate(project, name) and not project.specs[name].update.failure_action:
+            return "a failed update is paused on purpose, because the new version may have migrated data"
+        case "bad-release":
+            return "until a bad release is undone"
+    return ""
+
+
+def _explain_tie(project: Project, name: str) -> str:
+    spec = project.specs[name]
+    sources = [*dict.fromkeys([mount.source for mount in spec.volumes if mount.type == "bind"])]
+    paths = [*map(project.write_path, sources)]
+    tie = f"tied to its host by {list_names(paths) or 'permissions'}"
+    if not sources or not project.surroundings.sendable.issuperset(sources) or any(privileges_of(spec)):
+        return tie
+    command = command_line("up", *[word for path in paths for word in ("--send", path)])
+    return f"{tie}; if nothing writes there, `{command}` lets the files follow it"
 
 
 def _explain_loss(report: Report, row: Verdicts, name: str) -> str:
@@ -31,8 +62,7 @@ def _explain_loss(report: Report, row: Verdicts, name: str) -> str:
     if len(surroundings.hosts) < 3:
         return "it takes three hosts to replace a lost one"
     if name in surroundings.ties:
-        paths = [project.write_path(mount.source) for mount in spec.volumes if mount.type == "bind"]
-        return f"tied to its host by {list_names([*dict.fromkeys(paths)]) or 'permissions'}"
+        return _explain_tie(project, name)
     group = next(group for group in group_by_data(project) if name in group)
     if tied := [other for other in group if other in surroundings.ties]:
         return f"shares a volume with {list_services(project, tied)}, and so its host"

@@ -14,6 +14,7 @@ from raftyard.actors.rehearsal.verdicts import DataVerdict, Downtime, Verdicts
 from ..output.printing import Answer
 from .advice_file import list_variables, write_override
 from .remaining import list_remaining
+from .remedies import write_remedy
 from .words import list_assumptions
 
 
@@ -29,9 +30,10 @@ def describe_report(report: Report, violations: Sequence[str]) -> Answer:
         "released": project.released,
         "not_served": report.absent,
         "events": [_describe_row(project, row) for row in report.rows],
-        "advice": [*map(_describe_advice, report.advice)],
+        "advice": [_describe_advice(project, advice) for advice in report.advice],
         "advised": report.advised and _describe_advised(report, report.advised),
         "assumed_without_data": sorted({*list_unread_services(project), *list_stores_without_volume(project)}),
+        "assumed_one_off": project.one_offs,
         "assumptions": [*list_assumptions(report)],
         "violations": violations,
     }
@@ -74,13 +76,14 @@ def _describe_downtime(down: Downtime) -> Answer:
     return {"verdict": down.verdict, **times, "through": down.through}
 
 
-def _describe_advice(advice: Advice) -> Answer:
+def _describe_advice(project: Project, advice: Advice) -> Answer:
     effects = {
         kind: {"before": _describe_harm(old), "after": _describe_harm(new)}
         for kind, (old, new) in advice.effects.items()
     }
     remedy, text = advice.proposal.remedy, write_override(advice.proposal.change)
-    return {"service": advice.service, "remedy": remedy, "yaml": text, "effects": effects}
+    words = write_remedy(advice, [project.shorten(advice.service)])
+    return {"service": advice.service, "remedy": remedy, "text": words, "yaml": text, "effects": effects}
 
 
 def _describe_harm(harm: Harm) -> Answer:

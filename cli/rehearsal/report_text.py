@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from itertools import zip_longest
+from collections.abc import Iterator, Sequence
+from itertools import chain, zip_longest
 from math import inf
 
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted
-from raftyard.actors.rehearsal.advice import Advice, Harm, Proposal
 from raftyard.actors.rehearsal.project import Project
 from raftyard.actors.rehearsal.rehearsal import Report
 from raftyard.actors.rehearsal.verdicts import Downtime, Verdicts
@@ -16,65 +15,87 @@ from raftyard.actors.rehearsal.verdicts import Downtime, Verdicts
 from ..output.printing import table
 from .advice_file import write_override
 from .remaining import list_remaining
-from .words import list_assumptions, list_names, name_volume, write_loss, write_time
+from .remedies import write_credits
+from .words import (
+    MAX_WIDTH,
+    list_assumptions,
+    list_names,
+    name_volume,
+    wrap_item,
+    wrap_text,
+    write_loss,
+    write_time,
+)
 
 MAX_LINES_PER_EVENT = 4
-_UNTIL = {"isolate": "until it returns", "drain": "until activated", "bad-release": "until rolled back"}
-_FATES = {"waits": "waiting", "stays": "not moved"}
-_EVENTS = {"lose": "A lost host", "good-release": "A good release", "bad-release": "A bad release"}
-_REMEDIES = {
-    "read-only": "",
-    "replicas": "a second replica, if it keeps no data and may run twice",
-    "standbys": "standbys (experimental)",
-    "copies": "copies (experimental, with slower commits)",
-    "cache": "a volume that starts empty on another host, if its content can be rebuilt",
-    "backup": "backups, during which its replicas pause",
-    "update": "a safer update_config",
+_UNTIL = {
+    "isolate": "until it returns",
+    "drain": "until activated",
+    "crash": "until restarted",
+    "bad-release": "until rolled back",
 }
+_FATES = {"waits": "waiting", "stays": "not moved"}
+_HEAD = ("EVENT", "DOWN", "FOR", "DATA")
+_MAX_EVENT_WIDTH = 30
 
 
-def write_report(report: Report, *, with_advice: bool) -> Iterator[str]:
-    """Yield the lines of the report."""
-    project = report.project
-    hosts = counted(len(project.surroundings.hosts), "simulated host")
-    yield f"{project.stack} on {hosts}" + (f", the worst of {len(report.seeds)} seeds:" if report.seeds[1:] else ":")
-    yield from ("", *_write_table(report))
+def write_result(report: Report) -> Iterator[str]:
+    """Yield the lines that are known before any advice is tried."""
+    hosts = counted(len(report.project.surroundings.hosts), "simulated host")
+    seeds = f", the worst of {len(report.seeds)} seeds" if report.seeds[1:] else ""
+    yield from (*wrap_text(f"{report.project.stack} on {hosts}{seeds}:"), "", *_write_table(report))
+
+
+def write_conclusions(report: Report, *, with_advice: bool) -> Iterator[str]:
+    """Yield the remaining lines."""
     if report.advised is not None:
-        yield from ("", "Advice:", *map(printable, write_credits(report)))
+        yield from ("", "Advice:", *write_credits(report))
         yield from ("", "As an override file (--save-advice):", "")
         yield from (printable(f"    {line}") for line in write_override(report.override).splitlines())
         yield from ("", "With this file:", "", *_write_table(report.advised))
     if with_advice and (remaining := [*list_remaining(report.advised or report)]):
-        yield from ("", "What stays down:", *[printable(f"- {sentence}") for sentence in remaining])
-    yield from ("", "Assumptions:")
-    yield from (printable(f"- {sentence}") for sentence in list_assumptions(report))
+        yield from ("", "What stays down:", *chain.from_iterable(map(wrap_item, remaining)))
+    yield from ("", "Assumptions:", *chain.from_iterable(map(wrap_item, list_assumptions(report))))
 
 
-def write_credits(report: Report) -> Iterator[str]:
-    """Yield each remedy with its effect. Services with the same remedy and effect share an entry."""
-    entries: dict[tuple[str, str], list[str]] = {}
-    for advice in report.advice:
-        entries.setdefault((_write_remedy(advice.proposal), _write_effects(advice)), []).append(advice.service)
-    for (remedy, effects), services in entries.items():
-        yield f"- {', '.join(map(report.project.shorten, services))}: {remedy}."
-        yield f"  {effects}"
+def _write_table(report: Report) -> list[str]:
+    """Long lists of names continue on further lines. DOWN and DATA share the room that the other columns leave."""
+    project = report.project
+    events = [wrap_text(row.event.name, _MAX_EVENT_WIDTH) for row in report.rows]
+    outages = [[*_group_outages(project, row)] or [("nothing", "")] for row in report.rows]
+    fates = [_list_fates(project, row) for row in report.rows]
+    names, times = zip(*chain.from_iterable(outages), strict=True)
+    titles = _HEAD[0], *chain.from_iterable(events)
+    room = MAX_WIDTH - _measure_width(titles) - _measure_width((_HEAD[2], *times)) - 2 * (len(_HEAD) - 1)
+    down_width = _share_room(room, (_HEAD[1], *names), (_HEAD[3], *chain.from_iterable(fates)))
+    lines = []
+    for event, groups, texts in zip(events, outages, fates, strict=True):
+        wrapped = [(wrap_text(text, down_width), time) for text, time in groups]
+        down = [(line, "" if number else time) for cell, time in wrapped for number, line in enumerate(cell)]
+        data = [line for text in texts for line in wrap_text(text, room - down_width)]
+        lines += [(name or "", *(pair or ("", "")), fate or "") for name, pair, fate in zip_longest(event, down, data)]
+    return table(_HEAD, lines)
 
 
-def _write_table(report: Report) -> Iterator[str]:
-    lines = [line for row in report.rows for line in _write_row(report.project, row)]
-    yield from table(("EVENT", "DOWN", "FOR", "DATA"), lines)
+def _share_room(room: int, left: Sequence[str], right: Sequence[str]) -> int:
+    """Return the width of the left one of two columns with these cells. If possible, no name has to be broken."""
+    width = max(room // 2, room - _measure_width(right))
+    left_word, right_word = [_measure_width(" ".join(cells).split()) + len("  ") for cells in (left, right)]
+    if left_word + right_word <= room:
+        width = min(max(width, left_word), max(room - right_word, room - _measure_width(right)))
+    return min(width, _measure_width(left))
 
 
-def _write_row(project: Project, row: Verdicts) -> Iterator[tuple[str, str, str, str]]:
-    outages = list(_group_outages(project, row)) or [("nothing", "")]
+def _measure_width(cells: Sequence[str]) -> int:
+    return max(len(printable(cell)) for cell in cells)
+
+
+def _list_fates(project: Project, row: Verdicts) -> list[str]:
     data: dict[str, list[str]] = {}
     for one in sorted(row.data.values(), key=lambda one: -one.lost_s):
         fate = write_loss(one.lost_s, has_backup=one.has_backup) if one.verdict == "lost" else _FATES[one.verdict]
         data.setdefault(fate, []).append(name_volume(project, one))
-    fates = [f"{list_names(volumes)}: {fate}" for fate, volumes in data.items()]
-    for event, outage, volumes in zip_longest([row.event.name], outages, fates):
-        names, duration = outage or ("", "")
-        yield event or "", names, duration, volumes or ""
+    return [f"{list_names(volumes)}: {fate}" for fate, volumes in data.items()]
 
 
 def _group_outages(project: Project, row: Verdicts) -> Iterator[tuple[str, str]]:
@@ -94,25 +115,3 @@ def _group_outages(project: Project, row: Verdicts) -> Iterator[tuple[str, str]]
 
 def _is_indirect(down: Downtime) -> bool:
     return bool(down.through) and (down.is_domain or down.own_s < down.down_s)
-
-
-def _write_remedy(proposal: Proposal) -> str:
-    is_restored = proposal.remedy == "backup" and proposal.moves
-    parts = [_REMEDIES[proposal.remedy] + (", and an automatic restore" if is_restored else "")]
-    if proposal.read_only:
-        parts.append(f":ro for {list_names(proposal.read_only)}, if nothing writes there")
-    if proposal.new_volumes:
-        parts.append(f"the new volume {list_names(proposal.new_volumes)}, without the data of the anonymous one")
-    return "; ".join(filter(None, parts))
-
-
-def _write_effects(advice: Advice) -> str:
-    is_cache = advice.proposal.remedy == "cache"
-    effects = {_EVENTS[kind]: _write_effect(*harms, is_cache=is_cache) for kind, harms in advice.effects.items()}
-    return " ".join(f"{event}: {effect}." for event, effect in effects.items())
-
-
-def _write_effect(old: Harm, new: Harm, *, is_cache: bool) -> str:
-    """Describe the whole harm that remains, and not only the part that has improved."""
-    down = "still down" if new.down_s == inf else f"down for {write_time(new.down_s)}" if new.down_s else "stays up"
-    return f"{down}, {write_loss(new.lost_s)}" if (old.lost_s or new.lost_s) and not is_cache else down

@@ -26,6 +26,12 @@ def find_settings(loaded: Loaded, folder: Path) -> list[str]:
     return [source for source in found if not any(inner.is_relative_to(source) for inner in data)]
 
 
+def find_sendable(loaded: Loaded, settings: list[str]) -> list[str]:
+    """List the sources of the relative paths that are read-only or `settings`, and small enough for `--send`."""
+    written = {bind.source for bind in binds_in(loaded.document) if not bind.read_only}.difference(settings)
+    return [source for source in loaded.relative if source not in written and local_content(Path(source)).files]
+
+
 def _comes_with_project(path: RelativePath, contexts: list[Path]) -> bool:
     if holds_settings(path) or _is_code(Path(path.source), contexts):
         return True

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import partial
 from math import ceil, inf
+from textwrap import wrap
 
+from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted
 from raftyard.actors.rehearsal.copies import list_copied_services
 from raftyard.actors.rehearsal.events import CRASH_S, REBOOT_S, find_backups
@@ -15,6 +17,20 @@ from raftyard.actors.rehearsal.rehearsal import Report
 from raftyard.actors.rehearsal.verdicts import DataVerdict
 
 MAX_NAMES = 6
+MAX_WIDTH = 100
+
+
+def wrap_text(text: str, width: int = MAX_WIDTH, indent: str = "") -> list[str]:
+    """Break a text into lines, of which all but the first are indented. Code in backticks stays together."""
+    parts = printable(text).split("`")
+    parts[1::2] = [code.replace(" ", "\0") if len(code) < width - 10 else code for code in parts[1::2]]
+    lines = wrap("`".join(parts), width, initial_indent=indent, subsequent_indent="  ", break_on_hyphens=False)
+    return [line.replace("\0", " ") for line in lines]
+
+
+def wrap_item(text: str, bullet: str = "-") -> list[str]:
+    """Write an item of a list. It leaves room for the sign of a comment."""
+    return wrap_text(text, MAX_WIDTH - len("# "), f"{bullet} ")
 
 
 def write_time(seconds: float) -> str:
@@ -63,12 +79,15 @@ def list_assumptions(report: Report) -> Iterator[str]:
     """Yield what the result relies on, in sentences."""
     project, hosts = report.project, report.project.surroundings.hosts
     join = partial(list_services, project)
-    yield "Your application does not run. A service is down if no replica is ready, or one in depends_on is down."
+    yield "Your application does not run. A service is down without a ready replica, or through depends_on."
     times: dict[float, list[str]] = {}
-    for name in [name for name, spec in project.specs.items() if not spec.is_job]:
+    for name in filter(project.is_lasting, project.specs):
         times.setdefault(round(project.find_start_time_s(name), 1), []).append(name)
     groups = [f"{time_s:g} s ({join(names)})" for time_s, names in sorted(times.items(), reverse=True)]
     yield f"Start times (--start-time): {list_names(groups) or 'none'}. Stops, pulls and restores take almost no time."
+    if project.one_offs:
+        names = ", ".join(map(project.shorten, project.one_offs))
+        yield f"Assumed to run once and exit, and therefore never down: {names}."
     kinds = {row.event.kind for row in report.rows}
     if "reboot" in kinds:
         yield f"A reboot takes {REBOOT_S:g} s."

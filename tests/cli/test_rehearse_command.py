@@ -19,6 +19,7 @@ from raftyard.actors.scenarios.format import ClusterShape, HostShape
 from raftyard.api import Client, create_app
 from raftyard.cli import main
 from raftyard.cli.rehearsal import local_images, real_cluster
+from raftyard.cli.rehearsal.project import ProjectReader
 from raftyard.embedded.wsgi import DirectResponse
 from raftyard.server.rest_to_actors import ActorClusters
 
@@ -91,6 +92,36 @@ def test_the_saved_advice_gives_the_promised_table_with_the_printed_files(
     monkeypatch.setenv("BACKUP_DESTINATION", "s3:example.com/backups")
     monkeypatch.setenv("BACKUP_PASSWORD", "secret")
     assert json.loads(run(again).stdout)["events"] == report["advised"]["events"]
+
+
+def test_the_report_fits_100_columns_and_its_file_names_the_costs_too(project: Path) -> None:
+    (project / "conf").mkdir()
+    (project / "conf/site.conf").write_text("server {}")
+    names = [f"service-with-long-name-{letter}" for letter in "abc"]
+    services: dict[str, Any] = {name: {"image": "redis", "volumes": [f"data-of-{name}:/data"]} for name in names}
+    services["docs"] = {"image": "nginx", "volumes": ["./conf:/etc/nginx/conf.d:ro"], "depends_on": names}
+    document = {"name": "shop", "services": services, "volumes": {f"data-of-{name}": {} for name in names}}
+    (project / "compose.yaml").write_text(json.dumps(document))
+
+    printed = run("rehearse --event lose --save-advice advice.yaml").stdout
+
+    assert max(map(len, printed.splitlines())) <= 100
+    assert all(f"data-of-{name}" in printed.partition("Advice:")[0] for name in names)
+    assert "`raftyard up --send ./conf`" in printed
+    for text in (printed, (project / "advice.yaml").read_text()):
+        words = " ".join(text.replace("#", "").split())
+        assert "`anywhere: true`" in text and "Each backup pauses them" in words and "cut off for ten minutes" in words
+
+
+def test_the_first_table_is_printed_before_advice_is_tried(monkeypatch: pytest.MonkeyPatch) -> None:
+    def press_ctrl_c(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(ProjectReader, "change_project", press_ctrl_c)
+
+    result = CliRunner().invoke(main, ["rehearse", "--event", "good-release"])
+
+    assert result.exit_code != 0 and "good-release  web" in result.stdout
 
 
 def test_advice_does_not_replace_another_file(project: Path) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import itertools
 import json
 import os
+import subprocess
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -38,7 +39,7 @@ DOMAINS = (*ORDER_PATHS, "blog.example.com")
 VOLUMES = {"shop_db", "blog_db", "blog_html", "ledger_data"}
 EVENTS = [
     *[f"{kind}-node_{number}" for number in range(3) for kind in ("lose", "isolate", "drain")],
-    *("reboot-all", "good-release", "bad-release"),
+    *("reboot-all", "crash-all", "good-release", "bad-release"),
 ]
 ROUND_S = 0.5
 PAUSE_S = 2.0
@@ -167,6 +168,12 @@ class Site:
             with ThreadPoolExecutor() as pool:
                 list(pool.map(self._reboot, self.cluster.hosts))
             yield
+        elif row["kind"] == "crash":
+            with ThreadPoolExecutor() as pool:
+                list(pool.map(kill_containers, self.cluster.hosts))
+            yield
+            for name in [name for report in reports for name in list_waiting(report["events"][0])]:
+                self.ask("POST", f"services/{name}/restart")
         else:
             self._release(reports, is_bad=row["kind"] == "bad-release")
             yield
@@ -213,6 +220,18 @@ def agree(predicted_s: float, real_s: float) -> bool:
     return abs(predicted_s - real_s) <= max(TOLERANCE_S, TOLERANCE_SHARE * real_s)
 
 
+def kill_containers(host: Host) -> None:
+    """Kill their processes, as the kernel would. After `docker kill`, they would count as stopped by a user."""
+    if containers := host.docker("ps", "--quiet", "--filter", "label=raftyard.service").split():
+        pids = host.docker("inspect", "--format", "{{.State.Pid}}", *containers).split()
+        running = [pid for pid in pids if pid != "0"]
+        subprocess.run(host.inside("sh", "-c", 'kill -KILL "$@"', "sh", *running), check=True)
+
+
+def list_waiting(row: Any) -> list[str]:
+    return [name for name, one in row["services"].items() if one["own_s"] is None]
+
+
 def list_running_services(hosts: list[Host]) -> set[str]:
     return {name for host in hosts for name in host.docker("ps", "--format", '{{.Label "raftyard.service"}}').split()}
 
@@ -224,7 +243,7 @@ def test_the_rehearsal_agrees_with_real_hosts(site: Site, event: str) -> None:
     rows = [report["events"][0] for report in reports]
     domains = {name: one["down_s"] for row in rows for name, one in row["domains"].items()}
     predicted_s = {name: inf if time_s is None else time_s for name, time_s in domains.items()}
-    waiting = {name for row in rows for name, one in row["services"].items() if one["own_s"] is None}
+    waiting = {name for row in rows for name in list_waiting(row)}
     lost = {name for row in rows for name, one in row["data"].items() if one["verdict"] == "lost"}
     if rows[0]["kind"] == "lose":
         planned = site.ask("POST", "plan", {"loss": [rows[0]["host"]]})["services"]

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import signal
+import sys
 from collections.abc import Iterator
 from functools import partial
 from math import inf
@@ -12,12 +15,15 @@ import yaml
 
 from raftyard.actors.parsing.compose.merging import merge_files
 from raftyard.actors.parsing.compose.variables import with_variables
-from raftyard.actors.rehearsal import rehearsal
+from raftyard.actors.portable.machine import process_exists
+from raftyard.actors.rehearsal import branches
 from raftyard.actors.rehearsal.advice import Harm
 from raftyard.actors.rehearsal.events import list_events
 from raftyard.actors.rehearsal.guesses import list_stores_without_volume, may_run_twice
 from raftyard.actors.rehearsal.hosts import RehearsedHost, RehearsedNode, make_hosts
+from raftyard.actors.rehearsal.known_images import saves_nothing
 from raftyard.actors.rehearsal.overrides import DESTINATION, PASSWORD
+from raftyard.actors.rehearsal.performance import Performance
 from raftyard.actors.rehearsal.project import Project, Surroundings, prepare_project
 from raftyard.actors.rehearsal.rehearsal import Rehearsal, Report
 from raftyard.actors.requests import DescribePlan
@@ -55,10 +61,12 @@ def prepare(text: str, change: dict[str, Any] | None = None, **known: Any) -> Pr
     return prepare_project("shop", document, Surroundings(**{"hosts": make_hosts(3)} | known))
 
 
-def rehearse(text: str, *names: str, seeds: int = 1, with_advice: bool = False, **known: Any) -> Report:
+def rehearse(
+    text: str, *names: str, seeds: int = 1, with_advice: bool = False, jobs: int = 1, **known: Any
+) -> Report:
     project, change = prepare(text, **known), partial(prepare, text, **known) if with_advice else None
     events = [event for event in list_events(project) if event.name in names or event.kind in names]
-    return Rehearsal(project, events, range(seeds), change=change).run()
+    return Rehearsal(project, events, range(seeds), change=change, jobs=jobs).run()
 
 
 def verdicts_of(report: Report, event: str) -> dict[str, str]:
@@ -142,7 +150,7 @@ def test_a_proposal_that_a_deployment_refuses_makes_way_for_the_next() -> None:
     def refuse_standbys(change: dict[str, Any]) -> Project | None:
         return None if change["services"] else prepare(text, change)
 
-    [advice] = Rehearsal(project, list_events(project)[:1], [0], change=refuse_standbys).run().advice
+    [advice] = Rehearsal(project, list_events(project)[:1], [0], change=refuse_standbys, jobs=1).run().advice
     assert advice.proposal.remedy == "backup"
     before, after = advice.effects["lose"]
     assert before == Harm(down_s=inf, lost_s=inf)
@@ -211,9 +219,131 @@ def test_the_primary_and_the_room_of_a_real_cluster_are_copied() -> None:
     assert report.rows[0].unplaced == {"shop_big": 1}
 
 
-def test_systems_that_cannot_fork_get_the_same_result(monkeypatch: pytest.MonkeyPatch) -> None:
-    text, events = "services: {web: {image: shop}}", ("drain-node_0", "good-release")
-    rows = rehearse(text, *events, seeds=2).rows
-    monkeypatch.setattr(rehearsal, "can_branch", lambda: False)
-    assert rehearse(text, *events, seeds=2).rows == rows
-    assert rows[1].downtimes["shop_web"].verdict == "returns"
+def test_the_report_depends_neither_on_the_number_of_cores_nor_on_forking(monkeypatch: pytest.MonkeyPatch) -> None:
+    text, events = "services: {web: {image: shop}}", ("drain-node_0", "crash", "good-release")
+    report = rehearse(text, *events, seeds=2)
+    assert report.rows[2].downtimes["shop_web"].verdict == "returns"
+
+    assert rehearse(text, *events, seeds=2, jobs=4) == report
+    monkeypatch.setattr(branches, "can_branch", lambda: False)
+    assert rehearse(text, *events, seeds=2) == report
+    assert rehearse(text, *events, seeds=2, jobs=2) == report
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux forks")
+@pytest.mark.parametrize("error", [ChildProcessError, ZeroDivisionError, KeyboardInterrupt])
+def test_no_branch_outlives_a_kill_an_error_or_ctrl_c(error: type[BaseException], monkeypatch: pytest.MonkeyPatch):
+    def play_event(_: Performance, event: Any) -> None:
+        if event.host != 2:
+            signal.pause()
+        if error is ChildProcessError:
+            os.kill(os.getpid(), signal.SIGKILL)
+        if error is ZeroDivisionError:
+            raise error
+
+    def fork() -> int:
+        children.append(real_fork())
+        return children[-1]
+
+    def press_ctrl_c(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    children, real_fork, project = list[int](), os.fork, prepare("services: {web: {image: shop}}")
+    monkeypatch.setattr(branches, "can_branch", lambda: True)
+    monkeypatch.setattr(os, "fork", fork)
+    monkeypatch.setattr(Performance, "play_event", play_event)
+
+    with pytest.raises(error):
+        Rehearsal(project, list_events(project), [0], jobs=3, on_progress=press_ctrl_c).run()
+
+    assert len(children) == 3 and not any(map(process_exists, children))
+
+
+def test_a_crash_shows_the_restart_policies_and_only_a_missing_one_is_advised() -> None:
+    text = """
+    services:
+      web: {image: shop, restart: always}
+      worker: {image: shop}
+      lazy: {image: shop, deploy: {restart_policy: {delay: 40s}}}
+      api: {image: shop, restart: 'no'}
+    """
+    report = rehearse(text, "crash", with_advice=True)
+    returning, waiting = ("shop_web", "shop_lazy"), ("shop_worker", "shop_api")
+    assert verdicts_of(report, "crash-all") == dict.fromkeys(returning, "returns") | dict.fromkeys(waiting, "waits")
+    assert report.override == {"services": {"worker": {"restart": "on-failure"}}}
+
+
+def test_one_off_containers_are_never_down_and_take_nothing_down() -> None:
+    text = """
+    services:
+      web: {image: shop, restart: always, depends_on: [db-init], deploy: {replicas: 2}}
+      db-init: {image: shop}
+      fixtures: {image: shop, restart: 'no'}
+    """
+    report = rehearse(text, "lose-node_0", "reboot", "crash", "bad-release")
+    assert report.project.one_offs == ("shop_db-init", "shop_fixtures") and not report.absent
+    assert {name for row in report.rows for name in row.downtimes} == {"shop_web"}
+    assert all(row.downtimes["shop_web"].verdict != "waits" for row in report.rows)
+
+
+@pytest.mark.parametrize(
+    "service",
+    [
+        "setup: {image: shop, restart: always}",
+        "setup: {image: shop, ports: ['80:80']}",
+        "import-worker: {image: shop}",
+        "main: {image: redis, restart: 'no'}",
+        "main: {image: shop}",
+    ],
+)
+def test_what_may_keep_running_is_not_taken_for_a_one_off(service: str) -> None:
+    assert prepare(f"services: {{{service}}}").one_offs == ()
+
+
+def test_no_advice_lets_an_old_version_return_to_data_that_may_be_migrated() -> None:
+    text = """
+    services:
+      db: {image: mariadb, volumes: ['db:/var/lib/mysql']}
+      app: {image: shop, volumes: ['files:/files']}
+      named: {image: shop, container_name: named, depends_on: [db]}
+      worker: {image: shop, depends_on: [db], healthcheck: {test: 'true', start_interval: 100ms}}
+      careful: {image: shop, deploy: {update_config: {failure_action: pause}}}
+      alone: {image: shop}
+    volumes: {db: {}, files: {}}
+    """
+    services = rehearse(text, "bad-release", with_advice=True).override["services"]
+    assert {name: lines["deploy"]["update_config"] for name, lines in services.items()} == {
+        "worker": {"order": "start-first", "failure_action": "pause"},
+        "alone": {"failure_action": "rollback"},
+    }
+
+
+def test_backups_are_pruned_pause_no_proxy_and_leave_out_a_cache_that_saves_nothing() -> None:
+    text = """
+    services:
+      front: {image: caddy, volumes: ['tls:/data:ro']}
+      renew: {image: renew, volumes: ['tls:/tls']}
+      queue: {image: valkey/valkey, volumes: ['queue:/data']}
+      cache: {image: redis, command: 'redis-server --save "" --appendonly no', volumes: ['cache:/data']}
+    volumes: {tls: {}, queue: {}, cache: {}}
+    """
+    report = rehearse(text, "lose", with_advice=True)
+    tls, queue, cache = (report.override["volumes"][name]["x-raftyard"] for name in ("tls", "queue", "cache"))
+    assert cache == {"anywhere": True}
+    assert "pause" not in tls["backup"] and queue["backup"]["pause"]
+    assert tls["backup"]["keep"] == queue["backup"]["keep"] == {"hourly": 24, "daily": 7, "weekly": 4}
+    assert [one.service for one in report.advice if "cache" in one.proposal.costs] == ["shop_queue"]
+
+
+@pytest.mark.parametrize(
+    ("command", "is_volatile"),
+    [
+        (["redis-server", "--save", ""], True),
+        (["sh", "-c", "redis-server --save '' --appendonly no"], True),
+        (["redis-server", "--appendonly", "no"], False),
+        (["redis-server", "--save", "", "--appendonly", "yes"], False),
+        (["redis-server", "/etc/redis.conf", "--save", ""], False),
+    ],
+)
+def test_a_cache_saves_nothing_only_if_its_command_says_so(command: list[str], is_volatile: bool) -> None:
+    assert saves_nothing(command) == is_volatile
