@@ -28,7 +28,7 @@ from twin_project import (
 )
 from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.image_store, pytest.mark.timeout(600)]
 
 FILE = """
 services:

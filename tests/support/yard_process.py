@@ -41,12 +41,14 @@ class Reply:
 class YardProcess:
     """A running `run.py`, or another `program`, on ports of its own."""
 
-    def __init__(self, folder: Path, *arguments: str, program: Path = RUN, **environment: str) -> None:
+    def __init__(
+        self, folder: Path, *arguments: str, program: Path = RUN, python: str = sys.executable, **environment: str
+    ) -> None:
         self.base = int(environment.setdefault("PORT", str(free_base())))
         self.host = "[::1]" if environment.get("DEFAULT_HOST") == "::1" else "localhost"
         self.began = time.monotonic()
         self.folder = folder
-        self.process = start(folder, environment, *arguments, program=program)
+        self.process = start(folder, environment, *arguments, program=program, python=python)
         self.lines: list[str] = []
         """What it has printed so far."""
         self._reader = Thread(target=self._read, daemon=True)
@@ -86,13 +88,13 @@ class YardProcess:
 
 
 def start(
-    folder: Path, environment: dict[str, str], *arguments: str, program: Path = RUN
+    folder: Path, environment: dict[str, str], *arguments: str, program: Path = RUN, python: str = sys.executable
 ) -> subprocess.Popen[str]:
     """`python run.py` in an empty folder, so that no .env is found, with nothing else of ours in its environment."""
     ours = ("PORT", "DEFAULT_HOST", "NODES", "CAPACITY", "TOKEN", "THREADS", "LOG_LEVEL")
     clean = {name: value for name, value in os.environ.items() if name not in ours}
     return subprocess.Popen(
-        [sys.executable, program, *arguments],
+        [python, program, *arguments],
         cwd=folder,
         env=clean | environment,
         stdout=subprocess.PIPE,
