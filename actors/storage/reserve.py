@@ -3,6 +3,9 @@
 Space that is simply given back would go to that application. So the log of each node gets its space in advance, beyond
 the end of its file, and other files get theirs from DATA/.disk-reserve, only as much as one write needs at the moment.
 File systems that copy on write, such as ZFS, cannot promise space in advance.
+
+The file system needs blocks of at least 4 KiB, which ext4 has from a size of 512 MiB. SQLite writes one byte in every
+4 KiB of the log's index and maps all of it, so a full disk with smaller blocks can end the process with SIGBUS.
 """
 
 from __future__ import annotations

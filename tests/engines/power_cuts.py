@@ -51,9 +51,9 @@ class PoweredMachine:
             "HOME": str(folder),
         }
         self.mounted.mkdir()
-        subprocess.run(
-            ["mke2fs", "-q", "-t", "ext4", self._image, "256M"], check=True, stdout=subprocess.DEVNULL
-        )
+        # The blocks of a server's disk. A file system of this size would get smaller ones.
+        make = ["mke2fs", "-q", "-t", "ext4", "-b", "4096", self._image, "256M"]
+        subprocess.run(make, check=True, stdout=subprocess.DEVNULL)
 
     def power_on(self) -> None:
         """Mount the disk and start the server, without waiting for it."""
