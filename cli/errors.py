@@ -44,7 +44,7 @@ class Invalid(Failed):
 
 
 def failed_by(error: errors.RaftyardError, label: str = "") -> Failed:
-    """The error that corresponds to this response. `label` names the file that was sent."""
+    """Turn an error into the message and exit code of a command. `label` names the file that was sent."""
     text, hint = f"{label}: {error}" if label else str(error), _hint(error)
     match error:
         case NoServer():
@@ -65,7 +65,7 @@ def _advise_on_missing_server() -> str:
 
 
 def _hint(error: errors.RaftyardError) -> str:
-    """The hint with the command in place of the request that it names."""
+    """Return the hint with the command in place of the request that it names."""
     if error.command:
         hint, count = _REQUEST.subn(lambda _: f"`{error.command}`", error.hint, count=1)
         return hint if count else f"try `{error.command}`"

@@ -19,7 +19,7 @@ class Bind(NamedTuple):
 
 
 def binds_in(document: dict[str, Any]) -> list[Bind]:
-    """Those that the services list themselves. Invalid ones are left to the server."""
+    """List the bind mounts that the services state themselves. Invalid ones are left to the server."""
     return [
         bind
         for name, service in document["services"].items()
@@ -29,7 +29,7 @@ def binds_in(document: dict[str, Any]) -> list[Bind]:
 
 
 def bind_of(service: str, entry: Any) -> Bind | None:
-    """None if this entry of `volumes` is something else."""
+    """Read an entry of `volumes` as a bind mount. None if it is something else."""
     parts = _split_volume(entry) if isinstance(entry, str) else []
     if len(parts) in (2, 3) and (parts[0].startswith(("/", ".", "~")) or os.path.isabs(parts[0])):
         source, target, *options = parts
@@ -47,21 +47,21 @@ def _split_volume(entry: str) -> list[str]:
 
 
 def target_of(entry: Any) -> str:
-    """The path in the container of any entry of `volumes`."""
+    """Return the path in the container of any entry of `volumes`."""
     if isinstance(entry, dict):
         return posixpath.normpath(str(entry.get("target")))
     return posixpath.normpath(_split_volume(str(entry))[:2][-1])
 
 
 def inherited_binds(document: dict[str, Any], service: str, path: tuple[str, ...] = ()) -> Iterator[Bind]:
-    """Those that a service gets through `volumes_from`."""
+    """List the bind mounts that a service gets through `volumes_from`."""
     services = document["services"]
     taken = {target_of(entry) for entry in listed(services[service], "volumes")}
     for entry in listed(services[service], "volumes_from"):
         other, _, mode = str(entry).removeprefix("service:").partition(":")
         if other not in services or other in path:
             continue
-        own = [bind for one in listed(services[other], "volumes") if (bind := bind_of(other, one))]
+        own = [bind for mount in listed(services[other], "volumes") if (bind := bind_of(other, mount))]
         for bind in (*own, *inherited_binds(document, other, (*path, service))):
             if bind.target not in taken:
                 taken.add(bind.target)
@@ -69,14 +69,14 @@ def inherited_binds(document: dict[str, Any], service: str, path: tuple[str, ...
 
 
 def listed(service: Any, key: str) -> list[Any]:
-    """The entries of a service under this key."""
+    """Return the entries of a service under this key."""
     entries = service.get(key) if isinstance(service, dict) else None
     return entries if isinstance(entries, list) else []
 
 
 def relative_sources(resolved: dict[str, Any], written: dict[str, Any] | None, folder: Path) -> dict[str, str]:
-    """The sources in the `resolved` document that are relative paths in the `written` one, each with that path. If it
-    is not known how they were written, these are the ones in the folder of the project."""
+    """Find the sources in the `resolved` document that are relative paths in the `written` one, each with that path. If
+    it is not known how they were written, these are the ones in the folder of the project."""
     binds = binds_in(resolved)
     if written is None:
         inside = [bind.source for bind in binds if Path(bind.source).is_relative_to(folder)]

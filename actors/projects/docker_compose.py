@@ -75,17 +75,17 @@ def _packaged_programs() -> dict[Path, bool]:
     """Return each program, and whether it claims to be the pinned version."""
     from importlib.metadata import PackageNotFoundError, files, version  # Not needed with a recent Compose.
 
-    found = {}
+    candidates = {}
     for package in _PACKAGES:
         with suppress(PackageNotFoundError):
             programs = [file for file in files(package) or () if file.stem == "docker-compose"]
             # compose-go also has a wrapper outside of its package, which would hide the exit code.
             if programs:
                 program = Path(min(programs, key=lambda file: ".." in file.parts).locate()).resolve()
-                found[program] = f"{package}=={version(package)}" == WHEEL
+                candidates[program] = f"{package}=={version(package)}" == WHEEL
     if _is_installed_server():
-        found[Path(sys.prefix, INSTALLED).resolve()] = True
-    return {program: is_pinned for program, is_pinned in found.items() if program.exists()}
+        candidates[Path(sys.prefix, INSTALLED).resolve()] = True
+    return {program: is_pinned for program, is_pinned in candidates.items() if program.exists()}
 
 
 def platform_name() -> str:

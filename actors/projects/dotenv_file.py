@@ -49,42 +49,43 @@ def variables_of(
     environ: Mapping[str, str] | None = None,
     unset: dict[str, None] | None = None,
 ) -> dict[str, str]:
-    """`environ` (default: os.environ), complemented by the `.env` of the directory or by `env_files`. Variables that
-    their values use, but that are not set, are added to `unset`. Raises WrongFile."""
+    """Return `environ` (default: os.environ), complemented by the `.env` of the directory or by `env_files`. Variables
+    that their values use, but that are not set, are added to `unset`. Raises WrongFile."""
     given = dict(os.environ if environ is None else environ)
-    found: dict[str, str] = {}
+    from_files: dict[str, str] = {}
     # A value may refer to earlier variables.
-    replacer = Replacer(ChainMap(given, found), {} if unset is None else unset)
+    replacer = Replacer(ChainMap(given, from_files), {} if unset is None else unset)
     for file in env_files or (folder / ".env",):
         if not env_files and not file.is_file():
             continue
         try:
-            for one in parse_variables(read_text(file), str(file)):
-                found[one.name] = one.value if one.is_literal else replacer.replace_variables(one.value, one.name)
+            for variable in parse_variables(read_text(file), str(file)):
+                name, value = variable.name, variable.value
+                from_files[name] = value if variable.is_literal else replacer.replace_variables(value, name)
         except ExpandsTooFar as error:
             raise TooLarge(f"{file}: {error}") from None
         except (OSError, UnicodeDecodeError, WrongVariable) as error:
             raise WrongFile(f"{file}: {error}") from None
-    return found | given
+    return from_files | given
 
 
 def parse_variables(text: str, label: str) -> tuple[Variable, ...]:
-    """The variables in order. Messages start with `label`. Raises WrongFile."""
-    found = []
-    for one in _VARIABLE.finditer(text):
-        double, single, plain = one["double"], one["single"], one["plain"]
+    """Parse the variables of a `.env` file, in order. Messages start with `label`. Raises WrongFile."""
+    variables = []
+    for match in _VARIABLE.finditer(text):
+        double, single, plain = match["double"], match["single"], match["plain"]
         if double is not None:
             value = _ESCAPE.sub(_unescaped, double)
         elif single is not None:
             value = single.replace("\\'", "'")
         elif plain.startswith(("'", '"')):
-            line = text.count("\n", 0, one.start()) + 1
-            raise WrongFile(f"{label}:{line}: the quote after {one['name']} is not closed; add {plain[0]} at its end")
+            line = text.count("\n", 0, match.start()) + 1
+            raise WrongFile(f"{label}:{line}: the quote after {match['name']} is not closed; add {plain[0]} at its end")
         else:
             value = plain.partition(" #")[0].rstrip()
-        found.append(Variable(one["name"], value, single is not None, one.start(), one.end()))
-    return tuple(found)
+        variables.append(Variable(match["name"], value, single is not None, match.start(), match.end()))
+    return tuple(variables)
 
 
-def _unescaped(found: re.Match[str]) -> str:
-    return chr(int(found[1], 8)) if found[1] else _CHARACTERS[found[2]]
+def _unescaped(escape: re.Match[str]) -> str:
+    return chr(int(escape[1], 8)) if escape[1] else _CHARACTERS[escape[2]]

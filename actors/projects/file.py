@@ -52,7 +52,7 @@ def _read_limited(stream: IO[bytes], label: str) -> bytes:
 
 
 def read_yaml(path: Path) -> Any:
-    """The value of the file, which may also be JSON. Raises WrongFile."""
+    """Return the value of the file, which may also be JSON. Raises WrongFile."""
     return read_document(path).value
 
 
@@ -73,7 +73,7 @@ def read_document(path: Path) -> Document:
 
 
 def with_variables(value: Any, environ: Mapping[str, str], unset: dict[str, None]) -> Any:
-    """The value with all variables replaced. Names that are not set are empty, and added to `unset`. Raises
+    """Return the value with all variables replaced. Names that are not set are empty, and added to `unset`. Raises
     WrongFile."""
     try:
         return variables.with_variables(value, environ, unset)

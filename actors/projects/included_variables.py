@@ -62,7 +62,7 @@ def _may_include(file: Path) -> bool:
 
 
 def _read_mapping(file: Path) -> dict[str, Any]:
-    """Compose also includes what is not a local file. Its variables are then reported as not set."""
+    """Read an included file, if it is a local one. The variables of other files are reported as not set."""
     with suppress(WrongFile):
         if isinstance(document := read_yaml(file), dict):
             return document

@@ -69,7 +69,9 @@ def _build_value(node: yaml.Node) -> Any:
 
 
 def _list_included(document: Any, file: _File) -> Iterator[_File]:
-    for entry in _as_list(document.get("include")) if isinstance(document, dict) else ():
+    if not isinstance(document, dict):
+        return
+    for entry in _as_list(document.get("include")):
         include = entry if isinstance(entry, dict) else {"path": entry}
         paths, folders, env_files = (
             [file.folder / path for path in _as_list(include.get(key)) if isinstance(path, str)]
@@ -83,7 +85,9 @@ def _list_included(document: Any, file: _File) -> Iterator[_File]:
 
 def _list_extended(document: Any, file: _File) -> Iterator[_File]:
     services = document.get("services") if isinstance(document, dict) else None
-    for service in services.values() if isinstance(services, dict) else ():
+    if not isinstance(services, dict):
+        return
+    for service in services.values():
         match service:
             case {"extends": {"file": str(path)}}:
                 yield _File(file.folder / path, (file.folder / path).parent, file.variables)

@@ -8,7 +8,7 @@ from .sources import Sources, compose_files
 
 
 def located(sources: Sources, path: str) -> str:
-    """`compose.yaml:4`, or only the names of the files if it is not clear where it is."""
+    """Name the place of a JSON path, such as `compose.yaml:4`, or only the files if the line is not clear."""
     files = compose_files(sources)
     if len(files) != 1 or "-" in sources.files:
         return sources.label
@@ -16,8 +16,8 @@ def located(sources: Sources, path: str) -> str:
         document = Document(read_text(files[0]), sources.label, with_aliases=True)
     except (OSError, ValueError):
         return sources.label
-    found = document.find(path)
+    steps = document.find(path)
     # What is in an included file is not below `services` here.
-    if len(found) < 2 and path != f"$.{'.'.join(map(str, found))}":
+    if len(steps) < 2 and path != f"$.{'.'.join(map(str, steps))}":
         return sources.label
-    return f"{sources.label}:{document.place(found, key=True)[0]}"
+    return f"{sources.label}:{document.place(steps, key=True)[0]}"

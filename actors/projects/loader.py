@@ -135,7 +135,7 @@ def _services_of_all_profiles(command: tuple[str, ...], sources: Sources, stack:
 
 
 def _with_written_paths(command: tuple[str, ...], sources: Sources, stack: str) -> dict[str, Any] | None:
-    """The document with its relative paths. None if Compose cannot read it again in this way."""
+    """Load the document with its relative paths. None if Compose cannot read it again in this way."""
     ran = _config(command, sources, stack, "--no-consistency", "--no-path-resolution")
     return None if ran.returncode else parse_config(ran.stdout, sources.label)
 
@@ -173,7 +173,8 @@ def _config(
 def _values(
     command: tuple[str, ...], sources: Sources, stack: str, names: tuple[str, ...]
 ) -> dict[str, str | None]:
-    """The values of variables in the environment and `.env`, with all of their lines; None if one is not set."""
+    """Look up the values of variables in the environment and `.env`, with all of their lines; None if one is not
+    set."""
     if not names:
         return {}
     # `config --environment` prints several lines without saying where a value ends.
@@ -190,16 +191,17 @@ def _values(
 
 
 def _messages(stderr: str) -> tuple[tuple[str, ...], str, tuple[str, ...]]:
-    """The warnings of Compose without duplicates, its errors, and the variables that are not set."""
+    """Split the output of Compose into its warnings without duplicates, its errors, and the variables that are not
+    set."""
     warnings: dict[str, None] = {}
     unset: dict[str, None] = {}
     errors = []
     for line in stderr.splitlines():
-        found = _LOG_LINE.fullmatch(line.strip())
-        if found is None:
+        logged = _LOG_LINE.fullmatch(line.strip())
+        if logged is None:
             errors.append(line)
-        elif found["level"] == "warning" and not _HARMLESS.search(found["text"]):
-            text = re.sub(r"\\(.)", r"\1", found["text"])
+        elif logged["level"] == "warning" and not _HARMLESS.search(logged["text"]):
+            text = re.sub(r"\\(.)", r"\1", logged["text"])
             variable = _UNSET.match(text)
             if variable is None:
                 warnings[text] = None
@@ -210,12 +212,12 @@ def _messages(stderr: str) -> tuple[tuple[str, ...], str, tuple[str, ...]]:
 
 
 def _not_set(names: tuple[str, ...]) -> tuple[str, ...]:
-    """One line for all variables without a value, in order."""
+    """Write one line for all variables without a value, in order."""
     return (f"not set, so empty: {', '.join(sorted(names))}",) if names else ()
 
 
 def _check_yaml(sources: Sources) -> None:
-    """Our own reader says what to do about invalid YAML. Raises NotYaml."""
+    """Raise NotYaml for invalid YAML. Unlike Compose, our own reader says what to do about it."""
     for file in compose_files(sources):
         try:
             read_yaml(file)
@@ -226,7 +228,7 @@ def _check_yaml(sources: Sources) -> None:
 
 
 def _explained(errors: str, sources: Sources, stack: str) -> str:
-    """Why Compose rejects the files, and what to do."""
+    """Explain why Compose rejects the files, and what to do."""
     if any(vague in errors for vague in _VAGUE) or not re.search(r"services[.\[]\w", errors):
         ours = _place_and_hint(sources, stack)
         if ours:
@@ -238,8 +240,8 @@ def _explained(errors: str, sources: Sources, stack: str) -> str:
 
 
 def _place_and_hint(sources: Sources, stack: str) -> str:
-    """What our own reader says, if it recognizes the mistake. Raises WrongFile with the position and a suggestion if it
-    finds one in a certain place."""
+    """Return what our own reader says, if it recognizes the mistake. Raises WrongFile with the position and a
+    suggestion if it finds one in a certain place."""
     from ..parsing.compose.document import read_stack
     from ..parsing.errors import InvalidCall
 

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Literal, NamedTuple
 
 from .owners import Ownership, read_ownership
-from .secrets import MOST_BYTES
+from .secrets import MAX_BYTES
 
-MOST_FILES = 100
-"""The number of files of a directory that is sent. Together, they may have MOST_BYTES."""
+MAX_FILES = 100
+"""The number of files of a directory that is sent. Together, they may have MAX_BYTES."""
 _PLACEHOLDERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "lost+found")
 """A directory with nothing else is empty."""
 _WRITTEN = re.compile(r".*\.(db|sqlite3?|log|rdb|aof|wal|pid|lock|dat)|acme\.json", re.IGNORECASE)
@@ -30,7 +30,7 @@ class LocalFile(NamedTuple):
 
     @property
     def is_data(self) -> bool:
-        """Whether it is of a kind that programs write."""
+        """Whether the file is of a kind that programs write."""
         return has_data_name(self.name) or self.content.startswith(b"SQLite format 3\0")
 
     @property
@@ -56,20 +56,20 @@ def has_data_name(name: str) -> bool:
 
 
 def local_content(path: Path, mounted_over: tuple[Path, ...] = ()) -> LocalContent:
-    """What is at this path, without the paths below it that other mounts hide."""
+    """Read what is at this path, without the paths below it that other mounts hide."""
     if not os.path.lexists(path) and _can_search(path.parent):
         return LocalContent("missing")
     kind: Literal["file", "directory"] = "file" if os.path.isfile(path) else "directory"
     try:
         if kind == "file":
-            return LocalContent(kind, (_read(path, "", MOST_BYTES),))
+            return LocalContent(kind, (_read(path, "", MAX_BYTES),))
         if not stat.S_ISDIR(path.stat().st_mode):
             return LocalContent("special")
         files: list[LocalFile] = []
         for file in _files_in(path, path.resolve(), mounted_over):
-            if len(files) == MOST_FILES:
-                raise _Obstacle(f"has more than {MOST_FILES} files")
-            room = MOST_BYTES - sum(len(one.content) for one in files)
+            if len(files) == MAX_FILES:
+                raise _Obstacle(f"has more than {MAX_FILES} files")
+            room = MAX_BYTES - sum(len(sent.content) for sent in files)
             files.append(_read(file, file.relative_to(path).as_posix(), room))
     except _Obstacle as obstacle:
         return LocalContent(kind, obstacle=str(obstacle))
@@ -79,7 +79,7 @@ def local_content(path: Path, mounted_over: tuple[Path, ...] = ()) -> LocalConte
 
 
 def _can_search(folder: Path) -> bool:
-    """Whether what is not found below this folder is really missing."""
+    """Check whether this folder can be searched, so that what is not found below it is really missing."""
     return os.access(folder, os.X_OK) if os.path.lexists(folder) else _can_search(folder.parent)
 
 
@@ -102,5 +102,5 @@ def _read(file: Path, path: str, most_bytes: int) -> LocalFile:
     with file.open("rb") as opened:
         content = opened.read(most_bytes + 1)
     if len(content) > most_bytes:
-        raise _Obstacle(f"has more than {MOST_BYTES:,} bytes")
+        raise _Obstacle(f"has more than {MAX_BYTES:,} bytes")
     return LocalFile(path, file.name, content, read_ownership(file))

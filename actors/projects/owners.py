@@ -20,7 +20,7 @@ class Ownership(NamedTuple):
 
 
 def read_ownership(path: Path) -> Ownership:
-    """Raises OSError."""
+    """Read the owner and the mode of a file. Raises OSError."""
     status = path.stat()
     if IS_WINDOWS:  # It has no such modes, so everybody may use the file, as with Docker Desktop.
         return Ownership(0, 0, 0o777 if stat.S_ISDIR(status.st_mode) else 0o755)

@@ -48,7 +48,7 @@ class PathOptions(NamedTuple):
 
 
 def importer_of(volume: str) -> str:
-    """The name of the service that fills this volume."""
+    """Return the name of the service that fills this volume."""
     return f"import-{sha256(volume.encode()).hexdigest()[:12]}"
 
 
@@ -179,8 +179,8 @@ def decide(
     others: Mapping[str, Sequence[str]],
     options: PathOptions,
 ) -> Decision:
-    """`others` are, by service, the targets of all its mounts, configs and secrets. Where data is already wins over
-    what is on this machine, so that every checkout decides the same."""
+    """Decide what a relative path becomes. `others` are, by service, the targets of all its mounts, configs and
+    secrets. Where data is already wins over what is on this machine, so that every checkout decides the same."""
     mounted = _mounted_from(path, deployed)
     has_volume = path.volume in deployed.volumes
     is_running = any(deployed.services[name].get("running") or tied_nodes(deployed.services[name]) for name in mounted)
@@ -269,7 +269,7 @@ def holds_settings(path: RelativePath) -> bool:
 
 
 def _is_written(path: RelativePath, content: LocalContent) -> bool:
-    """Whether replicas that may write to it probably do. An empty file was created for that."""
+    """Guess whether replicas write to a path that they may write to. An empty file was created for that."""
     if any(file.is_data for file in content.files):
         return True
     if content.kind == "file":
@@ -278,7 +278,7 @@ def _is_written(path: RelativePath, content: LocalContent) -> bool:
 
 
 def _mounted_from(path: RelativePath, deployed: Deployed) -> dict[str, str]:
-    """By service, the directory of a host that the stack has for this path, perhaps from another checkout."""
+    """Return, by service, the directory of a host that the stack has for this path, perhaps from another checkout."""
     end = "/" + re.sub(r"^(\.\.?(/|$))+", "", path.written)
     targets = {(bind.service, bind.target) for bind in path.binds}
     return {
@@ -294,7 +294,7 @@ def _mounted_from(path: RelativePath, deployed: Deployed) -> dict[str, str]:
 
 
 def _mounted_over(path: RelativePath, others: Mapping[str, Sequence[str]]) -> tuple[Path, ...]:
-    """The local paths below this one that no replica sees, because something else is mounted there."""
+    """List the local paths below this one that no replica sees, because something else is mounted there."""
     hidden = [{*_below(bind.target, others[bind.service])} for bind in path.binds]
     return tuple([Path(path.source, inner) for inner in sorted(set.intersection(*hidden))])
 
@@ -304,12 +304,12 @@ def _below(target: str, paths: Sequence[str]) -> Iterator[str]:
 
 
 def _was_sent(path: RelativePath, deployed: Deployed, others: Mapping[str, Sequence[str]]) -> bool:
-    """Whether the stack has files there that do not come from anywhere else."""
+    """Check whether the stack has files there that do not come from anywhere else."""
     for bind in path.binds:
         mounts = deployed.parts(bind.service, "volumes")
         if any(mount["target"] == bind.target and mount.get("type") != "tmpfs" for mount in mounts):
             continue
-        inner = [f"{bind.target}/{one}" for one in _below(bind.target, others[bind.service])]
+        inner = [f"{bind.target}/{below}" for below in _below(bind.target, others[bind.service])]
         for file in deployed.parts(bind.service, "configs", "secrets"):
             target = PurePosixPath(file["target"])
             if target.is_relative_to(bind.target) and not any(map(target.is_relative_to, inner)):
@@ -318,9 +318,12 @@ def _was_sent(path: RelativePath, deployed: Deployed, others: Mapping[str, Seque
 
 
 def separated(decisions: Mapping[RelativePath, Decision]) -> Iterator[tuple[RelativePath, RelativePath]]:
-    """Directories (outer, inner) through which services would no longer share files, as each has its own content."""
+    """Yield pairs of an outer and an inner directory through which services would no longer share files, because each
+    would have its own content."""
     directories = [
-        path for path, one in decisions.items() if one.kind not in ("bind", "refused") and one.content.kind != "file"
+        path
+        for path, decision in decisions.items()
+        if decision.kind not in ("bind", "refused") and decision.content.kind != "file"
     ]
     for outer in directories:
         for inner in directories:

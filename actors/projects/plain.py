@@ -56,9 +56,11 @@ def read_plain(
         if isinstance(service, dict):
             _resolve_paths(service, folder, variables, label)
     for defined in (document.get("secrets"), document.get("configs")):
-        for one in defined.values() if isinstance(defined, dict) else ():
-            if isinstance(one, dict) and isinstance(one.get("file"), str):
-                one["file"] = _absolute(one["file"], folder, variables)
+        if not isinstance(defined, dict):
+            continue
+        for definition in defined.values():
+            if isinstance(definition, dict) and isinstance(definition.get("file"), str):
+                definition["file"] = _absolute(definition["file"], folder, variables)
     return document, relative_sources(document, written, folder)
 
 

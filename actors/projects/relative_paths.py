@@ -30,7 +30,7 @@ from .path_decisions import (
 )
 from .secrets import definition_of
 
-MOST_REQUEST_BYTES = 1 << 20
+MAX_REQUEST_BYTES = 1 << 20
 """What a server accepts."""
 
 
@@ -111,16 +111,23 @@ def replace_relative_paths(
             settings = {"owner": owner} | (definition.get("x-raftyard") or {})
             document["volumes"][path.volume] = definition | {"x-raftyard": settings}
     sent = [path.shown for path, decision in decisions.items() if decision.content.files]
-    if sent and len(msgspec.json.encode(document)) > MOST_REQUEST_BYTES - 1_000:
+    if sent and len(msgspec.json.encode(document)) > MAX_REQUEST_BYTES - 1_000:
         raise WrongFile(
-            f"with {', '.join(sent)}, the stack has more than {MOST_REQUEST_BYTES:,} bytes; put some files into images"
+            f"with {', '.join(sent)}, the stack has more than {MAX_REQUEST_BYTES:,} bytes; put some files into images"
         )
-    imports = {f"{stack}_{path.volume}": path.source for path, one in decisions.items() if one.kind == "import"}
-    notes = [
-        f"{path.shown} " + (f"is copied to the volume {stack}_{path.volume}" if one.kind == "import" else one.text)
-        for path, one in decisions.items()
-        if one.text
-    ]
+    return _summarize(decisions, stack, options)
+
+
+def _summarize(decisions: Mapping[RelativePath, Decision], stack: str, options: PathOptions) -> Replaced:
+    """Say what has become of the paths, and which of them have to be imported."""
+    imports, notes = {}, []
+    for path, decision in decisions.items():
+        text = decision.text
+        if decision.kind == "import":
+            imports[f"{stack}_{path.volume}"] = path.source
+            text = f"is copied to the volume {stack}_{path.volume}"
+        if decision.text:
+            notes.append(f"{path.shown} {text}")
     in_place = [path.shown for path, decision in decisions.items() if decision.kind == "bind" and not decision.text]
     if in_place and options.is_in_place:
         notes.insert(0, f"{', '.join(in_place)} {'is' if len(in_place) == 1 else 'are'} used in place")
@@ -128,8 +135,8 @@ def replace_relative_paths(
 
 
 def _paths(document: dict[str, Any], relative: Mapping[str, str]) -> list[RelativePath]:
-    """Those that only containers mount. Processes can use any directory, and a path with a placeholder is another
-    one for each replica."""
+    """List the relative paths that only containers mount. Processes can use any directory, and a path with a
+    placeholder differs for each replica."""
     services = document["services"]
     binds = [*binds_in(document), *[bind for name in services for bind in inherited_binds(document, name)]]
     paths = [
@@ -162,22 +169,23 @@ def _unfinished(volume: str) -> str:
 
 
 def _check(decisions: Mapping[RelativePath, Decision], options: PathOptions, *, with_copies: bool) -> None:
-    """Raises WrongFile with everything that is refused."""
-    lines = [f"{path.shown} {one.text}" for path, one in decisions.items() if one.kind == "refused"]
+    """Raise WrongFile with all paths that are refused, if there are any."""
+    lines = [f"{path.shown} {decision.text}" for path, decision in decisions.items() if decision.kind == "refused"]
     lines += [
         f"{inner.shown} is inside {outer.shown}, but services could not share it; mount only one of them"
         for outer, inner in separated(decisions)
     ]
-    with_data = [f"{path.shown} {one.text}" for path, one in decisions.items() if one.kind == "import"]
-    lines += [] if options.import_data else with_data
+    with_data = [f"{path.shown} {decision.text}" for path, decision in decisions.items() if decision.kind == "import"]
+    if not options.import_data:
+        lines += with_data
     if lines:
         lines += _remedies(decisions, options._replace(in_place_command="") if with_copies else options)
-    unused = [path for path, one in decisions.items() if (one.kind, one.content.kind) == ("volume", "directory")]
     if options.import_data and not with_data:
         lines += [
             f"{path.shown} has a volume already, which an import never replaces; omit --import-data, or remove the "
             "stack and the volume first"
-            for path in unused
+            for path, decision in decisions.items()
+            if decision.kind == "volume" and decision.content.kind == "directory"
         ]
     if lines:
         why = ", because a stack with copies cannot use them in place" if with_copies else ""

@@ -12,14 +12,14 @@ from typing import Any
 from ..parsing.compose.values import NOT_FOR_FILES
 from .file import WrongFile
 
-MOST_BYTES = 500_000
+MAX_BYTES = 500_000
 """The size limit of secrets and configs, as in Docker. Larger files belong in a volume or an image."""
 
 
 def variables_in(document: dict[str, Any]) -> tuple[str, ...]:
-    """The names of the variables that secrets and configs are made of."""
-    defined = [one for kind in ("secrets", "configs") for one in (document.get(kind) or {}).values()]
-    named = [str(one["environment"]) for one in defined if isinstance(one, dict) and "environment" in one]
+    """List the names of the variables that secrets and configs are made of."""
+    defined = [definition for kind in ("secrets", "configs") for definition in (document.get(kind) or {}).values()]
+    named = [str(entry["environment"]) for entry in defined if isinstance(entry, dict) and "environment" in entry]
     return tuple(dict.fromkeys(named))
 
 
@@ -63,7 +63,7 @@ def add_included_contents(
 
 
 def _entries(service: dict[str, Any], kind: str) -> list[dict[str, Any]]:
-    """The references of a service to secrets or configs, in the long form."""
+    """List the references of a service to secrets or configs, in the long form."""
     if not isinstance(service.get(kind), list):
         return []
     service[kind] = [{"source": entry} if isinstance(entry, str) else entry for entry in service[kind]]
@@ -77,13 +77,13 @@ def _read(path: Path, name: str, kind: str) -> bytes:
         content = path.read_bytes()
     except OSError as error:
         raise WrongFile(f"{kind}.{name}: {path} cannot be read: {error.strerror}") from None
-    if len(content) > MOST_BYTES:
-        raise WrongFile(f"{kind}.{name}: {path} has more than {MOST_BYTES:,} bytes; mount it as a volume")
+    if len(content) > MAX_BYTES:
+        raise WrongFile(f"{kind}.{name}: {path} has more than {MAX_BYTES:,} bytes; mount it as a volume")
     return content
 
 
 def definition_of(content: bytes) -> Mapping[str, Any]:
-    """A secret or config with this content."""
+    """Define a secret or config with this content."""
     try:
         return {"content": content.decode()}
     except UnicodeDecodeError:
@@ -91,6 +91,6 @@ def definition_of(content: bytes) -> Mapping[str, Any]:
 
 
 def _make_executable(entries: list[dict[str, Any]]) -> None:
-    """Scripts remain executable."""
+    """Give the references to a secret or config a mode with which a script remains executable."""
     for entry in entries:
         entry.setdefault("mode", 0o555)

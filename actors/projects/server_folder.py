@@ -22,7 +22,8 @@ def is_server_folder(folder: Path, environ: Mapping[str, str]) -> bool:
 
 
 def _read_data_dir(folder: Path) -> str:
-    """Only parse the file if necessary, because the parser warns of lines that Compose accepts."""
+    """Read DATA_DIR from `.env`. The file is only parsed if it has that name in it, because the parser warns of lines
+    that Compose accepts."""
     with suppress(OSError, ValueError):
         if (folder / ".env").is_file() and "DATA_DIR" in (text := read_text(folder / ".env")):
             import dotenv

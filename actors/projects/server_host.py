@@ -33,7 +33,7 @@ class ServerHost(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_here(self) -> bool:
-        """Whether it is this machine, and this user may change its files. Other hosts have another ID at that path."""
+        """Whether the host is this machine, and this user may change its files. Other hosts have another ID there."""
         if not self.folder or not os.access(self.folder, os.W_OK):
             return False
         try:

@@ -48,11 +48,11 @@ class Sources(NamedTuple):
         return ", ".join(self.files or [file.name for file in compose_files(self)]) or "compose.yaml"
 
     def options(self, stack: str) -> list[str]:
-        """These sources as options of `docker compose`."""
+        """Write these sources as options of `docker compose`."""
         return ["-p", project_name(stack), *self.file_options()]
 
     def file_options(self) -> list[str]:
-        """Those that `raftyard stack deploy` has, too."""
+        """Write the options that select the files, which `raftyard stack deploy` has, too."""
         pairs = [("-f", file) for file in self.files]
         pairs += [("--env-file", file) for file in self.env_files]
         pairs += [("--profile", profile) for profile in self.profiles]
@@ -60,11 +60,11 @@ class Sources(NamedTuple):
         return [word for pair in pairs for word in pair]
 
     def variable(self, name: str) -> str:
-        """The value of a variable that selects the files, on which the whole `environment` depends."""
+        """Look up a variable that selects the files. This cannot use `environment`, which depends on them."""
         return dict(self.variables).get(name, os.environ.get(name, ""))
 
     def environment(self) -> dict[str, str]:
-        """The environment without the variables that are for this client only."""
+        """Return the environment without the variables that are for this client only."""
         withheld = withheld_variables(os.environ, self.url)
         environment = {name: value for name, value in os.environ.items() if name not in withheld}
         if home := self.home or find_sudo_home():
@@ -73,13 +73,14 @@ class Sources(NamedTuple):
 
 
 def project_name(stack: str) -> str:
-    """The name of the stack in the form that Compose allows for projects."""
+    """Return the name of the stack in the form that Compose allows for projects."""
     return re.sub(r"[^a-z0-9_-]", "", stack.lower()).lstrip("_-") or "stack"
 
 
 def withheld_variables(environ: Mapping[str, str], url: str = "") -> tuple[str, ...]:
-    """The variables that say where the server is and what its token is. If `url` or RAFTYARD_API names another server
-    than DEFAULT_HOST and PORT, these are meant for the Compose file; and so is TOKEN beside another RAFTYARD_TOKEN."""
+    """List the variables that say where the server is and what its token is. If `url` or RAFTYARD_API names another
+    server than DEFAULT_HOST and PORT, these are meant for the Compose file; and so is TOKEN beside another
+    RAFTYARD_TOKEN."""
     url = url or environ.get("RAFTYARD_API", "")
     if url.startswith("ssh://"):
         return ()
@@ -132,20 +133,20 @@ def _text(file: Path, content: bytes) -> str:
 
 
 def _without_settings(file: Path, text: str, sources: Sources) -> str:
-    """The text without the variables in CONNECTION, if they are those of the server."""
+    """Return the text without the variables in CONNECTION, if they are those of the server."""
     variables = parse_variables(text, str(file))
     withheld = withheld_variables(os.environ, sources.url)
     is_of_server = file.name == ".env" and is_server_folder(file.parent, os.environ)
-    for one in reversed(variables):
-        if one.name in CONNECTION and (
-            is_of_server or (one.name in withheld and one.literal == os.environ[one.name])
+    for variable in reversed(variables):
+        if variable.name in CONNECTION and (
+            is_of_server or (variable.name in withheld and variable.literal == os.environ[variable.name])
         ):
-            text = text[: one.start] + text[one.end :]
+            text = text[: variable.start] + text[variable.end :]
     return text
 
 
 def notes_on_withheld(sources: Sources) -> tuple[str, ...]:
-    """What to do if the files refer to variables that are withheld from them."""
+    """Say what to do if the files refer to variables that are withheld from them."""
     withheld = withheld_variables(os.environ, sources.url)
     texts = []
     for file in compose_files(sources):
@@ -153,23 +154,23 @@ def notes_on_withheld(sources: Sources) -> tuple[str, ...]:
             texts.append(re.sub(r"(^|\s)#.*|\$\$\{?\w*", "", read_text(file)))  # `$$` is no reference.
         except (OSError, ValueError):
             continue  # Reported by whoever reads it.
-    found = [
+    used = [
         name
         for name in withheld
         if any(re.search(rf"\$\{{?{name}\b|(?<![\w.-]){name}(?![\w.-]|\s*[:=])", text) for text in texts)
     ]
-    if not found:
+    if not used:
         return ()
-    others = ["RAFTYARD_TOKEN"] if "TOKEN" in found else []
-    others += ["RAFTYARD_API"] if set(found) - {"TOKEN"} else []
+    others = ["RAFTYARD_TOKEN"] if "TOKEN" in used else []
+    others += ["RAFTYARD_API"] if set(used) - {"TOKEN"} else []
     return (
-        f"{' and '.join(found)} in the environment: taken as the server's, not passed to the file; "
+        f"{' and '.join(used)} in the environment: taken as the server's, not passed to the file; "
         f"to set them for the file, tell raftyard about the server with {' and '.join(others)}",
     )
 
 
 def compose_files(sources: Sources) -> list[Path]:
-    """The files that Compose reads, as far as they have names: the given ones, those in COMPOSE_FILE, or the usual
+    """List the files that Compose reads, as far as they have names: the given ones, those in COMPOSE_FILE, or the usual
     one."""
     if sources.files:
         return [Path(file) for file in sources.files if file != "-"]
@@ -222,28 +223,28 @@ def select_paths(sources: Sources, paths: Sequence[Path]) -> Sources:
         return in_folder
     # The files are in a parent directory, or in COMPOSE_FILE, which Compose would resolve in our working directory.
     sources = sources._replace(files=tuple([str(folder / file) for file in files]))
-    found = dict.fromkeys((*variable_files(sources), *variable_files(in_folder)))
-    return sources._replace(env_files=tuple(map(str, found)))
+    all_env_files = dict.fromkeys((*variable_files(sources), *variable_files(in_folder)))
+    return sources._replace(env_files=tuple(map(str, all_env_files)))
 
 
 def project_folder(sources: Sources) -> Path:
-    """The directory to which paths in the files are relative."""
+    """Return the directory to which paths in the files are relative."""
     files = compose_files(sources)
     return Path(sources.project_directory or (files[0].resolve().parent if files else "")).resolve()
 
 
 def _named_in_dotenv(name: str, sources: Sources) -> str:
-    """The value of a variable in the files that Compose reads before it knows the project."""
+    """Look up the value of a variable in the files that Compose reads before it knows the project."""
     files = [Path(file) for file in sources.env_files] or [Path(sources.project_directory, ".env")]
     try:
         variables = [variable for file in files for variable in parse_variables(read_text(file), str(file))]
     except (OSError, ValueError):
         return ""
-    return next((one.literal for one in reversed(variables) if one.name == name), "")
+    return next((variable.literal for variable in reversed(variables) if variable.name == name), "")
 
 
 def variable_files(sources: Sources) -> list[Path]:
-    """The files from which Compose reads variables. Later ones take precedence."""
+    """List the files from which Compose reads variables. Later ones take precedence."""
     named = sources.env_files or tuple(filter(None, sources.variable("COMPOSE_ENV_FILES").split(",")))
     if named:
         return [Path(file) for file in named]

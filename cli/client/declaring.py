@@ -37,14 +37,14 @@ COMPLETION_TIMEOUT_S = 2.0
 
 
 def pairs(given: Iterable[str]) -> dict[str, str]:
-    """Options of the form NAME=VALUE."""
-    found = {}
+    """Parse options of the form NAME=VALUE."""
+    values = {}
     for text in given:
         name, sign, value = text.partition("=")
         if not (name and sign):
             raise click.UsageError(f"{text}: expected NAME=VALUE, for example zone=a")
-        found[name] = value
-    return found
+        values[name] = value
+    return values
 
 
 class Commands(click.Group):
@@ -201,7 +201,7 @@ def accept_loss(command: _Command) -> _Command:
 
 
 def name_of(kind: str, argument: str = "name", **settings: Any) -> Callable[[_Command], _Command]:
-    """An argument for which the shell completes the names of all `services`, `nodes` or `stacks`."""
+    """Declare an argument for which the shell completes the names of all `services`, `nodes` or `stacks`."""
     is_list = settings.get("nargs") == -1
     word = kind.removesuffix("s").upper()
     metavar = (word if settings.get("required", not is_list) else f"[{word}]") + ("..." if is_list else "")

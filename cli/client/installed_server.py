@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def installed_client(timeout_s: float) -> Client:
-    """Whatever other server the environment names."""
+    """Return a client for the installed server, whatever other server the environment names."""
     from raftyard.api.client import Client
 
     from .server_address import load_for_client

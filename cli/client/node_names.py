@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 
 
 def with_node_names(client: Client, answer: Any, *, for_sentences: bool = False) -> Any:
-    """The response with the names of nodes instead of their addresses. Other commands accept both. On several hosts,
-    the hostname precedes each name `for_sentences`, and is otherwise added to objects that are on a node."""
+    """Return the response with the names of nodes instead of their addresses. Other commands accept both. On several
+    hosts, the hostname precedes each name `for_sentences`, and is otherwise added to objects that are on a node."""
     try:
         nodes = client.nodes()
     except NotPermitted:
@@ -42,13 +42,13 @@ def with_node_names(client: Client, answer: Any, *, for_sentences: bool = False)
 
 
 def hostnames_of(nodes: list[NodeView]) -> dict[str, str]:
-    """By the names of these nodes, as far as hostnames tell their hosts apart."""
+    """Return the hostnames by the names of these nodes, as far as they tell their hosts apart."""
     names = distinct({node.get("host_id", ""): node.get("hostname", "") for node in nodes})
     return {node["id"]: names[node["host_id"]] for node in nodes if node.get("host_id") in names}
 
 
 def _hostname(renamed: Answer, hostnames: dict[str, str]) -> Answer:
-    """For a replica, which has a `node`, or the copy of a volume, which has `nodes`."""
+    """Return the field `hostname` for a replica, which has a `node`, or the copy of a volume, which has `nodes`."""
     nodes = renamed.get("nodes")
     node = nodes[0] if nodes and isinstance(nodes, list) else renamed.get("node")
     return {"hostname": hostnames[node]} if isinstance(node, str) and node in hostnames else {}

@@ -27,7 +27,7 @@ def load_for_client(
     environ: Mapping[str, str] | None = None,
     installed: Callable[[], Mapping[str, str]] = dict,
 ) -> tuple[str, str | None]:
-    """The URL and token with which a client in `folder` finds the server.
+    """Return the URL and token with which a client in `folder` finds the server.
 
     They come from the environment. The .env of the folder only counts if Raftyard's data is next to it. Elsewhere, it
     belongs to another application with its own PORT and TOKEN. If neither names an address, the server is the
@@ -57,7 +57,7 @@ def load_for_client(
 
 
 def is_here(host: str) -> bool:
-    """Whether this IP address belongs to this machine, so that nobody else can read what is sent to it."""
+    """Check whether this IP address belongs to this machine, so that nobody else can read what is sent to it."""
     return host == "localhost" or is_own(host)
 
 

@@ -53,7 +53,7 @@ def import_directories(
     for volume, directory in directories.items():
         click.echo(f"raftyard: copying {directory} to the volume {volume}", err=True)
         importer = importer_of(volume)
-        existing = {one["name"] for one in client.all("volumes")["results"] if one["copies"]}
+        existing = {known["name"] for known in client.all("volumes")["results"] if known["copies"]}
         client.ask("PUT", f"services/{importer}", _importer_spec(volume, image, stack, specs, existing))
         _copy(client, started_replica(client, importer, _START_S), volume, directory, listings[directory])
         client.delete(importer)
@@ -98,34 +98,34 @@ def _copy(client: Client, task: int, volume: str, directory: str, listing: Mappi
 
 
 def _with_numeric_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
-    """Containers see the numbers of the owners in a mounted directory, too."""
+    """Remove the names of an entry's owner, because containers see the numbers in a mounted directory, too."""
     member.uname = member.gname = ""
     return member
 
 
 def _listing(directory: str) -> dict[str, object]:
-    """The size and the time of change of everything in it. Raises Failed if a part cannot be read."""
+    """Return the size and the time of change of everything in a directory. Raises Failed if a part cannot be read."""
 
     def fail(error: OSError) -> None:
         raise error
 
-    found: dict[str, object] = {}
+    listing: dict[str, object] = {}
     try:
         for folder, folders, files in os.walk(directory, onerror=fail):
             for path in [os.path.join(folder, name) for name in (*folders, *files)]:
                 status = os.lstat(path)
                 if stat.S_ISREG(status.st_mode):
                     os.close(os.open(path, os.O_RDONLY))
-                found[path] = status.st_size, status.st_mtime_ns
+                listing[path] = status.st_size, status.st_mtime_ns
     except PermissionError as error:
         raise Failed(f"{error.filename} cannot be read; run the command as its owner, or with sudo") from None
     except OSError as error:
         raise Failed(f"{error.filename} cannot be read: {error.strerror}") from None
-    return found
+    return listing
 
 
 def _mounts(spec: ServiceSpec, stack: str) -> dict[str, Mount]:
-    """The volumes and directories that its replicas stay with, by their names in the cluster."""
+    """Return the volumes and directories that a service's replicas stay with, by their names in the cluster."""
     from raftyard.actors.state.specs.volumes import name_of, staying_mounts
 
     return {name_of(mount, stack): mount for mount in staying_mounts(spec.volumes)}
@@ -134,7 +134,8 @@ def _mounts(spec: ServiceSpec, stack: str) -> dict[str, Mount]:
 def _importer_spec(
     volume: str, image: str, stack: str, specs: Sequence[ServiceSpec], existing: set[str]
 ) -> dict[str, Any]:
-    """It runs where the services that need the volume can run: with their constraints and their other volumes."""
+    """Define the service that fills a volume. It runs where the services that need the volume can run: with their
+    constraints and their other volumes."""
     together: dict[str, Mount | None] = {volume: None}
     users: list[ServiceSpec] = []
     for _ in specs:
@@ -150,6 +151,7 @@ def _importer_spec(
         for i, (name, mount) in enumerate(together.items())
         if mount is not None and name != volume and name in existing
     ]
+    constraints = dict.fromkeys(constraint for spec in users for constraint in spec.placement.all_constraints)
     return {
         "description": f"Imports data into {volume}. If it is left over, repeat: raftyard stack deploy --import-data",
         "image": image,
@@ -159,5 +161,5 @@ def _importer_spec(
         "network_mode": "none",
         "stop_signal": "SIGKILL",
         "volumes": [{"source": volume, "target": "/import"}, *msgspec.to_builtins(others)],
-        "placement": {"constraints": [*dict.fromkeys(one for spec in users for one in spec.placement.all_constraints)]},
+        "placement": {"constraints": [*constraints]},
     }

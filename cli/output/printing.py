@@ -31,7 +31,7 @@ class Column(NamedTuple, Generic[Row]):
     """Whether it is left out while it is empty in all rows."""
 
     def of(self, row: Row) -> Any:
-        """The value of this column in a row. Empty if there is none."""
+        """Return the value of this column in a row. Empty if there is none."""
         if callable(self.value):
             return _readable(self.value(row))
         value: Any = row
@@ -48,7 +48,7 @@ class Table(Generic[Row]):
         self.columns = columns
 
     def without(self, *titles: str) -> Table[Row]:
-        """A copy of the table without these columns."""
+        """Return a copy of the table without these columns."""
         return Table(*(column for column in self.columns if column.title not in titles))
 
     def lines(self, rows: Iterable[Row], *, is_wide: bool = False, width: int | None = None) -> list[str]:
@@ -75,12 +75,12 @@ class Table(Generic[Row]):
         return lines
 
     def names(self, rows: Iterable[Row]) -> list[str]:
-        """The name of each row."""
+        """Return the name of each row."""
         name = next(column for column in self.columns if not column.is_rare)
         return [str(name.of(row)) for row in rows]
 
     def details(self, row: Row) -> list[str]:
-        """One line for each column that has a value."""
+        """Return one line for each column that has a value."""
         values = [(column.title, str(column.of(row))) for column in self.columns]
         width = max(len(title) for title, _ in values) + 1
         return [f"{f'{title}:'.ljust(width)}  {value}" for title, value in values if value]
@@ -91,12 +91,12 @@ def _aligned(columns: Sequence[Column[Row]], rows: Iterable[Row]) -> list[str]:
 
 
 def terminal_width() -> int | None:
-    """The columns of the terminal. None if the output goes to a file or another program."""
+    """Return the columns of the terminal. None if the output goes to a file or another program."""
     return terminal_size().columns if sys.stdout and sys.stdout.isatty() else None
 
 
 def terminal_size() -> os.terminal_size:
-    """That of a usual one if there is no terminal."""
+    """Return the size of the terminal, or a usual size if there is none."""
     from shutil import get_terminal_size  # Imported here, because it loads all modules for compression.
 
     return get_terminal_size()
@@ -135,7 +135,7 @@ def lay_out(layout: Layout, answer: Answer, output: str | None) -> list[str]:
 
 
 def _readable(value: Any) -> Any:
-    """Labels as users write them, and lists without brackets."""
+    """Write labels as users do, and lists without brackets."""
     if value is None:
         return ""
     if isinstance(value, Mapping):
@@ -144,7 +144,7 @@ def _readable(value: Any) -> Any:
 
 
 def as_json_text(answer: Any) -> str:
-    """The unchanged response, on several lines."""
+    """Format the unchanged response, on several lines."""
     return json.dumps(answer, indent=2, ensure_ascii=False)
 
 
@@ -157,7 +157,7 @@ def echo_table(head: Sequence[str], rows: Iterable[Sequence[Any]]) -> None:
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[Any]]) -> list[str]:
-    """Lines with columns as wide as necessary. Numbers are aligned to the right."""
+    """Format lines with columns as wide as necessary. Numbers are aligned to the right."""
     rows = [*rows]
     cells = [[printable(str(cell)) for cell in row] for row in rows]
     kinds = [_has_numbers(column) for column in zip(*rows, strict=True)] if cells else [False] * len(head)
@@ -173,6 +173,6 @@ def table(head: Sequence[str], rows: Iterable[Sequence[Any]]) -> list[str]:
 
 
 def _has_numbers(column: Sequence[Any]) -> bool:
-    """Whether its cells are numbers, apart from empty ones."""
+    """Check whether the cells of a column are numbers, apart from empty ones."""
     filled = [cell for cell in column if cell != ""]
     return bool(filled) and all(isinstance(cell, int) for cell in filled)

@@ -109,7 +109,7 @@ def _follow(
     screen, monitored_until_s = Screen(), math.inf
 
     def sleep(pause_s: float) -> None:
-        """The verdict usually follows soon after the end of the monitoring, so ask often then."""
+        """Pause until the next question. The verdict usually follows soon after the monitoring, so ask often then."""
         left_s = monitored_until_s - time.monotonic()
         time.sleep(min(pause_s, max(left_s, MIN_PAUSE_S)) if left_s > -_FINISH_S else pause_s)
 
@@ -140,7 +140,7 @@ def _monitoring_left_s(service: ServiceRollout) -> float:
 
 
 def _is_known_warning(problem: ProblemView, is_new: Callable[[str], bool]) -> bool:
-    """Sentences can contain times, so a warning is recognized by its subject."""
+    """Check whether an earlier `up` has shown this warning. Sentences can contain times, so its subject decides."""
     subject = [problem["kind"], problem.get("service"), problem.get("nodes"), problem.get("about")]
     return problem["severity"] == "warning" and not is_new(str(subject))
 

@@ -84,7 +84,7 @@ def _find_named_volumes(
     except (TooOld, NotPermitted):  # The server is older, or the token is for single stacks.
         return {}
     # The server notices new volumes of other programs only after a while.
-    users: dict[str, list[str]] = {volume: [] for volume in (engine.list_volume_names() if engine else ())}
+    users: dict[str, list[str]] = {volume: [] for volume in engine.list_volume_names()} if engine else {}
     users |= {volume["name"]: volume["services"] for volume in volumes if volume["copies"]}
     keys = [key for key in declared if _is_derived(document, key) and f"{name}_{key}" not in users]
     counterparts: dict[str, list[str]] = {}

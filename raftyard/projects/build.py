@@ -67,7 +67,8 @@ def _use_local_image(delivery: ImageDelivery, services: Mapping[str, Any]) -> bo
 
 
 def _keep_uploaded_image(client: Client, stack: str, services: Mapping[str, Any], *, is_preview: bool) -> None:
-    """Without a new build, the default name still means the last upload. In a preview, every name does."""
+    """Have services keep their last upload, for lack of a new build. That applies to the default image name, and in a
+    preview to every name."""
     for name, deployed in deployed_services(client, stack).items():
         image = deployed["spec"].get("image", "")
         is_meant = name in services and (is_preview or services[name]["image"] == default_image_name(stack, name))
@@ -127,8 +128,11 @@ def _describe_builder(sources: Sources) -> tuple[dict[str, str], str]:
 
 
 def _runs_containers(client: Client) -> bool:
-    """Judged by the first node that responds. A server that has just started is given time to find out its runtimes.
-    A token that may only deploy stacks cannot see nodes, and is hardly used with a simulation."""
+    """Check whether the cluster runs containers, by the first node that responds.
+
+    A server that has just started is given time to find out its runtimes. A token that may only deploy stacks cannot
+    see nodes, and is hardly used with a simulation.
+    """
     try:
         for runtimes in poll(lambda: _read_runtimes(client), _REPORTED_S):
             if runtimes or client.ask("GET", "stats").get("is_simulated", True):

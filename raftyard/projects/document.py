@@ -32,9 +32,11 @@ def compose_document(
     build: bool = False,
     choice: ServiceChoice = ALL_SERVICES,
 ) -> tuple[dict[str, Any], Mapping[str, str]]:
-    """The content of the Compose files as one document for this stack, and for an import the directories that its
-    volumes need, by volume. With `build`, images are built if necessary. Those that the cluster lacks are
-    uploaded. Raises RaftyardError."""
+    """Read the Compose files, and prepare them for this server.
+
+    Returns the document of the stack, and for an import the directories that its volumes need, by volume. With `build`,
+    images are built first. Images that the cluster lacks are uploaded. Raises RaftyardError.
+    """
     try:
         sources, loaded = load_with_project_home(client, sources, name, choice, access.tell)
     except WrongFile as error:
@@ -46,7 +48,8 @@ def compose_document(
     delivery = DeliveryOptions(is_preview=access.is_preview, tell=access.tell, has_terminal=bool(access.terminal))
     prepare_images(client, sources, loaded.document, name, delivery, build=build)
     free_server_port(client, loaded.document, access)
-    for note in publish_directly(client, name, loaded.document) if access.is_up else ():
-        access.tell(f"{sources.label}: {note}")
+    if access.is_up:
+        for note in publish_directly(client, name, loaded.document):
+            access.tell(f"{sources.label}: {note}")
     adapt_to_server(client, name, loaded.document, deployed_services(client, name))
     return loaded.document, imports

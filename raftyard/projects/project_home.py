@@ -29,9 +29,11 @@ def load_with_project_home(
         for bind in binds_in(loaded.document)
         if home and f"{bind.source}/".startswith(f"{home}/") and bind.source not in loaded.relative
     }
+    if not below_home:
+        return sources, loaded
     homes = [
         bind.source.removesuffix(rest)
-        for bind in (_list_binds_in_use(client, stack) if below_home else ())
+        for bind in _list_binds_in_use(client, stack)
         if (rest := below_home.get((bind.service, bind.target))) is not None and bind.source.endswith(rest)
     ]
     earlier = next(filter(_HOME.fullmatch, homes), "")

@@ -105,7 +105,8 @@ class ImageDelivery:
         return self._upload(name, image, service, question)
 
     def _upload(self, name: str, image: dict[str, Any], service: str, question: Answer) -> str:
-        """The server is asked again, because only the archive has the certain ID: Podman may convert the image."""
+        """Upload an image, and return its ID. The server is asked again first, because only the archive has the certain
+        ID: Podman may convert the image."""
         from .saved_image import save_image
         from .upload import upload_image
 
@@ -131,7 +132,7 @@ class ImageDelivery:
         self._options.tell(f"{why}, so it has to be in its registry")
 
     def _await_plan(self, question: Answer) -> Answer:
-        """A busy engine with many images may not answer the first question in time."""
+        """Ask what the cluster has of an image. A busy engine with many images may not answer the first time."""
         return next(poll(lambda: self._ask_plan(question)))
 
     def _ask_plan(self, question: Answer) -> Answer:
