@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+import ssl
 from importlib import import_module
 from shutil import which
 from typing import Any
@@ -52,8 +53,24 @@ def open_client(address: EngineAddress, version: str) -> Any:
             if hasattr(socket, name)
         ),
     ]
+    if address.certs:
+        adapter.poolmanager.connection_pool_kw["ssl_context"] = _verifying_context(address.certs)
     client.mount(client.base_url, adapter)
     return client
+
+
+def _verifying_context(certs: str) -> ssl.SSLContext:
+    """Verify the chain and the name of an engine as the command `docker` does.
+
+    From Python 3.13 on, urllib3's own context also rejects an authority without a key usage extension, such as those
+    of `docker:27-dind` and of Docker's manual. The SDK adds the files in `certs` to this context.
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.hostname_checks_common_name = False
+    if not os.path.exists(os.path.join(certs, "ca.pem")):
+        context.load_default_certs()
+    return context
 
 
 def _tls(address: EngineAddress) -> Any:
