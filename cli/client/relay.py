@@ -49,7 +49,13 @@ def relay() -> None:
 
 def _continue_as_root() -> None:
     """Only root can read the token of an installed server. Returns if sudo needs a password, or refuses."""
-    if os.geteuid() != 0 and shutil.which("sudo"):
-        asked = subprocess.run(["sudo", "-n", "true"], stdin=subprocess.DEVNULL, capture_output=True, check=False)
-        if asked.returncode == 0:
-            os.execvp("sudo", ["sudo", "-n", str(COMMAND), "relay"])
+    if os.geteuid() == 0 or not shutil.which("sudo"):
+        return
+    as_root = ["sudo", "-n", str(COMMAND), "relay"]
+    # The second attempt takes longer. It is for users whose rule only allows Raftyard.
+    if _try_command(["sudo", "-n", "true"]).returncode == 0 or GREETING in _try_command(as_root).stdout:
+        os.execvp("sudo", as_root)
+
+
+def _try_command(words: list[str]) -> subprocess.CompletedProcess[bytes]:
+    return subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, check=False)

@@ -11,7 +11,10 @@ from io import BytesIO
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import click
+
 from raftyard.actors.parsing.printable import printable
+from raftyard.actors.portable.ssh import SSH_FAILED, ssh_command
 
 from ..errors import Failed
 from .program import folder_for
@@ -31,7 +34,6 @@ as_root=
 [ "$(id -u)" = 0 ] || as_root="sudo -n"
 $as_root sh "$files/install_here.sh" "$files" "$@" </dev/null
 """
-_SSH_FAILED = 255
 
 
 def install_there(destination: str, options: Iterable[str], files: Mapping[str, bytes]) -> None:
@@ -69,17 +71,20 @@ def read_there(destination: str, script: str) -> str:
 
 def _run_ssh(destination: str, script: str, sent: bytes, stdout: int | None) -> str:
     ended = subprocess.run(
-        [*_as_caller(), "ssh", "--", destination, script],
+        [*_as_caller(), *ssh_command(destination, script)],
         input=sent,
         stdout=stdout,
         env=os.environ | agent_variable(os.environ, os.getppid()),
         check=False,
     )
-    if ended.returncode == _SSH_FAILED:
+    if ended.returncode == SSH_FAILED:
         raise Failed(f"{destination} cannot be reached with ssh; try: ssh {shlex.quote(destination)} true")
+    output = (ended.stdout or b"").decode(errors="replace")
     if ended.returncode:
+        for line in output.strip().splitlines():  # A machine that refuses the user says so here.
+            click.echo(printable(line), err=True)
         raise Failed(f"the installation on {destination} failed; see its output above")
-    return (ended.stdout or b"").decode(errors="replace")
+    return output
 
 
 def _as_caller() -> list[str]:

@@ -12,8 +12,11 @@ import pytest
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.api.calling.exchange import SshFailed
-from raftyard.api.calling.relay import Relay
+from raftyard.api.calling.relay import GREETING, Relay
 from raftyard.api.client import Client
+from raftyard.cli.client import relay
+from raftyard.cli.errors import Failed
+from raftyard.cli.install.remote import read_there
 
 
 class Ends:
@@ -94,6 +97,7 @@ def test_a_wrong_url_is_refused(url: str):
         (127, "Raftyard is not installed on"),
         (2, "version of Raftyard on ssh://me@Old:22 cannot be used through SSH"),
         (3, "no server answers on ssh://me@Old:22"),
+        (142, "ended with exit code 142: Welcome\ntry: ssh -p 22 me@Old raftyard status"),
     ],
 )
 def test_a_relay_that_does_not_start_is_explained(tmp_path, monkeypatch, code: int, told: str):
@@ -102,4 +106,31 @@ def test_a_relay_that_does_not_start_is_explained(tmp_path, monkeypatch, code: i
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     with pytest.raises(SshFailed, match=told):
         Client("ssh://me@Old:22").ask("GET", "stats")
-    assert (tmp_path / "words").read_text().endswith(" -l me -p 22 Old raftyard relay\n")
+    assert (tmp_path / "words").read_text().endswith(" -l me -p 22 -- Old raftyard relay\n")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform == "win32", reason="needs a shell")
+def test_the_installer_shows_why_a_login_is_refused(tmp_path, monkeypatch, capsys):
+    (tmp_path / "ssh").write_text("#!/bin/sh\necho Log in as ubuntu.; exit 142\n")
+    (tmp_path / "ssh").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.delenv("SUDO_USER", raising=False)
+    with pytest.raises(Failed, match="see its output above"):
+        read_there("root@server", "true")
+    assert capsys.readouterr().err == "Log in as ubuntu.\n"
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform == "win32", reason="needs a shell")
+@pytest.mark.parametrize(("allowed", "is_root"), [("*", True), ("*relay", True), ("nothing", False)])
+def test_the_relay_uses_sudo_even_if_its_rule_only_allows_raftyard(tmp_path, monkeypatch, allowed, is_root):
+    (tmp_path / "greeting").write_bytes(GREETING)
+    (tmp_path / "sudo").write_text(f'#!/bin/sh\ncase "$*" in {allowed}) cat {tmp_path}/greeting;; *) exit 1;; esac\n')
+    (tmp_path / "sudo").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    started = []
+    monkeypatch.setattr(os, "execvp", lambda _, words: started.append(words[-1]))
+    relay._continue_as_root()
+    assert started == ["relay"] * is_root

@@ -19,21 +19,22 @@ from weakref import finalize
 from urllib3 import HTTPConnectionPool, HTTPResponse
 from urllib3.connection import HTTPConnection
 
+from ....portable.ssh import ssh_command
+
 _OPTIONS = ("BatchMode=yes", "ConnectTimeout=10", "ServerAliveInterval=5", "ServerAliveCountMax=3")
 
 
-def _command(url: str, *options: str) -> list[str]:
+def _command(url: str, *words: str, options: Sequence[str] = (), flags: str = "") -> list[str]:
     parts = urlsplit(url)
-    user = ["-l", parts.username] if parts.username else []
-    port = ["-p", str(parts.port)] if parts.port else []
-    return ["ssh", *options, *user, *port, "--", parts.hostname or ""]
+    host, user = parts.hostname or "", parts.username or ""
+    return ssh_command(host, *words, user=user, port=parts.port, options=options, flags=flags)
 
 
 def ssh_hostname(url: str) -> str:
     """The machine's address according to the user's configuration, where the URL may contain an alias."""
-    ran = subprocess.run(_command(url, "-G"), capture_output=True, text=True, timeout=10, check=False)
-    found = [line.partition(" ")[2] for line in ran.stdout.splitlines() if line.startswith("hostname ")]
-    return found[0] if found else urlsplit(url).hostname or ""
+    ran = subprocess.run(_command(url, flags="G"), capture_output=True, text=True, timeout=10, check=False)
+    names = [line.partition(" ")[2] for line in ran.stdout.splitlines() if line.startswith("hostname ")]
+    return names[0] if names else urlsplit(url).hostname or ""
 
 
 class _SshConnection(HTTPConnection):
@@ -83,8 +84,7 @@ class SshPool(HTTPConnectionPool):
         folder = mkdtemp(prefix="raftyard-ssh-")
         finalize(self, rmtree, folder, ignore_errors=True)
         sharing = ("ControlMaster=auto", "ControlPersist=no", f"ControlPath={folder}/ssh")
-        options = [word for option in (*_OPTIONS, *sharing) for word in ("-o", option)]
-        self._ssh = [*_command(url, "-T", *options), "docker system dial-stdio"]
+        self._ssh = _command(url, "docker system dial-stdio", options=(*_OPTIONS, *sharing))
         self._timeout_s = timeout_s
 
     def _new_conn(self) -> HTTPConnection:
