@@ -121,10 +121,27 @@ class ImageWriter(_Archive):
         self._finish = finish
         self._convert = convert
         self._is_complete = False
+        self._interruption: EngineRefused | None = None
         super().__init__(api, self._load)
 
     def _load(self, client: Any) -> None:
-        archive = self._convert(self._archive())
+        try:
+            self._send_archive(client, self._end_in_good_order(self._convert(self._archive())))
+        finally:
+            if self._interruption is not None:
+                raise self._interruption  # The engine only knows that the archive is incomplete.
+
+    def _end_in_good_order(self, archive: Iterator[bytes]) -> Iterator[bytes]:
+        """End the request properly if the archive breaks off. After a lost connection, the containerd image store
+        would keep what it has received for a day, and no prune would remove it."""
+        try:
+            yield from archive
+        except EngineRefused as error:
+            if not self._api.has_containerd_store:
+                raise
+            self._interruption = error
+
+    def _send_archive(self, client: Any, archive: Iterator[bytes]) -> None:
         with request(client, "POST", "/images/load", data=archive, stream=True, timeout=_TIMEOUT_S) as answer:
             id = problem = ""
             for line in read_json_lines(client, answer):
