@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -43,21 +43,23 @@ def prepare_images(
     if not users or not _runs_containers(client):
         return
     delivery = ImageDelivery(client, stack, options)
-    if build and (built := tuple([name for name in all_built if name in services])):
+    built = tuple([name for name in all_built if build and name in services])
+    if built:
         _build(sources, document, stack, built, delivery.platform)
     for same in users.values():
-        if not _use_local_image(delivery, same):
+        if not _use_local_image(delivery, same, built):
             _keep_uploaded_image(client, stack, same, is_preview=options.is_preview)
 
 
-def _use_local_image(delivery: ImageDelivery, services: Mapping[str, Any]) -> bool:
+def _use_local_image(delivery: ImageDelivery, services: Mapping[str, Any], built: Collection[str]) -> bool:
     """Have services with the same image run the one on this machine. Returns False if there is none."""
     first = max(services, key=lambda name: bool(services[name].get("build")))
     name = services[first]["image"]
     image = delivery.inspect_image(name)
     if image is None:
         return False
-    delivered = delivery.deliver_image(name, image, first, str(services[first].get("platform") or ""))
+    platform = str(services[first].get("platform") or "")
+    delivered = delivery.deliver_image(name, image, first, platform, is_built=first in built)
     for service in services.values():
         if delivered != name:
             _pin_image(service, delivered)

@@ -27,6 +27,7 @@ LAYERS = (b"base", b"twice", Random(1).randbytes(3000), b"twice", bytes(600_000)
 DIGESTS = tuple(map(digest_of, LAYERS))
 CONFIG = json.dumps({"os": "linux", "architecture": "arm64", "rootfs": {"diff_ids": DIGESTS}}).encode()
 ID = digest_of(CONFIG)
+INSPECTED = {"Id": ID, "Os": "linux", "Architecture": "arm64", "RootFS": {"Layers": DIGESTS}}
 
 
 def blob(content: bytes) -> str:
@@ -57,9 +58,10 @@ def classic_files() -> dict[str, bytes]:
 
 
 def containerd_files() -> dict[str, bytes]:
-    """With compressed layers, after an attestation."""
-    contents = []
-    for config, layers in ((b'{"rootfs": {}}', [b"{}"]), (CONFIG, [gzip.compress(one, mtime=0) for one in LAYERS])):
+    """With compressed layers, after an attestation, and after the same layers for another processor."""
+    contents, compressed = [], [gzip.compress(layer, mtime=0) for layer in LAYERS]
+    foreign = CONFIG.replace(b"arm64", b"amd64")
+    for config, layers in ((b'{"rootfs": {}}', [b"{}"]), (foreign, compressed), (CONFIG, compressed)):
         described = [{"mediaType": "gzip", "digest": digest_of(layer), "size": len(layer)} for layer in layers]
         manifest = json.dumps({"config": {"digest": digest_of(config)}, "layers": described}).encode()
         contents += [manifest, config, *layers]
@@ -67,7 +69,7 @@ def containerd_files() -> dict[str, bytes]:
 
 
 def transfer(files: dict[str, bytes], shared: int, stored=None) -> dict[str, bytes]:
-    saved = SavedImage("shop-web", packed(files), DIGESTS)
+    saved = SavedImage("shop-web", packed(files), INSPECTED)
     assert saved.id == ID
     stream = b"".join(block for block, _ in saved.compress_layers(shared))
     archive = UploadArchive(read_upload(saved.config, tuple(saved.measure_layers(shared))), stored)
@@ -129,7 +131,7 @@ def test_an_upload_repeats_lost_parts_and_falls_back_to_all_layers(monkeypatch):
     monkeypatch.setattr(upload, "PART_BYTES", 1000)
     monkeypatch.setattr(polling.time, "sleep", lambda _: None)
     server, told = UnreliableServer(), []
-    image = SavedImage("shop-web", packed(classic_files()), DIGESTS)
+    image = SavedImage("shop-web", packed(classic_files()), INSPECTED)
     upload.upload_image(server, "shop", "web", image, 4, UploadProgress("shop-web", told.append))
     assert gzip.decompress(b"".join(server.parts.values())) == b"".join(LAYERS)
     assert told == ["uploaded shop-web: 5 of 5 layers, 0.0 MB"]
@@ -153,17 +155,18 @@ class Server:
 def prepare(monkeypatch):
     """Returns the services of a project, on a machine whose engine has an image for this architecture, or none."""
 
-    def prepare(server, arch="arm64", is_preview=False, **web):
-        image = {"Id": ID, "Os": "linux", "Architecture": arch, "RootFS": {"Layers": DIGESTS}}
+    def prepare(server, arch="arm64", is_preview=False, is_built=False, **web):
+        image = INSPECTED | {"Architecture": arch}
         docker = SimpleNamespace(inspect_image=lambda _: image)
         engine = SimpleNamespace(is_remote=False, client=lambda: nullcontext(docker))
         monkeypatch.setattr(delivery, "user_engine", lambda: engine)
         monkeypatch.setattr(build, "_runs_containers", lambda _: True)
+        monkeypatch.setattr(build, "_build", lambda *_: None)
         if not arch:
             monkeypatch.setattr(delivery.ImageDelivery, "inspect_image", lambda *_: None)
         services = {"web": {"build": "."} | web, "worker": {"image": "shop-web:latest", "pull_policy": "always"}}
         options = DeliveryOptions(is_preview=is_preview)
-        build.prepare_images(server, None, {"services": services}, "shop", options, build=False)
+        build.prepare_images(server, None, {"services": services}, "shop", options, build=is_built)
         return services
 
     return prepare
@@ -193,6 +196,13 @@ def test_an_image_for_another_processor_is_not_deployed(prepare):
     with pytest.raises(InvalidRequest, match="built for linux/amd64, but web needs linux/arm64"):
         prepare(Server(is_present=True), "amd64")
     assert prepare(Server(is_present=True), "amd64", platform="linux/amd64")["web"]["image"] == ID
+
+
+def test_the_name_in_a_registry_is_never_deployed_in_place_of_a_new_build(prepare):
+    server, name = Server(is_present=True), "ghcr.io/you/shop"
+    assert prepare(server, "amd64", image=name)["web"]["image"] == name
+    with pytest.raises(InvalidRequest, match="built for linux/amd64, but web needs linux/arm64"):
+        prepare(server, "amd64", is_built=True, image=name)
 
 
 def test_without_a_build_only_the_default_name_means_the_last_upload(prepare):

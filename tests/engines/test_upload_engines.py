@@ -8,6 +8,7 @@ import subprocess
 import tarfile
 from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
@@ -20,6 +21,8 @@ from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.image_uploads import digest_of, read_upload
 from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.projects import build
+from raftyard.projects.images import upload as sending
+from raftyard.projects.images.delivery import DeliveryOptions, ImageDelivery
 from raftyard.projects.images.saved_image import save_image
 
 pytestmark = [
@@ -88,3 +91,40 @@ def test_an_image_is_built_for_another_processor(
     with save_image(EngineApi(containers.address), "foreign-web", image) as saved:
         assert image["Architecture"] == json.loads(saved.config)["architecture"] == "s390x"
     docker(containers, "rmi", "foreign-web")
+
+
+def skip_without_containerd_store(runtime: DockerRuntime) -> None:
+    if "io.containerd.snapshotter" not in docker(runtime, "info"):
+        pytest.skip("needs the containerd image store")
+
+
+def test_the_containerd_store_keeps_nothing_of_a_cancelled_upload(containers: DockerRuntime) -> None:
+    skip_without_containerd_store(containers)
+    root = Path(docker(containers, "info", "--format", "{{.DockerRootDir}}").strip())
+    layer = os.urandom(20_000_000)
+    config = {"os": "linux", "architecture": "amd64", "rootfs": {"type": "layers", "diff_ids": [digest_of(layer)]}}
+    upload = read_upload(json.dumps(config).encode(), (len(layer),))
+
+    def list_unfinished() -> list[Path]:
+        return [*root.glob("containerd/*/io.containerd.content.*/ingest/*")]
+
+    with closing(containers.images.receive_upload(upload, "")) as writer:
+        writer.write(gzip.compress(layer, 0)[:15_000_000])
+        until(list_unfinished)
+    until(lambda: not list_unfinished())
+
+
+def test_of_a_build_for_several_platforms_that_of_the_server_is_uploaded(
+    containers: DockerRuntime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    skip_without_containerd_store(containers)
+    monkeypatch.setenv("DOCKER_HOST", containers.address)
+    name, sent = "registry.test/team/web", []
+    (tmp_path / "Dockerfile").write_text("FROM scratch\nCOPY Dockerfile /\n")
+    docker(containers, "build", "--platform=linux/amd64,linux/arm64,linux/s390x", "--tag", name, str(tmp_path))
+    plan = {"platform": "linux/s390x", "is_named": False, "is_present": False, "shared_layers": 0}
+    monkeypatch.setattr(sending, "upload_image", lambda _client, _stack, _service, saved, *_: sent.append(saved.config))
+    delivery = ImageDelivery(SimpleNamespace(ask=lambda *_: plan), "shop", DeliveryOptions())
+    deployed = delivery.deliver_image(name, delivery.inspect_image(name), "web", "", is_built=True)
+    assert [(json.loads(config)["architecture"], digest_of(config)) for config in sent] == [("s390x", deployed)]
+    docker(containers, "rmi", name)

@@ -3,10 +3,11 @@ which services name by its ID."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 from urllib.parse import urlsplit
 
 from raftyard.actors.errors import InvalidRequest, Unavailable
@@ -16,8 +17,9 @@ from raftyard.actors.runtimes.containers.images.names import (
     is_for,
     is_in_containerd,
     is_official_name,
+    normalized_platform,
 )
-from raftyard.api.calling.http_client import Answer, NoServer, TooOld
+from raftyard.api.calling.http_client import NoServer, TooOld
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 from raftyard.server.user_engine import user_engine
@@ -25,6 +27,7 @@ from raftyard.server.user_engine import user_engine
 from .progress import UploadProgress
 
 if TYPE_CHECKING:
+    from raftyard.actors.responses import UploadPlan
     from raftyard.actors.runtimes.containers.client.api import EngineApi
 
 
@@ -82,29 +85,49 @@ class ImageDelivery:
         except (EngineAway, EngineRefused, EngineFailure):
             return None
 
-    def deliver_image(self, name: str, image: dict[str, Any], service: str, platform: str) -> str:
+    def deliver_image(self, name: str, image: dict[str, Any], service: str, platform: str, *, is_built: bool) -> str:
         """Upload an inspected image if necessary, and return the ID or name with which the service gets it. `platform`
-        is the one in the Compose file."""
+        is the one in the Compose file. `is_built`: this deployment has built the image."""
         if not self.platform:
             self._check_without_upload(name)
             return name
-        own_platform = f"{image.get('Os') or ''}/{image.get('Architecture') or ''}"
-        layers = (image.get("RootFS") or {}).get("Layers") or []
-        question = {"layers": layers, "platform": own_platform, "tag": name, "mark": build_mark(image)}
-        id = _known_id(image)
-        plan = self._await_plan(question | {"image": id})
+        plan = self._await_plan(name, image, _known_id(image))
         if plan["is_named"]:
             return name
-        if not is_for(image, platform or plan["platform"]):
-            if is_official_name(name) and not self._options.is_preview:
-                why = f"{name} is built for {own_platform}, but {service} needs {platform or plan['platform']}"
-                raise InvalidRequest(f"{why}; build it for that platform, or set `platform` in the Compose file")
-            return name  # Its registry may have it for other platforms.
+        platform = platform or plan["platform"]
+        if not is_for(image, platform):
+            other = self._inspect_platform(name, image, platform)
+            if other is None:
+                if (is_built or is_official_name(name)) and not self._options.is_preview:
+                    raise _refuse_platform(name, image, service, platform)
+                return name  # Its registry may have it for other platforms.
+            image, plan = other, self._await_plan(name, other, _known_id(other))
+        id = _known_id(image)
         if plan["is_present"] or (id and self._options.is_preview):
             return id
-        return self._upload(name, image, service, question)
+        return self._upload(name, image, service)
 
-    def _upload(self, name: str, image: dict[str, Any], service: str, question: Answer) -> str:
+    def _inspect_platform(self, name: str, image: dict[str, Any], platform: str) -> dict[str, Any] | None:
+        """Describe what an image has for another platform than its engine's own. None if it has nothing."""
+        from raftyard.actors.runtimes.containers.client.api import EngineFailure
+        from raftyard.actors.runtimes.containers.client.sdk_internals import request
+        from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
+
+        if not is_in_containerd(image):
+            return None
+        os, _, architecture = normalized_platform(platform).partition("/")
+        variant = "".join(platform.split("/")[2:3])
+        query = {"platform": json.dumps({"os": os, "architecture": architecture, "variant": variant})}
+        path = "/images/{}/json"
+        try:
+            with self._engine.client() as docker, request(docker, "GET", path, name, params=query) as answer:
+                described = dict(answer.json())
+        except (EngineAway, EngineRefused, EngineFailure):
+            return None
+        # Engines before Docker 28.1 ignore the platform. Only the ID of the whole image can be saved.
+        return described | {"Id": image["Id"]} if is_for(described, platform) else None
+
+    def _upload(self, name: str, image: dict[str, Any], service: str) -> str:
         """Upload an image, and return its ID. The server is asked again first, because only the archive has the certain
         ID: Podman may convert the image."""
         from .saved_image import save_image
@@ -116,7 +139,7 @@ class ImageDelivery:
             stack.callback(progress.clear)
             progress.begin()
             saved = stack.enter_context(save_image(self._engine, name, image))
-            plan = self._await_plan(question | {"image": saved.id})
+            plan = self._await_plan(name, image, saved.id)
             if not plan["is_present"] and not options.is_preview:
                 upload_image(self._client, self._stack, service, saved, plan["shared_layers"], progress)
             return saved.id
@@ -131,12 +154,15 @@ class ImageDelivery:
             raise InvalidRequest(f"{why}; upgrade the server, or deploy an image from a registry")
         self._options.tell(f"{why}, so it has to be in its registry")
 
-    def _await_plan(self, question: Answer) -> Answer:
+    def _await_plan(self, name: str, image: dict[str, Any], id: str) -> UploadPlan:
         """Ask what the cluster has of an image. A busy engine with many images may not answer the first time."""
+        layers = (image.get("RootFS") or {}).get("Layers") or []
+        question = {"image": id, "layers": layers, "platform": _platform_of(image), "tag": name}
+        question["mark"] = build_mark(image)
         return next(poll(lambda: self._ask_plan(question)))
 
-    def _ask_plan(self, question: Answer) -> Answer:
-        return self._client.ask("POST", f"stacks/{self._stack}/uploads/plan", question)
+    def _ask_plan(self, question: dict[str, Any]) -> UploadPlan:
+        return cast("UploadPlan", self._client.ask("POST", f"stacks/{self._stack}/uploads/plan", question))
 
 
 def _known_id(image: dict[str, Any]) -> str:
@@ -144,3 +170,15 @@ def _known_id(image: dict[str, Any]) -> str:
     if not is_in_containerd(image):
         return str(image["Id"])
     return str(((image.get("Descriptor") or {}).get("annotations") or {}).get("config.digest", ""))
+
+
+def _refuse_platform(name: str, image: dict[str, Any], service: str, platform: str) -> InvalidRequest:
+    why = f"{name} is built for {_platform_of(image)}, but {service} needs {platform}"
+    advice = "build it for that platform, or set `platform` in the Compose file"
+    if is_in_containerd(image):
+        advice += "; a build for several platforms needs Docker 28.1 or later on this machine"
+    return InvalidRequest(f"{why}; {advice}")
+
+
+def _platform_of(image: dict[str, Any]) -> str:
+    return f"{image.get('Os') or ''}/{image.get('Architecture') or ''}"

@@ -17,6 +17,7 @@ from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.runtimes.containers.client.api import EngineApi, refusing
 from raftyard.actors.runtimes.containers.images.archives import saved_image
 from raftyard.actors.runtimes.containers.images.layers import layers_of
+from raftyard.actors.runtimes.containers.images.names import normalized_platform
 from raftyard.actors.runtimes.image_uploads import digest_of
 from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
 
@@ -27,14 +28,14 @@ _FASTEST = 1
 
 
 class SavedImage:
-    """The image with these `layers` in an archive, which can also have it for other platforms. Raises ProjectError."""
+    """The `inspected` image in an archive, which can also have it for other platforms. Raises ProjectError."""
 
-    def __init__(self, name: str, archive: IO[bytes], layers: tuple[str, ...]) -> None:
+    def __init__(self, name: str, archive: IO[bytes], inspected: dict[str, Any]) -> None:
         self.name = name
         self._tar = tarfile.TarFile(fileobj=archive)
         for config, files in self._list_manifests():
             self.config = self._open(config).read()
-            if tuple(json.loads(self.config).get("rootfs", {}).get("diff_ids") or ()) == layers:
+            if _is_config_of(inspected, json.loads(self.config)):
                 self.id, self._files = digest_of(self.config), files
                 return
         raise ProjectError(f"the engine has not saved all layers of {name}; pull its base image, and build it again")
@@ -91,6 +92,16 @@ class SavedImage:
         return file
 
 
+def _is_config_of(inspected: dict[str, Any], config: dict[str, Any]) -> bool:
+    """Compare the layers and the platform: an image that only copies files has the same layers on all platforms."""
+    layers = tuple(config.get("rootfs", {}).get("diff_ids") or ())
+    if layers != layers_of(inspected):
+        return False
+    processors = {normalized_platform(f"/{name}") for name in (config.get("architecture"), inspected["Architecture"])}
+    variants = {config.get("variant"), inspected.get("Variant")} - {None, ""}
+    return len(processors) == 1 and len(variants) <= 1
+
+
 @contextmanager
 def save_image(engine: EngineApi, name: str, inspected: dict[str, Any]) -> Iterator[SavedImage]:
     """Save an image to a temporary file, because the list of its layers comes last. Raises ProjectError."""
@@ -100,7 +111,7 @@ def save_image(engine: EngineApi, name: str, inspected: dict[str, Any]) -> Itera
                 for block in answer.iter_content(_BLOCK):
                     _write(file, block, name)
             file.seek(0)
-            saved = SavedImage(name, file, layers_of(inspected))
+            saved = SavedImage(name, file, inspected)
         except (EngineAway, EngineRefused, tarfile.TarError) as error:
             raise ProjectError(f"{name} cannot be read from the engine: {error}") from None
         yield saved
