@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from .app import create_app as create_app, create_server as create_server
+    from .calling.following import Following as Following
     from .calling.output import (
         ClusterEvent as ClusterEvent,
         CommandOutput as CommandOutput,
@@ -35,6 +36,7 @@ _HOMES = {
     "Clusters": "interface",
     "CommandOutput": "calling.output",
     "CommandResult": "calling.output",
+    "Following": "calling.following",
     "Guard": "security",
     "LogLine": "calling.output",
     "NodePort": "interface",

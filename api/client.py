@@ -36,6 +36,7 @@ from raftyard.actors.rollouts.waiting import Verdict, drain_error, poll_rollout,
 
 from .calling.arguments import Within as Within, listed, path_of, seconds
 from .calling.drains import DrainReader
+from .calling.explanations import explaining_errors
 from .calling.http_client import Answer
 from .calling.output import OutputVerbs
 from .calling.rollouts import RolloutReader, read_removal
@@ -85,6 +86,21 @@ def _sitting_out_elections(verb: _Verb) -> _Verb:
     return cast("_Verb", call)
 
 
+def _taking_mapping(parameter: str, example: str) -> Callable[[_Verb], _Verb]:
+    """Show how a verb is called if it gets names and values in another way."""
+
+    def decorate(verb: _Verb) -> _Verb:
+        @wraps(verb)
+        def call(client: Client, *arguments: Any, **options: Any) -> Any:
+            if not hasattr(arguments[0] if len(arguments) == 1 else options.get(parameter), "items"):
+                raise TypeError(f"{verb.__name__} takes one dict, as in {verb.__name__}({example})")
+            return verb(client, *arguments, **options)
+
+        return cast("_Verb", call)
+
+    return decorate
+
+
 class Client(OutputVerbs):
     """One cluster of a running server: `Client("http://localhost:8000/clusters/0", token=…)`."""
 
@@ -116,12 +132,14 @@ class Client(OutputVerbs):
         patience_s = wait_s + self.timeout_s
         return self._ask("POST", "service", body, timeout_s=patience_s, wait="executed", timeout=f"{wait_s:g}s")
 
+    @_taking_mapping("replicas", '{"web": 3}')
     @_sitting_out_elections
     def scale(self, replicas: Mapping[str, int], *, within: Within = None) -> list[ServiceDetail]:
         """Set the numbers of replicas of services."""
         changed = [self._ask("PATCH", path_of("services", name), {"replicas": n}) for name, n in replicas.items()]
         return self._until_there("scale", changed, within)
 
+    @_taking_mapping("specs", '{"web": {"image": "nginx"}}')
     @_sitting_out_elections
     def update(self, specs: Mapping[str, Spec], *, within: Within = None) -> list[ServiceDetail]:
         """Change parts of specs, and create services that do not exist. Creating `web` beside a stack's `shop_web`
@@ -281,6 +299,7 @@ class Client(OutputVerbs):
         """Let nodes accept replicas again, after they were drained or paused."""
         return [self._ask("PATCH", path_of("nodes", name), {"availability": "active"}) for name in listed(nodes)]
 
+    @_taking_mapping("labels", '{"node_0": {"zone": "a"}}')
     def label(self, labels: Mapping[str, Mapping[str, str | None]]) -> list[NodeFacts]:
         """Set labels by node. None removes a label; others are unchanged."""
         answers = []
@@ -331,19 +350,16 @@ class Client(OutputVerbs):
 
     # -- internals
 
-    def _ask(self, method: str, path: str, *body: Any, **query: Any) -> Any:
-        """Like `ask`, for verbs that declare the type of the answer."""
-        return self.ask(method, path, *body, **query)
-
     def _report_deployment(self, deployed: StackDetail) -> None:
         """Do nothing, because the caller finds the warnings in the answer. A Yard also logs them."""
 
     def _patch(self, name: str, spec: Spec) -> ServiceDetail:
-        try:
-            return self._ask("PATCH", path_of("services", name), spec)
-        except UnknownService:
+        path = path_of("services", name)
+        with explaining_errors(self, path):
+            with suppress(UnknownService):
+                return cast("ServiceDetail", self.ask("PATCH", path, spec))
             self._warn_of_namesakes(name)
-            return self._ask("PUT", path_of("services", name), spec, version=0)
+            return cast("ServiceDetail", self.ask("PUT", path, spec, version=0))
 
     def _warn_of_namesakes(self, name: str) -> None:
         from raftyard.actors.messages.stack_bodies import describe_namesakes
@@ -352,7 +368,7 @@ class Client(OutputVerbs):
         with suppress(NotPermitted):  # A token for single stacks may not list them.
             for stack in self.all("stacks")["results"]:
                 with suppress(NotFound, InvalidRequest):
-                    similar.append(self.service(f"{stack['name']}_{name}"))
+                    similar.append(self.ask("GET", path_of("services", f"{stack['name']}_{name}")))
         if warning := describe_namesakes("update", name, similar):
             warnings.warn(warning, stacklevel=2)
 

@@ -157,12 +157,12 @@ def _check_naming_field(value: object, path: str, *, number_allowed: bool) -> No
     if isinstance(value, str):
         if not value.strip():
             raise InvalidCall(
-                path, "the text is empty", "write at least one letter or digit, or omit the field"
+                path, "the string is empty", "write at least one letter or digit, or omit the field"
             )
         return
     if number_allowed and isinstance(value, int) and not isinstance(value, bool) and abs(value) < 10**20:
         return
-    wanted = "a whole number or a text" if number_allowed else "a text"
+    wanted = "a whole number or a string" if number_allowed else "a string"
     raise InvalidCall(path, f"expected {wanted}, got {_kind(value)}", "write it in double quotes")
 
 
@@ -199,7 +199,7 @@ def _kind(value: object) -> str:
         case int() | float():
             return f"the number {value}" if abs(value) < 10**20 else "a number"
         case str():
-            return f"the text {value[:40]!r}"
+            return f"the string {value[:40]!r}"
         case list() | tuple():
             return "a list"
         case _:

@@ -7,6 +7,9 @@ from contextlib import contextmanager
 
 from ..errors import InvalidRequest, nearest_word
 
+MIN_ABBREVIATION = 3
+"""The length from which a known word, such as env, is suggested for one that begins with it."""
+
 
 class InvalidCall(InvalidRequest):
     """An invalid body. `path` is the position of the error (`$.container.replicas`), and `hint` says what to do.
@@ -38,7 +41,9 @@ def unknown(
 
 def did_you_mean(word: object, known: Iterable[str], otherwise: str, *, prefix: str = "") -> str:
     """A hint with the known word that is most similar, or another hint if none is similar."""
-    near = nearest_word(str(word), known)
+    words = tuple(known)
+    abbreviations = [short for short in words if len(short) >= MIN_ABBREVIATION and str(word).startswith(short)]
+    near = nearest_word(str(word), words) or max(abbreviations, key=len, default="")
     return f"did you mean {prefix}{near}?" if near else otherwise
 
 

@@ -199,7 +199,7 @@ def _version(given: Mapping[str, Any], path: str) -> int | None:
 
 def _text(value: object, path: str) -> str:
     if not isinstance(value, str) or not value:
-        raise InvalidCall(path, "expected a text", "write a name in double quotes")
+        raise InvalidCall(path, "expected a string", "write a name in double quotes")
     return value
 
 

@@ -15,7 +15,7 @@ import msgspec
 from .errors import InvalidCall, did_you_mean, unknown
 
 JSON_WORDS: Mapping[Any, str] = {
-    str: "a text",
+    str: "a string",
     int: "a whole number",
     bool: "true or false",
     float: "a number",
@@ -64,7 +64,7 @@ def describe_error(error: msgspec.ValidationError, words: Mapping[Any, str] = JS
         *names, actual = [words.get(_TYPES.get(name), name) for name in (*found[1].split(" | "), found[2])]
         return f"expected {either([name for name in names if name != words[type(None)]] or names)}, got {got or actual}"
     if found := _BOUND.fullmatch(text):
-        noun = {"str": "text", "array": "list", "object": "object"}.get(found[1], "number")
+        noun = {"str": "string", "array": "list", "object": "object"}.get(found[1], "number")
         too_much, too_little, verb = ("large", "small", "be") if noun == "number" else ("long", "short", "have")
         return f"the {noun} is too {too_much if found[2] == '<' else too_little}; it must {verb} {_name_limit(found)}"
     if found := _WRONG_WORD.fullmatch(text):
@@ -72,7 +72,7 @@ def describe_error(error: msgspec.ValidationError, words: Mapping[Any, str] = JS
     if found := _MISSING.fullmatch(text):
         return f'the field "{found[1]}" is missing'
     if found := _PATTERN.fullmatch(text):
-        return f"the text does not match {found[1]}"
+        return f"the string does not match {found[1]}"
     return text[:1].lower() + text[1:]
 
 

@@ -13,6 +13,8 @@ from typing import Any, Literal, NotRequired, TypedDict, cast, overload
 from raftyard.actors.errors import InvalidRequest, RaftyardError, TimedOut, Unavailable, UnknownService
 
 from .arguments import Within, listed, path_of, seconds
+from .explanations import explaining_errors
+from .following import Following
 from .http_client import PAGE, Answer, HttpClient
 from .replicas import REPLICA, choose_replica
 
@@ -70,7 +72,7 @@ class CommandResult(TypedDict):
 
 
 class OutputVerbs(HttpClient):
-    """With `follow=True`, each verb returns a generator. Leave its loop, or close it, to stop following."""
+    """With `follow=True`, each verb returns a generator for `for` or `async for`. Close it to stop following."""
 
     # -- logs
 
@@ -84,7 +86,7 @@ class OutputVerbs(HttpClient):
     def logs(
         self, service: str, *, tail: int | None = None, since: str | datetime | None = None, search: str | None = None,
         follow: Literal[True],
-    ) -> Generator[LogLine, None, None]: ...
+    ) -> Following[LogLine]: ...
 
     @overload
     def logs(
@@ -104,22 +106,29 @@ class OutputVerbs(HttpClient):
         since = since.astimezone().isoformat() if isinstance(since, datetime) else since
         query: Answer = {"tail": tail, "since": since, "search": search, "slot": slot, "previous": previous or None}
         path = path_of("services", service, "logs")
-        return self._follow_logs(path, query) if follow else list(self.ask("GET", path, **query)["results"])
+        if follow:
+            return Following(self._follow_logs(path, query))
+        return list(self.ask("GET", path, **query)["results"])
 
-    def _follow_logs(self, path: str, query: Answer) -> Iterable[LogLine]:
+    def _follow_logs(self, path: str, query: Answer) -> Generator[LogLine, None, None]:
         # Opened here, so that nothing is missed before the first line is requested.
         return self._read_lines(self._open_stream(path, query | {"follow": True}))
 
     def _find_service(self, name: str) -> tuple[str, int | None]:
         """`web.2` is replica 2 of web, unless a service has that name. Raises UnknownService."""
-        try:
-            self.ask("GET", path_of("services", name))
-        except UnknownService:
-            if (replica := REPLICA.fullmatch(name)) is None:
-                raise
-            self.ask("GET", path_of("services", replica["service"]))
-            return replica["service"], int(replica["slot"])
-        return name, None
+        service, slot = name, None
+        if replica := REPLICA.fullmatch(name):
+            with suppress(UnknownService):
+                self.ask("GET", path_of("services", name))
+                return name, None
+            service, slot = replica["service"], int(replica["slot"])
+        self._ask("GET", path_of("services", service))
+        return service, slot
+
+    def _ask(self, method: str, path: str, *body: Any, **query: Any) -> Any:
+        """Like `ask`, for verbs, which explain their errors and declare the type of the answer."""
+        with explaining_errors(self, path):
+            return self.ask(method, path, *body, **query)
 
     # -- events
 
@@ -131,7 +140,7 @@ class OutputVerbs(HttpClient):
     @overload
     def events(
         self, kinds: str | Iterable[str] = (), *, since: int | None = None, follow: Literal[True], for_: Within = None
-    ) -> Generator[ClusterEvent, None, None]: ...
+    ) -> Following[ClusterEvent]: ...
 
     @overload
     def events(
@@ -153,7 +162,7 @@ class OutputVerbs(HttpClient):
             page["results"] = [] if follow else page["results"]
         if not follow:
             return list(self._read_events(page, query, 0.0))
-        return self._read_events(page, query, math.inf if for_ is None else seconds(for_))
+        return Following(self._read_events(page, query, math.inf if for_ is None else seconds(for_)))
 
     def _read_events(self, page: Answer, query: Answer, for_s: float) -> Generator[ClusterEvent, None, None]:
         until_s = self._now_s() + for_s
@@ -188,13 +197,13 @@ class OutputVerbs(HttpClient):
         self, replica: str, command: str | Sequence[str], *, input: str | bytes | None = None,
         env: Mapping[str, str] | None = None, user: str = "", working_dir: str = "", within: Within = None,
         follow: Literal[True],
-    ) -> Generator[CommandOutput, None, None]: ...
+    ) -> Following[CommandOutput]: ...
 
     def exec(
         self, replica: str, command: str | Sequence[str], *, input: str | bytes | None = None,
         env: Mapping[str, str] | None = None, user: str = "", working_dir: str = "", within: Within = None,
         follow: bool = False,
-    ) -> CommandResult | Generator[CommandOutput, None, None]:
+    ) -> CommandResult | Following[CommandOutput]:
         """Run a command, without a shell, in a replica such as `web.2`, or in any running replica of a service.
         `follow` yields its output in parts. After `within`, it is ended, and TimedOut is raised."""
         until_s = math.inf if within is None else self._now_s() + seconds(within)
@@ -205,7 +214,7 @@ class OutputVerbs(HttpClient):
         data = input.encode() if isinstance(input, str) else input
         output = self._run_command(f"tasks/{task}/channels/{opened['id']}", data, until_s)
         if follow:
-            return output
+            return Following(output)
         parts = list(output)
         return {
             "stdout": b"".join(part["stdout"] for part in parts),

@@ -25,8 +25,13 @@ MOST_ERRORS = 50
 
 
 def shortened(text: str) -> str:
-    """Omit the middle of a long text."""
-    return text if len(text) <= LONGEST else f"{text[: LONGEST // 2]}…{text[-LONGEST // 2 :]}"
+    """Omit the middle of a long text, between the items of a list if it is one."""
+    if len(text) <= LONGEST:
+        return text
+    start, end = text[: LONGEST // 2], text[-LONGEST // 2 :]
+    if ", " in start and ", " in end:
+        return f"{start.rpartition(', ')[0]}, …, {end.partition(', ')[2]}"
+    return f"{start}…{end}"
 
 
 def problem_body(problem: Problem, instance: str) -> bytes:

@@ -69,7 +69,13 @@ class DirectResponse(BufferedReader):
             **{f"HTTP_{name.upper().replace('-', '_')}": value for name, value in request.headers.items()},
         }
         setup_testing_defaults(environ)
-        super().__init__(_Body(app(environ, self._start_response)))
+        self._body = app(environ, self._start_response)
+        super().__init__(_Body(self._body))
+
+    def end_stream(self) -> None:
+        """End the response if it waits for events or logs. Any thread may call this."""
+        if isinstance(self._body, Stream):
+            self._body.stop()
 
     def _start_response(self, status: str, *_: Any) -> Any:
         self.status = int(status.split()[0])

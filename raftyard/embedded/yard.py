@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import atexit
 import os
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from http.client import HTTPResponse
 from threading import Lock
@@ -220,14 +220,16 @@ class Yard(Verbs):
         except SystemClosed:
             return None
 
-    def _follow_logs(self, path: str, query: Answer) -> Iterable[LogLine]:
+    def _follow_logs(self, path: str, query: Answer) -> Generator[LogLine, None, None]:
         if self._virtual is None:
             return super()._follow_logs(path, query)
         first = self.ask("GET", path, **query)["results"]
         query = query | {"tail": None}
         return self._poll_logs(path, query, first, self.ask("GET", path, **query)["results"])
 
-    def _poll_logs(self, path: str, query: Answer, new: list[LogLine], known: list[LogLine]) -> Iterator[LogLine]:
+    def _poll_logs(
+        self, path: str, query: Answer, new: list[LogLine], known: list[LogLine]
+    ) -> Generator[LogLine, None, None]:
         """Follow logs in virtual time, where the server's stream would advance the clock in another thread."""
         quiet_s = 0.0
         while quiet_s < MAX_QUIET_S:

@@ -121,7 +121,7 @@ def test_an_unknown_cluster_is_not_found_on_every_path(ask):
         ({"nodes": 0}, "$.nodes", "at least 1"),
         ({"nodes": -1}, "$.nodes", "at least 1"),
         ({"nodes": True}, "$.nodes", "got true or false"),
-        ({"nodes": "3"}, "$.nodes", "got a text"),
+        ({"nodes": "3"}, "$.nodes", "got a string"),
         ({"nodes": []}, "$.nodes", "1"),
         ({"nodes": [{"port": 99999}]}, "$.nodes[0].port", "65535"),
         ({"nodes": 2, "capacity": -5}, "$.capacity", "at least 1"),

@@ -1,17 +1,21 @@
 """Logs, events, commands and other requests, from a program."""
 
+import asyncio
 import sys
+import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
 from falcon.testing import simulate_get
+from waiting import until
 
 from raftyard import Yard
 from raftyard.actors import Conflict, InvalidRequest, TimedOut, UnknownService
 from raftyard.api import Client
 from raftyard.api.calling import output
+from raftyard.api.resources.event_streams import Watchers
 from raftyard.cli.client.connection import connect
 from raftyard.embedded import yard as yard_module
 
@@ -53,6 +57,55 @@ def test_following_advances_the_virtual_clock(simulated: Yard, monkeypatch: pyte
     monkeypatch.setattr(yard_module, "MAX_QUIET_S", 2.0)
     with pytest.raises(TimedOut, match="no new line"):
         list(lines)
+
+
+def test_asyncio_follows_in_virtual_time(simulated: Yard, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def follow() -> None:
+        lines = simulated.logs("web", tail=0, follow=True)
+        changes = simulated.events("service-set", follow=True, for_="3s")
+        simulated.scale({"web": 3})
+        assert [event["data"]["service"] async for event in changes] == ["web"]
+        assert (await anext(lines))["slot"] == 3
+        with pytest.raises(TimedOut, match="no new line"):
+            await anext(lines)
+        assert [part["exit_code"] async for part in simulated.exec("web", "hostname", follow=True)] == [None, 0]
+        events = simulated.events(since=0, follow=True)
+        await anext(events)
+        await events.aclose()
+        assert list(events) == []
+
+    monkeypatch.setattr(yard_module, "MAX_QUIET_S", 2.0)
+    asyncio.run(follow())
+
+
+def list_readers() -> list[threading.Thread]:
+    return [thread for thread in threading.enumerate() if thread.name == "raftyard-following"]
+
+
+@pytest.mark.parametrize("is_remote", [False, True])
+def test_streams_that_are_left_free_their_threads_and_connections(is_remote: bool, monkeypatch) -> None:
+    async def leave(client: Client) -> None:
+        quiet = [client.events("node-removed", follow=True), client.logs("web", tail=0, follow=True)]
+        closed, changes = client.events("node-removed", follow=True), client.events("service-set", follow=True)
+        tasks = [asyncio.ensure_future(anext(stream, "ended")) for stream in (*quiet, closed, changes)]
+        await asyncio.to_thread(until, lambda: len(watching) == 4)
+        client.update({"db": {"replicas": 0}})
+        assert (await tasks.pop())["data"]["service"] == "db"
+        closed.close()
+        assert await tasks.pop() == "ended"
+        for task in tasks:
+            task.cancel()
+        await asyncio.wait(tasks)
+
+    watching: set[object] = set()
+    add, remove = Watchers.add, Watchers.remove
+    monkeypatch.setattr(Watchers, "add", lambda self, one: (watching.add(one), add(self, one)))
+    monkeypatch.setattr(Watchers, "remove", lambda self, one: (watching.discard(one), remove(self, one)))
+    monkeypatch.setattr(output, "_WAIT_S", 60.0)
+    with Yard(1, port=0) as yard:
+        yard.update({"web": {"replicas": 1}})
+        asyncio.run(leave(Client(yard.url, token=yard.token) if is_remote else yard))
+        until(lambda: not watching and not list_readers(), within_s=45)
 
 
 def test_events_are_complete_over_pages_and_name_gaps(simulated: Yard, monkeypatch: pytest.MonkeyPatch) -> None:

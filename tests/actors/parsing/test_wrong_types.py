@@ -23,15 +23,15 @@ class Body(msgspec.Struct, forbid_unknown_fields=True):
 @pytest.mark.parametrize(
     ("body", "said"),
     [
-        ({"count": "3"}, "$.count: expected a whole number, got a text; write a whole number, for example 3"),
+        ({"count": "3"}, "$.count: expected a whole number, got a string; write a whole number, for example 3"),
         ({"count": 10}, "$.count: the number is too large; it must be at most 9; use at most 9"),
         ({"ports": []}, "$.ports: the list is too short; it must have at least 1 item; use at least 1 item"),
         ({"ports": [{}]}, '$.ports[0]: the field "target" is missing; add "target"; write a whole number'),
         ({"ports": [{"taget": 1}]}, "$.ports[0].taget: unknown field taget; did you mean target?"),
         ({"mode": "globl"}, "$.mode: unknown value 'globl'; did you mean global?"),
         ({"mode": "a - at `$.x`"}, "$.mode: unknown value 'a - at `$.x`'; use global, cron"),
-        ({"env": {"A": "", "B": 1}}, "$.env.B: expected a text, got a whole number; write it in double quotes"),
-        ({"env": {1: ""}}, "$.env: a key is invalid: expected a text, got a whole number; write it in double quotes"),
+        ({"env": {"A": "", "B": 1}}, "$.env.B: expected a string, got a whole number; write it in double quotes"),
+        ({"env": {1: ""}}, "$.env: a key is invalid: expected a string, got a whole number; write it in double quotes"),
         ({"a - at `$.x`": 1}, "$.a - at `$.x`: unknown field a - at `$.x`; the fields are count, mode, ports, env"),
         ({"a` - at `$.env[...]": 1}, "$.env[...].a: unknown field a;"),
     ],

@@ -218,7 +218,7 @@ def test_every_mistake_of_a_file_is_found_at_once_in_its_order():
     [
         (
             "always: [raf, 'leader = 1', 3]\nsteps: [{wait: 1s}]",
-            ["unknown property 'raf'", "not a condition", "expected a text, got 3"],
+            ["unknown property 'raf'", "not a condition", "expected a string, got 3"],
         ),
         (
             "chaos: {for: soon, every: 0s, clients: x, faults: {cutt: 1, crash: -1, disk: 1}}",
@@ -232,7 +232,7 @@ def test_every_mistake_of_a_file_is_found_at_once_in_its_order():
             ],
         ),
         ("steps:\n  - expect: {leader: nod_1, leaders: x}", ["no node 'nod_1'", "expected a whole number, got 'x'"]),
-        ("steps:\n  - label: {nod_1: {a: 1}}", ["no node 'nod_1'", "expected a text, got 1"]),
+        ("steps:\n  - label: {nod_1: {a: 1}}", ["no node 'nod_1'", "expected a string, got 1"]),
         ("steps:\n  - disk: {slow: 5}", ["disk faults need `cluster", "5 is not a time"]),
         ("steps:\n  - {heel: all, for: 4}", ["unknown word 'heel'", "4 is not a time"]),
         ("steps:\n  - {isolate: nod_1, crash: one}", ["a step has exactly one verb", "no node 'nod_1'"]),

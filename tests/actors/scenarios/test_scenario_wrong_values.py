@@ -101,7 +101,7 @@ def steps() -> Iterator[dict[str, Any]]:
 FULL: dict[str, Any] = {
     "scenario": "everything that can be said",
     "version": 1,
-    "about": "a text",
+    "about": "a string",
     "seed": 5,
     "clock": "virtual",
     "cluster": {
@@ -237,7 +237,7 @@ def test_a_wrong_value_is_taken_or_refused_with_its_place_and_never_an_exception
         ("steps:\n  - drain: {max_parallel: 1}", "4:12: 'of' is missing"),
         ("steps:\n  - label: {node_1: {}}", "4:12: nothing changes; write {NODE: {LABEL: VALUE}}, and null for"),
         ("steps:\n  - label: {nod_1: {zone: a}}", "4:13: no node 'nod_1'; did you mean 'node_1'?"),
-        ("steps:\n  - label: {node_1: {zone: 1}}", "4:28: expected a text, got 1"),
+        ("steps:\n  - label: {node_1: {zone: 1}}", "4:28: expected a string, got 1"),
         ("steps:\n  - label: {node_1: {'a b': c}}", "4:21: 'a b' is not a valid label; use at least one letter"),
         ("steps:\n  - undeploy: 5", "4:15: expected a stack's name, or a list of names, got 5"),
         ("steps:\n  - add: {name: a b}", "4:17: 'a b' is not a name for a node; use letters, digits, _ and ."),
