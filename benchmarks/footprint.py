@@ -133,7 +133,6 @@ def commands(host: Host, containers: int) -> dict[str, int]:
             "import_click": ((sys.executable, "-c", "import click"), elsewhere),
             "raftyard_ps": ((program, "ps"), elsewhere),
             "raftyard_ps_in_project": ((program, "ps"), project),
-            "raftyard_ps_with_option": ((program, "ps", "--all"), elsewhere),
             "raftyard_status": ((program, "status"), project),
             "docker_ps": (("docker", "--host", host.engine_url, "ps"), elsewhere),
         }
