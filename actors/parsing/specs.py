@@ -321,6 +321,7 @@ def resource_faults(name: str, path: str) -> Iterator[InvalidCall]:
 def _in_order(spec: ServiceSpec) -> ServiceSpec:
     """Sort the keys of its maps, so that equal specs have equal bytes."""
     kept = msgspec.structs.replace(spec.reservations, custom=dict(sorted(spec.reservations.custom.items())))
+    log_options = dict(sorted(spec.logging.options.items()))
     in_order = msgspec.structs.replace(
         spec,
         env=dict(sorted(spec.env.items())),
@@ -333,6 +334,7 @@ def _in_order(spec: ServiceSpec) -> ServiceSpec:
             for name, network in sorted(spec.networks.items())
         },
         sysctls=dict(sorted(spec.sysctls.items())),
+        logging=msgspec.structs.replace(spec.logging, options=log_options) if log_options else spec.logging,
         ulimits=dict(sorted(spec.ulimits.items())),
         reservations=kept,
         simulate=msgspec.structs.replace(

@@ -58,6 +58,8 @@ class EngineHealth(TypedDict):
     """Volumes that exist with other options than their service has, and this service."""
     failed_commands: NotRequired[dict[str, str]]
     """Services with a command after the start that failed, and why."""
+    warnings: NotRequired[dict[str, str]]
+    """What the engine has said about the settings of each service, such as a limit that it has discarded."""
     networks: NotRequired[dict[str, str]]
     """The networks of replicas here, and why they do not reach those on other hosts, if so."""
     no_addresses: NotRequired[str]
@@ -95,6 +97,8 @@ def engine_problems(engines: Sequence[EngineHealth]) -> list[ProblemView]:
     found += [
         problem("start-command-failed", service=service, reason=sentence(why)) for service, why in failed.items()
     ]
+    warned = {service: text for engine in engines for service, text in engine.get("warnings", {}).items()}
+    found += [problem("engine-warning", service=service, warning=sentence(text)) for service, text in warned.items()]
     found += client_problems([one for one in engines if not one["away"]])
     found += network_problems(
         [(one.get("host", ""), {} if one["away"] else one.get("networks", {})) for one in engines]

@@ -791,6 +791,11 @@ KINDS: Mapping[str, Kind] = {
         "delete the volume with `raftyard volume remove`, and deploy {service} again.",
         command=INSPECT,
     ),
+    "engine-warning": Kind(
+        severity="notice",
+        sentence="The container engine warns about {service}: {warning}",
+        command=INSPECT,
+    ),
     "broken-check": Kind(
         severity="warning",
         sentence="The health check of {service} does not work, and is ignored.",

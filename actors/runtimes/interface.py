@@ -132,6 +132,8 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     """The time that the spec allows for the end after the stop signal."""
     start_problem: str = ""
     """Why a command after the start has failed (`EngineOptions.post_start`)."""
+    warnings: str = ""
+    """What the engine has said about its settings, such as a limit that it has discarded."""
     outdated_volumes: tuple[str, ...] = ()
     """Volumes that exist with other options than the spec has."""
     networks: tuple[tuple[str, str], ...] = ()

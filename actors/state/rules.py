@@ -175,3 +175,5 @@ class Rules(IntEnum):
     """A notice about a replica has its cause as a value, beside its text (`causes/packed.py`)."""
     ROLLBACKS_RESTORE_WHAT_SERVED = 17
     """Services and stacks record which versions have served, and only return to those (`services/deployments.py`)."""
+    LOGS_HAVE_DRIVERS = 17
+    """A spec can have a log driver with options, and a limit for swap."""

@@ -95,6 +95,7 @@ class Limits(TypedDict, total=False):
     cpu_milli: int | None
     memory_mib: int | None
     pids: int | None
+    memory_swap_mib: int | None
 
 
 class HostPort(TypedDict, total=False):
@@ -261,6 +262,8 @@ class Ulimit(TypedDict, total=False):
 class Logging(TypedDict, total=False):
     max_size_mib: int | None
     max_files: int | None
+    driver: str | None
+    options: Mapping[str, str | None] | None
 
 
 class EngineOptions(TypedDict, total=False):

@@ -231,6 +231,7 @@ EXAMPLES = {
     "Most requests to web fail.": engine(
         failing=[{"service": "web", "requests": 9, "errors": 7, "unanswered": 1, "unserved": 0}]
     ),
+    "The container engine warns about db: Limitation discarded.": engine(warnings={"db": "Limitation discarded."}),
     "A post-start command of db failed.": engine(failed_commands={"db": "sh: exit code 1"}),
     "db and web are still simulated, although the server now has a runtime.": next(
         still_simulated([simulated("db"), simulated("web")])

@@ -43,6 +43,8 @@ class KeptSettings(Part):
 
     def adapt_to_rules(self, change: Change) -> Promise[Change]:
         """Promise the change itself or, under older rules, a copy that spells out what its services keep."""
+        if self.lacks(Rules.LOGS_HAVE_DRIVERS):
+            change = _without_usual_log_driver(change)
         if not self.lacks(Rules.TIES_ARE_KEPT):
             return kept(change)
 
@@ -58,6 +60,17 @@ class KeptSettings(Part):
         if isinstance(change, OfStack):
             return ask(STACK(change.name), patience_s).then(partial(_predict_stack, change))
         return ask(SERVICE(change.name), patience_s).then(partial(_predict_service, change))
+
+
+def _without_usual_log_driver(change: Change) -> Change:
+    """Omit the drivers and options that older hosts use anyway, so that such files also work during an upgrade."""
+
+    def adapt(spec: ServiceSpec) -> ServiceSpec:
+        return replace(spec, logging=spec.logging.without_driver()) if spec.logging.only_rotates else spec
+
+    if isinstance(change, OfStack):
+        return replace(change, services=tuple([(name, adapt(spec)) for name, spec in change.services]))
+    return replace(change, spec=adapt(change.spec))
 
 
 def _predict_service(change: OfService, service: ServiceDetail | None) -> PredictedSpecs:

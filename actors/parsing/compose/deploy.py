@@ -1,7 +1,7 @@
 """The number of replicas of a Compose service, its resources and placement, restarts and updates.
 
 These are the keys under `deploy`, and those on the service with the same meaning: `scale`, `restart`, `cpus`,
-`mem_limit`, `mem_reservation`, `pids_limit` and `gpus`.
+`mem_limit`, `memswap_limit`, `mem_reservation`, `pids_limit` and `gpus`.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from ..errors import InvalidCall
 from .notes import Draft, Notes
 from .values import items, kind_of, mib, milli, number, pairs, plain, seconds, text, whole
 
-KEYS = ("deploy", "scale", "restart", "cpus", "mem_limit", "mem_reservation", "pids_limit", "gpus")
+KEYS = ("deploy", "scale", "restart", "cpus", "mem_limit", "memswap_limit", "mem_reservation", "pids_limit", "gpus")
 DEPLOY = tuple(
     "mode replicas labels resources placement update_config rollback_config restart_policy endpoint_mode".split()
 )
@@ -50,6 +50,8 @@ def read_deploy(service: dict[str, Any], draft: Draft, notes: Notes) -> None:
                 _placement(value, at, draft, notes)
             case "update_config" | "rollback_config":
                 _update(key, value, at, draft, notes)
+    if service.get("memswap_limit") is not None:
+        _swap(service["memswap_limit"], draft, notes)
     if service.get("gpus") is not None:
         draft.put("reservations.gpus", "gpus", _gpus(service["gpus"], f"{path}.gpus", notes))
     _restart(service.get("restart"), deploy.get("restart_policy"), draft, notes)
@@ -64,6 +66,16 @@ def _limits(service: dict[str, Any], draft: Draft) -> None:
     ):
         if service.get(key) is not None:
             draft.put(field, key, read(service[key], f"{draft.path}.{key}"))
+
+
+def _swap(value: object, draft: Draft, notes: Notes) -> None:
+    """Read the limit for memory and swap together, after the limit for memory. -1 means no limit."""
+    path = f"{draft.path}.memswap_limit"
+    total = -1 if value in (-1, "-1") else mib(value, path)
+    if total > 0 and not 0 < (draft.get("limits.memory_mib") or 0) <= total:
+        notes.ignore(path, "it includes the memory, so it needs a mem_limit that is not larger")
+    elif total:
+        draft.put("limits.memory_swap_mib", "memswap_limit", total)
 
 
 def _pids(value: object, path: str) -> int:

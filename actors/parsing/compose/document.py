@@ -36,6 +36,7 @@ from .copies import read_copies
 from .exposed_port import use_exposed_port
 from .extensions import OURS
 from .like_compose import read_compose_labels, read_likeness
+from .logs import read_logging
 from .mounts import Shared
 from .notes import Draft, Notes
 from .places import check_places
@@ -65,7 +66,6 @@ MOST_SERVICES = 1_000
 _TOP = ("services", "volumes", "networks", "secrets", "configs", "name", OURS)
 _TOP_IGNORED = {"version": "", "include": "only Docker Compose reads other files", "models": "services cannot use them"}
 _PLATFORMS = {"x86_64": "amd64", "aarch64": "arm64"}
-_DRIVERS = (None, "", "json-file", "local")
 
 
 class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -277,26 +277,6 @@ def _limit(value: object, path: str) -> int:
     return -1 if value in ("-1", "unlimited") else whole(value, path)
 
 
-def _logging(given: object, draft: Draft, notes: Notes) -> None:
-    path = f"{draft.path}.logging"
-    wanted = notes.keys(given, path, ("driver", "options"))
-    if wanted.get("driver") not in _DRIVERS:
-        notes.ignore(path, f"output is stored here, not sent to {str(wanted['driver'])[:40]}")
-        return
-    options = wanted.get("options")
-    if not isinstance(options, Mapping):
-        return
-    for name in options:
-        if name not in ("max-size", "max-file"):
-            notes.ignore(f"{path}.options.{str(name)[:40]}", "only max-size and max-file apply")
-    if options.get("max-size") not in (None, "", "-1"):
-        size = mib(options["max-size"], f"{path}.options.max-size")
-        draft.put("logging.max_size_mib", "logging.options.max-size", size)
-    if options.get("max-file") is not None:
-        files = whole(options["max-file"], f"{path}.options.max-file")
-        draft.put("logging.max_files", "logging.options.max-file", files)
-
-
 def _devices(given: object, draft: Draft, notes: Notes) -> None:
     """`/dev/dri`, `/dev/a:/dev/b:rw` or the long form, always converted to the complete notation."""
     devices = []
@@ -382,7 +362,7 @@ _SPECIAL: dict[str, Callable[[object, Draft, Notes], None]] = {
     **{key: partial(_namespace, key) for key in ("ipc", "pid")},
     "healthcheck": _healthcheck,
     "ulimits": _ulimits,
-    "logging": _logging,
+    "logging": read_logging,
     "devices": _devices,
     "environment": _environment,
     "platform": _platform,
@@ -437,7 +417,7 @@ _NO_TUNING = "the engine's default applies"
 _IGNORED = dict.fromkeys(
     "blkio_config cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime "
     "cpu_shares isolation mac_address mem_swappiness "
-    "memswap_limit oom_kill_disable oom_score_adj storage_opt use_api_socket".split(),
+    "oom_kill_disable oom_score_adj storage_opt use_api_socket".split(),
     _NO_TUNING,
 ) | dict.fromkeys(("attach", "develop"), "")
 _IGNORED |= {"profiles": 'the service starts anyway; to apply profiles, send {"document": …, "profiles": […]}'}

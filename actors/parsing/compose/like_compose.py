@@ -9,7 +9,7 @@ from .values import boolean
 COMPOSE_LABELS = "x-compose-labels"
 """The top-level key with which `raftyard up` says which labels Compose would give the containers of each service."""
 MAX_LABEL_CHARACTERS = 4_096
-_LABELS = ("config-hash", "project.config_files", "project.working_dir")
+_LABELS = ("config-hash", "project.config_files", "project.working_dir", "version")
 """Those that a client may set. The others say which project and service a container belongs to."""
 
 

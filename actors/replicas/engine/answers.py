@@ -129,12 +129,15 @@ def engine_health(
     unhealthy: dict[str, UnhealthyReplicas] = {}
     outdated: dict[str, str] = {}
     failed: dict[str, str] = {}
+    warnings: dict[str, str] = {}
     networks: dict[str, str] = {}
     no_addresses = ""
     for replica in running:
         if replica.key.cluster == cluster and replica.start_problem:
             failed[replica.service] = without_own_secrets(replica.start_problem, ": ", wanted.get(replica.key))
         if replica.key.cluster == cluster:
+            if replica.warnings:
+                warnings[replica.service] = replica.warnings
             outdated |= dict.fromkeys(replica.outdated_volumes, replica.service)
             no_addresses = no_addresses or replica.no_addresses
             for network, problem in replica.networks:
@@ -155,6 +158,7 @@ def engine_health(
         "unhealthy": unhealthy,
         "outdated_volumes": outdated,
         "failed_commands": failed,
+        "warnings": warnings,
         "networks": networks,
         "no_addresses": no_addresses,
         "disks": [_disk_view(disk, cluster) for disk in disks],

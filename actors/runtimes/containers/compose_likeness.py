@@ -13,7 +13,9 @@ from ...state.specs.service import ServiceSpec
 from ...state.specs.volumes import written_mounts
 from ..interface import DesiredReplica
 from ..resource_names import compose_name, compose_number
+from .client.api import version_numbers
 from .compose_containers import COMPOSE
+from .images.identity import ImageIdentity
 from .labels import LABEL
 
 HOSTNAME = f"{LABEL}hostname"
@@ -42,7 +44,9 @@ def with_hostname(wanted: DesiredReplica, inherited: str) -> DesiredReplica:
     return replace(wanted, spec=replace(wanted.spec, hostname=hostname))
 
 
-def like_compose(body: dict[str, Any], wanted: DesiredReplica, image_id: str, *, runs_checks: bool) -> dict[str, Any]:
+def like_compose(
+    body: dict[str, Any], wanted: DesiredReplica, image: ImageIdentity, *, runs_checks: bool
+) -> dict[str, Any]:
     """Complete the body of a container. `runs_checks`: whether the engine can run health checks.
 
     Members of a database with standbys only get Compose's name, which keeps Compose from starting its own container.
@@ -63,7 +67,7 @@ def like_compose(body: dict[str, Any], wanted: DesiredReplica, image_id: str, *,
             "service": wanted.service.removeprefix(f"{wanted.stack}_"),
             "container-number": str(compose_number(wanted)),
             "oneoff": "False",
-            "image": image_id,
+            "image": _image_label(image, likeness.labels.get("version", "")),
         }
         body["Labels"] = body["Labels"] | {COMPOSE + name: value for name, value in labels.items()}
     if not spec.network_mode.startswith("container:"):
@@ -74,6 +78,12 @@ def like_compose(body: dict[str, Any], wanted: DesiredReplica, image_id: str, *,
     if runs_checks:
         body["Healthcheck"] = _engine_check(spec)
     return body
+
+
+def _image_label(image: ImageIdentity, compose_version: str) -> str:
+    """Return what this version of Compose compares to notice a new image. Builds without a number count as recent."""
+    compares_manifests = compose_version and not () < version_numbers(compose_version) < (5, 4)
+    return image.manifest if compares_manifests and image.manifest else image.id
 
 
 def find_unlinked_networks(rows: Iterable[Mapping[str, Any]], wanted: DesiredReplica) -> frozenset[str]:

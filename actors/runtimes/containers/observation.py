@@ -95,6 +95,7 @@ class ReplicaObserver:
             healthcheck=msgspec.json.decode(check, type=Healthcheck) if check else None,
             grace_s=time_to_stop_s(row["Labels"]),
             start_problem=self._hooks.problem(id),
+            warnings=labels.get("warnings", ""),
             outdated_volumes=tuple(labels.get("outdated-volumes", "").split()),
             networks=self._networks.problems_of(row, labels["stack"]),
             no_addresses=self._networks.without_addresses(row),

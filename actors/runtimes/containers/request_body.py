@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from ...state.specs.containers import Healthcheck, security_option
+from ...state.specs.containers import JSON_FILE, Healthcheck, Logging, security_option
 from ...state.specs.service import HostPort, ServiceSpec
 from ..interface import DesiredReplica
 from ..resource_names import volume_name
@@ -17,7 +17,9 @@ from .commands.hooks import hook_labels
 from .compose_likeness import HOSTNAME, like_compose
 from .container_files import archive_of, file_volumes, filled_directories
 from .endpoints import endpoints, networks_of
-from .labels import LABEL
+from .images.identity import ImageIdentity
+from .labels import LABEL, WARNINGS
+from .log_config import choose_log_config, with_rotation
 from .members import as_member
 from .shown_health import with_shown_health
 
@@ -29,16 +31,18 @@ class EngineFacts(msgspec.Struct, frozen=True, kw_only=True):
 
     folder: str = ""
     """The data directory of this installation."""
-    runs_checks: bool = True
-    """Whether the engine can run health checks."""
+    is_podman: bool = False
+    log_driver: str = JSON_FILE
+    """The daemon's default."""
+    lacks_log_rotation: bool = False
+    """Whether its settings are known not to limit log files."""
     shows_health: bool = False
     """Whether Raftyard decides the health that the engine reports for this container (`shown_health.py`)."""
     publish_at: str = ""
     """Where ports are published if the addresses of containers cannot be reached from here."""
     host_ip: str = ""
     """The address of ports with mode `host` that name none. Empty: all addresses of the machine."""
-    image_id: str = ""
-    """Only needed in stacks that are like Compose's."""
+    image: ImageIdentity = ImageIdentity()
     image_config: Mapping[str, Any] = {}
     """Only needed for a database with standbys."""
     image_check: Healthcheck | None = None
@@ -64,6 +68,9 @@ class ContainerRequest(msgspec.Struct, frozen=True, kw_only=True):
     """The endpoints of the other networks, which are connected before the start."""
     archives: list[tuple[str, bytes]]
     """The secrets and configs, by the directory to extract them to."""
+    image: ImageIdentity
+    logging: Logging
+    """`creation.py` checks the new container against these two."""
 
 
 def build_request(wanted: DesiredReplica, facts: EngineFacts) -> ContainerRequest:
@@ -71,17 +78,23 @@ def build_request(wanted: DesiredReplica, facts: EngineFacts) -> ContainerReques
     replica = as_member(wanted, facts.image_config) if wanted.spec.standbys else wanted
     joined = list(endpoints(replica, facts.resolvers, facts.aliased, facts.unlinked).items())
     body = _plain_body(replica, facts, first_network=dict(joined[:1]))
-    body = like_compose(body, replica, facts.image_id, runs_checks=facts.runs_checks)
+    body = like_compose(body, replica, facts.image, runs_checks=not facts.is_podman)
     if facts.shows_health:
         body = with_shown_health(body)
-    return ContainerRequest(body=body, further_networks=dict(joined[1:]), archives=archive_of(replica.spec))
+    return ContainerRequest(
+        body=body,
+        further_networks=dict(joined[1:]),
+        archives=archive_of(replica.spec),
+        image=facts.image,
+        logging=replica.spec.logging,
+    )
 
 
 def _plain_body(wanted: DesiredReplica, facts: EngineFacts, first_network: dict[str, Any]) -> dict[str, Any]:
     spec = wanted.spec
     variables = [f"{name}={value}" for name, value in spec.env.items()]
     body: dict[str, Any] = {
-        "Image": image_of(wanted),
+        "Image": facts.image.name or image_of(wanted),
         "Cmd": list(spec.command) or None,
         "Entrypoint": None if spec.entrypoint is None else list(spec.entrypoint) or [""],
         # A name without a value removes the variable of the image.
@@ -112,6 +125,8 @@ def _all_labels(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, str]:
     labels = spec.container_labels | labels_of(wanted, facts.image_check) | hook_labels(spec.engine_options)
     labels.update(facts.network_labels)
     labels[f"{LABEL}folder"] = facts.folder
+    loses_logging = facts.is_podman and not spec.logging.only_rotates
+    labels[WARNINGS] = "On Podman, only max-size and max-file of `logging` apply." if loses_logging else ""
     if spec.hostname:
         labels[HOSTNAME] = spec.hostname
     if facts.outdated_volumes:
@@ -176,13 +191,9 @@ def _host_config(wanted: DesiredReplica, facts: EngineFacts, first_network: str)
     resolver = list(facts.resolvers.values())[:1]
     config: dict[str, Any] = {
         "RestartPolicy": {"Name": "no"},
-        "LogConfig": {
-            "Type": "json-file",
-            "Config": {"max-size": f"{spec.logging.max_size_mib}m", "max-file": str(spec.logging.max_files)},
-        },
+        "LogConfig": _log_config(wanted, facts),
         "Memory": memory,
-        # By default, the same amount of swap would be allowed in addition.
-        "MemorySwap": memory,
+        "MemorySwap": _memory_with_swap(wanted),
         "MemoryReservation": min(reserved.memory_mib * _MIB, memory or math.inf),
         "NanoCpus": limits.cpu_milli * 1_000_000,
         # The relative share of a container on a busy machine: 1024 per core.
@@ -218,6 +229,20 @@ def _host_config(wanted: DesiredReplica, facts: EngineFacts, first_network: str)
         "PortBindings": _bindings(spec, facts),
     }
     return {name: value for name, value in (config | _mounts(wanted)).items() if value}
+
+
+def _log_config(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, Any]:
+    if facts.is_podman:  # `logs/podman.py` reads its files.
+        return with_rotation({"Type": JSON_FILE}, wanted.spec.logging)
+    return choose_log_config(wanted, facts.log_driver, lacks_rotation=facts.lacks_log_rotation)
+
+
+def _memory_with_swap(wanted: DesiredReplica) -> int:
+    """Return the limit in bytes. With 0, the engine allows as much swap as memory."""
+    limits = wanted.spec.limits
+    if limits.memory_swap_mib:
+        return max(limits.memory_swap_mib * _MIB, -1)
+    return 0 if wanted.like_compose else limits.memory_mib * _MIB
 
 
 def _mounts(wanted: DesiredReplica) -> dict[str, Any]:

@@ -59,10 +59,12 @@ from .compose_likeness import find_unlinked_networks, needs_lasting_hostname, wi
 from .compose_rivals import ComposeRivals
 from .container_list import ContainerList
 from .copies.access import PoolAccess
+from .creation import create_container
 from .disk_usage import EngineDisks
 from .endpoints import networks_of
 from .engine_stops import ended_ns, ended_with_engine, has_started, is_being_stopped, stopped_by_client
 from .host_outage import block_traffic
+from .images.identity import ImageIdentity, identify_image
 from .images.store import Images
 from .labels import LABEL
 from .later_tasks import LaterTask, LaterTasks
@@ -281,15 +283,18 @@ class DockerRuntime:
 
     def _gather_facts(self, replica: DesiredReplica, outdated_volumes: tuple[str, ...]) -> EngineFacts:
         image, networks, spec = image_of(replica), networks_of(replica), replica.spec
-        with self._api.client() as client:
-            image_id = client.inspect_image(image)["Id"] if replica.like_compose else ""
+        identity = ImageIdentity(reference=image)
+        if replica.like_compose:
+            identity = identify_image(self._api, image, spec.image, spec.engine_options.platform)
         return EngineFacts(
             folder=str(self._folder),
-            runs_checks=not self._api.is_podman,
+            is_podman=self._api.is_podman,
+            log_driver=self._api.usual_log_driver,
+            lacks_log_rotation=self._api.lacks_log_rotation,
             shows_health=needs_shown_health(replica) and can_show_health(self._api),
             publish_at=self._api.publishes_at,
             host_ip=self._host_ip,
-            image_id=image_id,
+            image=identity,
             image_config=self.images.config(image) if spec.standbys else {},
             image_check=None if spec.healthcheck or spec.standbys else self.images.healthcheck(image),
             resolvers=self.networks.resolvers(networks),
@@ -308,7 +313,7 @@ class DockerRuntime:
         temporary_name = f"new-{self._life}-{replica.key.task}-{time.monotonic_ns()}"
         with self._api.client() as client:
             with self._shared.preparation.mounting_files(replica.spec, body) as body:
-                id: str = client.create_container_from_config(body, temporary_name)["Id"]
+                id = create_container(self._api, request, body, temporary_name)
             try:
                 self._podman_logs.prepare(id)
                 self._complete(client, id, replica, request)
@@ -478,9 +483,13 @@ class DockerRuntime:
         if details is None:
             return "its container is gone"
         error = self._start_errors.get(id) or details.get("Error") or ""
+        last_lines: tuple[OutputLine, ...] = ()
+        if not error:
+            with suppress(EngineRefused):  # Some log drivers cannot be read.
+                last_lines = self.logs(id, 0, 10)
         return why_ended(
             details["ExitCode"],
-            () if error else self.logs(id, 0, 10),
+            last_lines,
             is_out_of_memory=details["OOMKilled"],
             error=encode(NotStarted(error)) if error else "",
         )

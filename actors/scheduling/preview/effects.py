@@ -11,7 +11,7 @@ import msgspec
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain
 from ...state.specs.redaction import redacted
-from ...state.specs.service import LOADS, TEMPLATE, ServiceSpec
+from ...state.specs.service import LOADS, TEMPLATE, ServiceSpec, is_same_template
 from ...state.specs.update_defaults import update_policy, why_no_canary
 from ...state.specs.volumes import starts_first
 from ...state.values.records import Outcome, ServiceRecord
@@ -232,6 +232,7 @@ def _changes(before: ServiceRecord | None, after: ServiceRecord | None) -> tuple
     if before is None or after is None or before.version == after.version:
         return ()
     one, other = dict(_flat(before.spec)), dict(_flat(after.spec))
+    is_replaced = not is_same_template(before.spec, after.spec)
     shown, shown_after = dict(_flat(_brief(before.spec))), dict(_flat(_brief(after.spec)))
     return tuple(
         [
@@ -239,7 +240,7 @@ def _changes(before: ServiceRecord | None, after: ServiceRecord | None) -> tuple
                 field=field,
                 before=shown.get(field),
                 after=shown_after.get(field),
-                replaces=field.split(".")[0] in TEMPLATE and not field.startswith(LOADS),
+                replaces=is_replaced and field.split(".")[0] in TEMPLATE and not field.startswith(LOADS),
             )
             for field in {**one, **other}
             if one.get(field) != other.get(field)

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from ..specs.containers import TIME, EngineOptions, Mount, Network, security_option
+from ..specs.containers import JSON_FILE, TIME, EngineOptions, Mount, Network, security_option
 from ..specs.directories import contains, is_data, normalized
 from ..specs.service import ServiceSpec, wanted_runtime
 
@@ -28,6 +28,8 @@ CAPABILITIES = frozenset(
 _OVER_THE_MACHINE = frozenset("ALL BPF DAC_READ_SEARCH SYS_ADMIN SYS_BOOT SYS_MODULE SYS_RAWIO".split())
 _WITHOUT_SECRETS = ("/usr", "/lib", "/var/log", "/etc/ssl/certs", "/etc/passwd", "/etc/group", "/etc/hosts", "/etc/TZ")
 """Parts of the system that give nothing away if they are mounted read-only."""
+_LOCAL_LOG_OPTIONS = "max-size max-file compress mode max-buffer-size tag labels labels-regex env env-regex".split()
+"""Options of log drivers that name no destination."""
 
 
 class AdminPart(NamedTuple):
@@ -169,6 +171,16 @@ def _priority(spec: ServiceSpec, _: Stack) -> Parts:
         yield AdminPart(f"has a priority above {USUAL_PRIORITY}", _encoded(spec.priority))
 
 
+def _logging(spec: ServiceSpec, _: Stack) -> Parts:
+    """The engine sends logs from the network of the machine. Options also apply to the daemon's default driver."""
+    logging = spec.logging
+    destination = {name: value for name, value in logging.options.items() if name not in _LOCAL_LOG_OPTIONS}
+    if logging.driver not in ("", JSON_FILE, "local", "none"):
+        yield AdminPart(f"sends its logs to {logging.driver[:50]}", _encoded(logging.options))
+    elif destination:
+        yield AdminPart(f"has the log option {min(destination)[:50]}", _encoded(destination))
+
+
 def _engine_options(spec: ServiceSpec, _: Stack) -> Parts:
     options = spec.engine_options
     if any(one.privileged for one in options.post_start):
@@ -200,7 +212,7 @@ FREE = frozenset(
         *("update", "rollback", "force_update", "autoscale", "schedule", "time_zone", "overlap", "window_s"),
         *("replace_after_s", "restarts_with", "standbys", "copies", "direct_ports"),
         *("image", "command", "entrypoint", "env", "user", "working_dir", "hostname"),
-        *("reservations", "limits", "ulimits", "shm_size_mib", "logging", "pull_policy", "runtime"),
+        *("reservations", "limits", "ulimits", "shm_size_mib", "pull_policy", "runtime"),
         *("secrets", "configs", "extra_hosts", "dns", "healthcheck", "stop_signal", "stop_grace_period_s"),
         *("init", "read_only", "tty", "stdin_open", "cap_drop", "expose"),
         # Only those that no other stack has (ownership.py), with the guards of administrators (domain_guards.py).
@@ -221,6 +233,7 @@ CHECKED: dict[str, Callable[[ServiceSpec, Stack], Parts]] = {
     "sysctls": _sysctls,
     "ipc": _ipc,
     "priority": _priority,
+    "logging": _logging,
     "engine_options": _engine_options,
     "backups": _backups,
 }

@@ -21,7 +21,7 @@ from ..values.task_states import TaskState
 
 def describe_likeness(service: Service, siblings: tuple[str, ...]) -> LikeCompose | None:
     """Tell hosts how to treat the containers of a service. Compose has nothing like the runs of a schedule."""
-    spec = service.spec
+    spec, logging = service.spec, service.spec.logging
     if spec.is_cron or is_temporary(spec):
         return None
     return LikeCompose(
@@ -34,6 +34,7 @@ def describe_likeness(service: Service, siblings: tuple[str, ...]) -> LikeCompos
         stopped_slots=service.stopped_slots,
         starts_at_boot=spec.restart.condition == "any" and not spec.restart.unless_stopped,
         starts_first=spec.starts_first(update_policy(service)),
+        logging=logging if logging.only_rotates and (logging.driver or logging.options) else None,
     )
 
 

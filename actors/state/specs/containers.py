@@ -17,6 +17,8 @@ BIND_OPTIONS = ("rprivate", "private", "rshared", "shared", "rslave", "slave", "
 """The options for mounting a directory of the host: the propagation of mounts below it, and its SELinux label."""
 TIME = ("/etc/localtime", "/etc/timezone")
 """Files without secrets, which many containers read for the time zone."""
+JSON_FILE, ROTATION = "json-file", ("max-size", "max-file")
+"""Docker's usual log driver, and the options that limit its files."""
 
 Interval = Annotated[float, between(0.1, 1_000_000)]
 """Seconds between two health checks, and the longest that one takes."""
@@ -180,10 +182,24 @@ class EngineOptions(_Part, frozen=True, kw_only=True):
 
 
 class Logging(_Part, frozen=True, kw_only=True):
-    """The stored output of each replica: `max_files` files of up to `max_size_mib` MiB each."""
+    """The output of each replica. driver and options: Docker's log driver, and its options. Unless they or the daemon's
+    settings say otherwise, it is stored in `max_files` files of up to `max_size_mib` MiB each."""
 
     max_size_mib: Annotated[int, between(1, 1 << 30)] = 10
     max_files: Annotated[int, between(1, 1_000)] = 3
+    driver: str = ""
+    options: dict[str, str] = {}
+
+    @property
+    def only_rotates(self) -> bool:
+        """Whether its driver and options say no more than its sizes do."""
+        return self.driver in ("", JSON_FILE) and all(name in ROTATION for name in self.options)
+
+    def without_driver(self) -> Logging:
+        """Return only the sizes. The default object stays itself, because encoded specs then omit it."""
+        if not (self.driver or self.options):
+            return self
+        return Logging(max_size_mib=self.max_size_mib, max_files=self.max_files)
 
 
 def is_exact(part: Mount | Network) -> bool:

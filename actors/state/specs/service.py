@@ -67,6 +67,8 @@ class Limits(_Spec, frozen=True, kw_only=True):
     memory_mib: Units = 0
     pids: UserId = 0
     """Processes and threads."""
+    memory_swap_mib: Annotated[int, between(-1, MAX_CAPACITY)] = 0
+    """Memory and swap together, -1 = no limit. 0 = Docker's default in stacks like Compose's, and no swap in others."""
 
 
 class HostPort(_Spec, frozen=True, kw_only=True):
@@ -446,6 +448,7 @@ NEWER_IN_SPECS = {
     "ServiceSpec.copies": 15,
     **dict.fromkeys(("Placement.tied_to", "ServiceSpec.direct_ports"), 16),
     **dict.fromkeys(("ServiceSpec.expose", "RestartPolicy.unless_stopped"), 16),
+    **dict.fromkeys(("Limits.memory_swap_mib", "Logging.driver", "Logging.options"), 17),
 }
 """The `commands.RULES` that newer parts of a spec need. A spec with one of them waits until all hosts know it."""
 
@@ -608,6 +611,9 @@ def _made_from(spec: ServiceSpec, field: str) -> object:
         return part
     if isinstance(part, Simulated) and part.has_load:
         return msgspec.structs.replace(part, usage={}, demand={})
+    if isinstance(part, Logging) and part.only_rotates:
+        # Files have said this since before specs had drivers, and deploying them again must not replace replicas.
+        return part.without_driver()
     if field in _UNORDERED:
         return tuple(sorted(part, key=_UNORDERED[field]))
     return _ports(spec) if field == "ports" else part

@@ -91,6 +91,8 @@ def with_texts(spec: ServiceSpec, change: Change) -> ServiceSpec:
         if hooks := getattr(options, field):
             changed = [_hook(change, f"engine_options.{field}", str(number), hook) for number, hook in enumerate(hooks)]
             parts["engine_options"] = options = replace(options, **{field: tuple(changed)})
+    if spec.logging.options:
+        parts["logging"] = replace(spec.logging, options=_values(change, "logging.options", "", spec.logging.options))
     if spec.configs:
         parts["configs"] = tuple([_config(change, file) for file in spec.configs])
     if any(mount.driver_opts for mount in spec.volumes):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
+from ..specs.containers import Logging
+
 
 class LikeCompose(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """None of this is part of the template, so a change replaces no container."""
@@ -27,6 +29,8 @@ class LikeCompose(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """Whether a stopped container starts again with its engine, as with `restart: always`."""
     starts_first: bool = False
     """Whether updates start new replicas before they stop old ones."""
+    logging: Logging | None = None
+    """The driver and options of the spec, if the template omits them (`Logging.only_rotates`)."""
 
 
 KeptSlot = tuple[str, int, int]

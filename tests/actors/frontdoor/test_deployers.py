@@ -63,6 +63,8 @@ def test_every_field_of_a_spec_has_an_entry() -> None:
         ({"privileged": True}, {}, "has privileged"),
         ({"devices": ["/dev/kvm"]}, {}, "has devices"),
         ({"pid": "host"}, {}, "has pid"),
+        ({"logging": {"driver": "gelf"}}, {}, "sends its logs to gelf"),
+        ({"logging": {"options": {"syslog-address": "udp://logs.test"}}}, {}, "has the log option syslog-address"),
         ({"ipc": "host"}, {}, "shares memory"),
         ({"uts": "host"}, {}, "has uts"),
         ({"userns_mode": "host"}, {}, "has userns_mode"),
@@ -90,6 +92,7 @@ def test_a_replica_cannot_reach_the_machine_or_other_stacks(
     [
         ({"volumes": ["data:/data", "/etc/localtime:/etc/localtime:ro"], "tmpfs": "/tmp"}, {"volumes": {"data": None}}),
         ({"networks": ["back"]}, {"networks": {"back": {"internal": True}}}),
+        ({"logging": {"driver": "local", "options": {"max-size": "1m", "tag": "web"}}}, {}),
         ({"ports": ["127.0.0.1:8080:80"], "depends_on": ["db"], "cap_drop": ["ALL"], "cap_add": ["CHOWN"]}, {}),
         ({"network_mode": "service:db", "security_opt": ["no-new-privileges:true"], "init": True}, {}),
         ({"secrets": ["a"], "deploy": {"replicas": 3}, "labels": ["a=b"]}, {"secrets": {"a": {"content": "x"}}}),

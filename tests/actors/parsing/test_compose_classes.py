@@ -178,7 +178,11 @@ FIELDS = [
      {"delay_s": 7.0, "reset_s": 10.0}),
     # the rest
     ({"logging": {"driver": "local", "options": {"max-size": "5m", "max-file": "2"}}}, "logging",
-     {"max_size_mib": 5, "max_files": 2}),
+     {"max_size_mib": 5, "max_files": 2, "driver": "local", "options": {"max-file": "2", "max-size": "5m"}}),
+    ({"logging": {"driver": "fluentd", "options": {"fluentd-async": True}}}, "logging",
+     {"driver": "fluentd", "options": {"fluentd-async": "true"}}),
+    ({"mem_limit": "64m", "memswap_limit": "1g"}, "limits", {"memory_mib": 64, "memory_swap_mib": 1024}),
+    ({"mem_limit": "64m", "memswap_limit": "-1"}, "limits", {"memory_mib": 64, "memory_swap_mib": -1}),
     ({"devices": ["/dev/dri", {"source": "/dev/a", "target": "/dev/b", "permissions": "r"}]}, "devices",
      ["/dev/dri:/dev/dri:rwm", "/dev/a:/dev/b:r"]),
     ({"platform": "linux/arm/v7"}, "placement", {"platforms": [{"os": "linux", "arch": "arm"}]}),

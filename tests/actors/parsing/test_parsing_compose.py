@@ -208,16 +208,12 @@ def test_ignored_keys_that_users_may_miss_are_reported_with_their_paths():
                     "expose": ["80"],
                     "cpu_shares": 512,
                     "oom_kill_disable": False,
-                    "logging": {"driver": "syslog"},
                     "deploy": {"endpoint_mode": "vip"},
                 }
             },
         }
     )
-    assert sorted(found) == [
-        "$.services.web.cpu_shares",
-        "$.services.web.logging",
-    ]
+    assert sorted(found) == ["$.services.web.cpu_shares"]
     assert all(message.startswith("ignored: ") for message in found.values())
 
 

@@ -76,7 +76,7 @@ def test_containers_and_services_keep_all_labels():
         ({"annotations": {"a": "b"}}, {}, "annotations"),
         ({"mem_swappiness": 0}, {}, "mem_swappiness"),
         ({"network_mode": "bridge"}, {}, "network_mode"),
-        ({"logging": {"options": {"mode": "non-blocking"}}}, {}, "options.mode"),
+        ({"memswap_limit": "1g"}, {}, "memswap_limit"),
         ({"depends_on": {"db": {"required": False}}}, {}, "db.required"),
         ({"gpus": [{"driver": "cdi", "count": 1}]}, {}, "gpus[0].driver"),
         ({"volumes": ["data:/a:nocopy"]}, {}, "nocopy"),

@@ -41,6 +41,9 @@ class FakeEngine:
         self._folder = folder
         self._podman, self._api = podman, api
         self._containers: dict[str, dict[str, Any]] = {}
+        self._created = 0
+        self.warnings: list[str] = []
+        """What it says about each new container."""
         self.requests: list[Asked] = []
         self.answers: dict[str, Answer | Callable[[Asked], Answer]] = {}
         """(status, body as bytes or for JSON) by a regular expression for the method and the path."""
@@ -127,9 +130,10 @@ class FakeEngine:
                     row for id in self._containers if _has(row := self.row(id), filters.get("label", []))
                 ]
             case ["POST ", "containers", "create"]:
-                id = f"{len(self._containers) + 1:064x}"
+                self._created += 1
+                id = f"{self._created:064x}"
                 self._containers[id] = {"name": asked.query["name"], "state": "created", "body": asked.body}
-                return 201, {"Id": id}
+                return 201, {"Id": id, "Warnings": self.warnings}
             case ["DELETE ", "containers", id]:
                 del self._containers[id]
                 return 204, None

@@ -113,6 +113,9 @@ class EngineApi:
         """Whether its packets pass the chain DOCKER-USER of iptables."""
         self.usual_runtime = ""
         """The program that runs containers, such as `runc`."""
+        self.usual_log_driver = ""
+        self.lacks_log_rotation = False
+        """Whether a container has shown that its settings do not limit log files (`creation.py`)."""
         self.platform = ""
         """What its images are for: `linux/amd64`."""
         self.publishes_at = ""
@@ -173,6 +176,7 @@ class EngineApi:
                 firewall = (info.get("FirewallBackend") or {}).get("Driver", "")
                 self.has_user_chain = not self.is_podman and not firewall.startswith("nftables")
                 self.usual_runtime = info.get("DefaultRuntime", "")
+                self.usual_log_driver, self.lacks_log_rotation = info.get("LoggingDriver") or "json-file", False
                 self.platform = f"{info.get('OSType') or 'linux'}/{info.get('Architecture') or ''}"
                 self._identify(info)
                 self.version = f"{'Podman' if self.is_podman else 'Docker'} {info['ServerVersion']}"

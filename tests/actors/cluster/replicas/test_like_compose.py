@@ -277,11 +277,22 @@ def test_replicas_without_data_return_to_the_hosts_of_their_containers():
         assert [containers(engine) for engine in engines] == before
 
 
+def test_another_log_driver_replaces_the_container_and_its_credentials_are_hidden():
+    with EngineYard(nodes=1) as yard:
+        first = deployed(yard)
+        assert deployed(yard, logging={"driver": "json-file", "options": {"max-size": "10m"}}) == first
+        deploy(yard, logging={"driver": "splunk", "options": {"splunk-token": "s3cret"}})
+        yard.run(30)
+        assert yard.running_ids() not in ([], [first])
+        assert "s3cret" not in str(yard.ask(DescribeService(service="shop_db")))
+
+
 def test_deployments_work_during_an_upgrade_and_replace_nothing_after_it():
+    logging = {"driver": "json-file", "options": {"max-size": "5m"}}
     with ClusterHosts(3, rules=15, has_engines=True) as hosts:
 
         def deploy_and_list(image):
-            hosts.ask("b", ChangeStack(stack="shop", body=document(image=image, expose=[5432])))
+            hosts.ask("b", ChangeStack(stack="shop", body=document(image=image, expose=[5432], logging=logging)))
             hosts.run(10)
             return [task["id"] for task in hosts.ask("a", DescribeTasks())["results"]]
 
