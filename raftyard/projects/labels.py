@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 
 from raftyard.actors.projects.docker_compose import SYSTEM_COMMANDS
 from raftyard.actors.projects.limits import check_limits
 from raftyard.actors.projects.loader import TIMEOUT_S, reference_loader
-from raftyard.actors.projects.sources import Sources, compose_files, project_folder, readable
+from raftyard.actors.projects.sources import Sources, compose_files, project_folder, project_name, readable
 
 
 def find_compose_labels(sources: Sources, stack: str) -> dict[str, dict[str, str]]:
@@ -18,17 +21,33 @@ def find_compose_labels(sources: Sources, stack: str) -> dict[str, dict[str, str
     check_limits(sources, stack)
     files = ",".join([str(file.absolute()) for file in compose_files(sources)])
     project = {"project.config_files": files, "project.working_dir": str(project_folder(sources).absolute())}
-    return {service: project | {"config-hash": hash} for service, hash in _read_hashes(sources, stack).items()}
+    return {service: project | labels for service, labels in _ask_compose(sources, stack).items()}
 
 
-def _read_hashes(sources: Sources, stack: str) -> dict[str, str]:
-    """Hashes differ between versions of Compose, so this prefers the one that the user would type, however old."""
+def _ask_compose(sources: Sources, stack: str) -> dict[str, dict[str, str]]:
+    """Return the hash of each service, and the version of Compose. Versions differ in what they compare, so this
+    prefers the Compose that the user would type, however old."""
     with readable(sources) as copied:
         for command in filter(None, dict.fromkeys((*SYSTEM_COMMANDS, reference_loader()))):
-            words = [*command, *copied.options(stack), "config", "--hash", "*"]
             with suppress(OSError, ValueError, subprocess.SubprocessError):
-                ran = subprocess.run(
-                    words, env=sources.environment(), capture_output=True, text=True, timeout=TIMEOUT_S, check=True
-                )
-                return dict(line.split() for line in ran.stdout.splitlines())
+                run = partial(_run, command, sources.environment())
+                version = run(["version", "--short"]).strip().removeprefix("v")
+                options, resolved = copied.options(stack), ""
+                if _omits_env_files(version):
+                    resolved = run([*options, "config"])
+                    options = ["-p", project_name(stack), "-f", "-", "--profile", "*"]
+                hashes = dict(line.split() for line in run([*options, "config", "--hash", "*"], resolved).splitlines())
+                return {service: {"config-hash": hash, "version": version} for service, hash in hashes.items()}
     return {}
+
+
+def _omits_env_files(version: str) -> bool:
+    """Check whether `config --hash` ignores `env_file`, although the hash that `up` compares includes it."""
+    return (2, 22) <= tuple(map(int, re.findall(r"\d+", version)[:2])) < (5, 5)
+
+
+def _run(command: Sequence[str], environment: Mapping[str, str], words: Sequence[str], text: str = "") -> str:
+    ran = subprocess.run(
+        [*command, *words], input=text, env=environment, capture_output=True, text=True, timeout=TIMEOUT_S, check=True
+    )
+    return ran.stdout
