@@ -9,7 +9,8 @@ from queue import Empty, SimpleQueue
 from threading import Thread
 from typing import Any
 
-from .client.api import EngineApi
+from .client.api import EngineApi, EngineFailure
+from .stale_rows import Row, correct_row, may_be_stale
 
 _POLL_S = 0.95
 """A little less than the interval of the Engine, which would otherwise ask for a list of its own in between."""
@@ -40,6 +41,8 @@ class ContainerList:
         self._listed_s = -math.inf
         self._event_s = math.inf
         """When the engine last reported a change. Infinite while nobody listens."""
+        self._ended: set[str] = set()
+        """The containers that have ended according to the events, and have not been started or removed since."""
 
     def is_current(self) -> bool:
         """Whether the last list can be used again."""
@@ -53,11 +56,21 @@ class ContainerList:
         api, now_s = self._api, time.monotonic()
         if not self.is_current():
             self._listed_s = -math.inf  # After a failure, the next call asks again.
-            self.last_rows = client.containers(all=True, filters={"label": [self._label]})
+            listed = client.containers(all=True, filters={"label": [self._label]})
+            self.last_rows = [self._verify(row) for row in listed]
             self._listed_s, self.reads = now_s, self.reads + 1
         elif now_s > api.answered_s + _ASKED_S:
             client.containers(limit=1)
         return self.last_rows
+
+    def _verify(self, row: Row) -> Row:
+        if self._api.is_podman or not may_be_stale(row, self._ended):
+            return row
+        try:
+            with self._api.client() as client:
+                return correct_row(row, client.inspect_container(row["Id"]))
+        except EngineFailure:  # It has been removed, which the next list shows.
+            return row
 
     def events(self) -> Iterator[None]:
         """See `Runtime`."""
@@ -70,6 +83,7 @@ class ContainerList:
             try:
                 for event in stream:
                     action = str(event.get("Action") or event.get("status"))
+                    self._note_end(action, (event.get("Actor") or {}).get("ID", ""))
                     if action.startswith(_NEW_HEALTH) or not action.startswith(_OF_COMMANDS):
                         self._event_s = time.monotonic()
                         news.put(True)
@@ -95,6 +109,12 @@ class ContainerList:
         finally:
             stream.close()
             listener.join(_POLL_S)
+
+    def _note_end(self, action: str, id: str) -> None:
+        if action == "die":
+            self._ended.add(id)
+        elif action in ("start", "destroy", "remove"):
+            self._ended.discard(id)
 
 
 def list_exposed_ports(row: Mapping[str, Any]) -> tuple[int, ...]:
