@@ -3,7 +3,7 @@ replicas that fail their health check."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Container, Iterator, Sequence
 from typing import NotRequired, TypedDict
 
 from ..causes.stored import describe, split_advice
@@ -41,6 +41,14 @@ class DiskHealth(TypedDict):
     unused_volumes: NotRequired[dict[str, int]]
 
 
+class StrayContainer(TypedDict):
+    """A running container of Docker Compose to which no replica has yielded. `service` is a full name."""
+
+    name: str
+    stack: str
+    service: str
+
+
 class EngineHealth(TypedDict):
     """What one engine reports about a cluster. Hosts exchange this, so fields are only added, and may be missing."""
 
@@ -64,6 +72,8 @@ class EngineHealth(TypedDict):
     """The networks of replicas here, and why they do not reach those on other hosts, if so."""
     no_addresses: NotRequired[str]
     """Why services have no addresses here."""
+    strays: NotRequired[list[StrayContainer]]
+    """Also of projects that are no stacks, because a host only knows the stacks of its own replicas."""
     listeners: NotRequired[list[Listeners]]
     failing: NotRequired[list[FailingRequests]]
     """The published ports of its host whose requests mostly fail."""
@@ -71,8 +81,8 @@ class EngineHealth(TypedDict):
     """The address of its host, if there are several."""
 
 
-def engine_problems(engines: Sequence[EngineHealth]) -> list[ProblemView]:
-    """The problems that these engines report, each once."""
+def engine_problems(engines: Sequence[EngineHealth], like_compose: Container[str] = ()) -> list[ProblemView]:
+    """The problems that these engines report, each once. `like_compose` has the services that `up` has deployed."""
     found = [problem_of_engine(one) for one in engines if one["away"]]
     disks = {(one.get("host", ""), disk["path"]): disk for one in engines for disk in one.get("disks", ())}
     found += [_problem_of_disk(host, disk) for (host, _), disk in disks.items()]
@@ -99,6 +109,7 @@ def engine_problems(engines: Sequence[EngineHealth]) -> list[ProblemView]:
     ]
     warned = {service: text for engine in engines for service, text in engine.get("warnings", {}).items()}
     found += [problem("engine-warning", service=service, warning=sentence(text)) for service, text in warned.items()]
+    found += [stray for engine in engines for stray in _stray_problems(engine, like_compose)]
     found += client_problems([one for one in engines if not one["away"]])
     found += network_problems(
         [(one.get("host", ""), {} if one["away"] else one.get("networks", {})) for one in engines]
@@ -114,6 +125,14 @@ def engine_problems(engines: Sequence[EngineHealth]) -> list[ProblemView]:
             problem("unhealthy", service=service, replicas=replicas, problem=sentence(describe(total["problem"])))
         )
     return found
+
+
+def _stray_problems(engine: EngineHealth, like_compose: Container[str]) -> Iterator[ProblemView]:
+    host = engine.get("host", "")
+    for stray in engine.get("strays", ()):
+        if stray["service"] in like_compose:
+            where = f" on {host}" if host else ""
+            yield problem("stray-container", service=stray["service"], container=stray["name"], where=where, host=host)
 
 
 def problem_of_engine(engine: EngineHealth) -> ProblemView:

@@ -396,6 +396,14 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard up",
         fails_after_s=40,
     ),
+    "stray-container": Kind(
+        severity="warning",
+        sentence="Docker Compose runs an additional container of {service}{where}: {container}.",
+        reason="It gets no traffic from Raftyard, and may have old data or none. Stop it on that host, and remove it "
+        "with `docker rm`, or it may return after a reboot.",
+        command="docker stop {container}",
+        about="{container} {host}",
+    ),
     "stopped": Kind(
         severity="warning",
         sentence="{replicas} been stopped or removed with Docker.",

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from ..runtimes.interface import ComposeRival, ObservedReplica
+from ..runtimes.interface import ComposeRival, ComposeStray, ObservedReplica
 
 
 class Listing(msgspec.Struct, frozen=True, kw_only=True):
@@ -18,7 +18,8 @@ class Listing(msgspec.Struct, frozen=True, kw_only=True):
     """The same, with each kept container as the replica of its next task, or hidden until that task arrives."""
     known: list[ObservedReplica]
     """The reassigned replicas of nodes whose assignments are known. Only these may be started, stopped or renamed."""
-    compose_stacks: frozenset[str]
+    compose_services: Mapping[str, int]
     rivals: Mapping[str, ComposeRival]
+    strays: tuple[ComposeStray, ...]
     foreign_changes: int
-    """For these three, see `Observation`."""
+    """For these four, see `Observation`."""

@@ -192,12 +192,22 @@ class Observation(msgspec.Struct, frozen=True, kw_only=True):
 
     replicas: tuple[ObservedReplica, ...]
     """See `Runtime.list_replicas`."""
-    compose_stacks: frozenset[str] = frozenset()
-    """The stacks in which the runtime has looked for rivals."""
+    compose_services: Mapping[str, int] = {}
+    """The services for which the runtime has looked for rivals, as given to `Runtime.observe`."""
     rivals: Mapping[str, ComposeRival] = {}
-    """What Docker Compose has of these stacks, by the full name of the service."""
+    """What Docker Compose has of these services."""
+    strays: tuple[ComposeStray, ...] = ()
+    """Its running containers to which no replica has yielded, also of projects that are no stacks."""
     foreign_changes: int = 0
     """A number that changes whenever other programs may have started containers."""
+
+
+class ComposeStray(msgspec.Struct, frozen=True, kw_only=True):
+    """A container of Docker Compose that gets no traffic from the cluster. `service` is a full name."""
+
+    name: str
+    stack: str
+    service: str
 
 
 class PortCheck(msgspec.Struct, frozen=True, kw_only=True):
@@ -467,9 +477,9 @@ class Runtime(Protocol):
         unix:///run/docker.sock`."""
         ...
 
-    def observe(self, routing: Routing | None, compose_stacks: frozenset[str]) -> Observation:
+    def observe(self, routing: Routing | None, compose_services: Mapping[str, int]) -> Observation:
         """Follow the routing, unless it is not known yet, and list the replicas together with the containers that
-        Docker Compose has of these stacks."""
+        Docker Compose has. `compose_services` counts the replicas that should run here under Compose's names."""
         ...
 
     def list_replicas(self) -> tuple[ObservedReplica, ...]:

@@ -112,7 +112,7 @@ def test_a_name_in_an_internal_network_leads_to_healthy_replicas_only(runtime: D
     serves = ("sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp")
     inside = {"image": "busybox:1", "kind": "container", "networks": {"back": Network(internal=True)}}
     ill, well = [runtime.create(wanted(task, *serves, **inside)) for task in (1, 2)]
-    runtime.observe(Routing(health={ill: False}), frozenset())
+    runtime.observe(Routing(health={ill: False}), {})
 
     def answers() -> set[str]:
         runtime.list_replicas()
@@ -155,7 +155,7 @@ def test_the_next_connector_knows_the_primary_before_raftyard_does(
     serves = ("sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp")
     standby, primary = [runtime.create(wanted(task, *serves, image="busybox:1", kind="container")) for task in (1, 2)]
     for ranks in ({standby: "", primary: "1"}, {}):
-        runtime.observe(Routing(ranks=ranks), frozenset())
+        runtime.observe(Routing(ranks=ranks), {})
         until(lambda: printed(runtime, standby, "wget -q -T 1 -O - http://web") == primary[:12])
         monkeypatch.setattr(connector_container, "program_of", lambda _: "the next version")
 

@@ -93,7 +93,7 @@ def certificate(**facts):
 
 
 def engine(**facts):
-    return engine_problems([{"kind": "container", "away": "", "ports": [], "unhealthy": {}} | facts])[0]
+    return engine_problems([{"kind": "container", "away": "", "ports": [], "unhealthy": {}} | facts], {"db"})[0]
 
 
 def listening(**facts):
@@ -232,6 +232,9 @@ EXAMPLES = {
         failing=[{"service": "web", "requests": 9, "errors": 7, "unanswered": 1, "unserved": 0}]
     ),
     "The container engine warns about db: Limitation discarded.": engine(warnings={"db": "Limitation discarded."}),
+    "Docker Compose runs an additional container of db: shop-db-2.": engine(
+        strays=[{"name": "shop-db-2", "stack": "shop", "service": "db"}]
+    ),
     "A post-start command of db failed.": engine(failed_commands={"db": "sh: exit code 1"}),
     "db and web are still simulated, although the server now has a runtime.": next(
         still_simulated([simulated("db"), simulated("web")])

@@ -10,11 +10,12 @@ from typing import Any
 from msgspec.structs import asdict
 
 from ...errors import InvalidRequest
+from ...leader.answers.stacks import STACK
 from ...leader.answers.tasks import TASKS
 from ...messages import DescribeReplicas, ReadOutput, RemoveEngineVolume
 from ...problems.engines import engine_problems
 from ...requests import DescribeLogs
-from ...responses import ProblemView, ServiceDetail, TaskList
+from ...responses import ProblemView, ServiceDetail, StackDetail, TaskList
 from ...system import Promise
 from ..base.part import Part, PartContext, handles, kept
 from ..base.questions import Answers
@@ -119,15 +120,37 @@ class ReplicaDetails(Part):
     def problems(self) -> Promise[list[ProblemView]]:
         """List the problems that the engines of all hosts report."""
 
-        def read(answers: Answers) -> list[ProblemView]:
+        def read(answers: Answers) -> Promise[list[ProblemView]]:
             reports = [
                 health | self._host_of(engine)
                 for engine, answer in answers.items()
                 for health in answer.value.get("health", ())  # Older versions do not report any.
             ]
-            return engine_problems(reports)
+            projects = sorted({stray["stack"] for report in reports for stray in report.get("strays", ())})
+            return self._list_services_like_compose(projects).then(partial(engine_problems, reports))
 
         return self._describe(with_health=True).then(read)
+
+    def _list_services_like_compose(self, projects: list[str]) -> Promise[set[str]]:
+        """List the services of those Compose projects that `up` has deployed as stacks. Without a leader, none."""
+        services: set[str] = set()
+        if not projects:
+            return kept(services)
+        promise: Promise[set[str]] = self._door.context.promise()
+        waiting = len(projects)
+
+        def add(answer: Promise[StackDetail | None]) -> None:
+            nonlocal waiting
+            stack = answer.result() if answer.error is None else None
+            if stack is not None:
+                services.update(service["name"] for service in stack["services"] if service.get("like_compose"))
+            waiting -= 1
+            if not waiting:
+                promise.keep(services)
+
+        for project in projects:
+            self._questions.ask_leader(STACK(project)).on_settled(add)
+        return promise
 
     def volumes(self) -> Promise[list[dict[str, Any]]]:
         """List the named volumes of all engines. Engines that do not answer in time are omitted."""

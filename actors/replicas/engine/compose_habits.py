@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 
 from ...ingress.ports.proxy_interface import PortKey, PublishedPort, ServiceRanks, port_key
 from ...ingress.ports.rival_ports import forward_to_rival
-from ...runtimes.interface import ComposeRival, DesiredReplica, ObservedReplica, Runtime
+from ...runtimes.interface import ComposeRival, ComposeStray, DesiredReplica, ObservedReplica, Runtime
 from ...runtimes.resource_names import compose_name
 from ..engine_messages import CallResult
 from ..listing import Listing
@@ -24,17 +25,19 @@ class ComposeHabits:
     def __init__(self, table: ReplicaTable, calls: RuntimeCalls) -> None:
         self._table = table
         self._calls = calls
-        self.stacks: frozenset[str] = frozenset()
-        """The stacks in which the runtime has to look for containers of Compose."""
-        self._searched_stacks: frozenset[str] = frozenset()
-        """The stacks in which it did so for the last list."""
+        self.services: Mapping[str, int] = {}
+        """How many replicas of each service should run here under Compose's names. The runtime looks for rivals."""
+        self._searched_services: Mapping[str, int] = {}
+        """The services for which it did so in the last list."""
+        self.strays: tuple[ComposeStray, ...] = ()
         self._rivals: Mapping[str, ComposeRival] = {}
 
     def assigned(self) -> None:
-        self.stacks = frozenset([wanted.stack for wanted in self._table.wanted.values() if compose_name(wanted)])
+        self.services = Counter(wanted.service for wanted in self._table.wanted.values() if compose_name(wanted))
 
     def listed(self, listing: Listing) -> None:
-        self._searched_stacks = listing.compose_stacks
+        self._searched_services = listing.compose_services
+        self.strays = listing.strays
         self._rivals = listing.rivals
 
     def find_rival(self, wanted: DesiredReplica) -> ComposeRival | None:
@@ -52,8 +55,8 @@ class ComposeHabits:
 
         if kept is not None and kept.state == "running":
             then(None)
-        elif compose_name(wanted) and wanted.stack not in self._searched_stacks:
-            then(Held())  # The list was requested before the stack was assigned. The next one has its rivals.
+        elif compose_name(wanted) and wanted.service not in self._searched_services:
+            then(Held())  # The list was requested before the service was assigned. The next one has its rivals.
         elif self.find_rival(wanted) is not None:
             then(Held())
         elif not wanted.is_stopped:

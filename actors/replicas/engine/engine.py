@@ -191,7 +191,16 @@ class Engine(Actor):
             context, kind, table, self._images, self._volumes, checks, self._predecessors, self._outage, self._habits
         )
         questions = EngineQuestions(
-            context, kind, table, calls, self._images, self._volumes, self._ports, checks, self._last_output
+            context,
+            kind,
+            table,
+            calls,
+            self._images,
+            self._volumes,
+            self._ports,
+            checks,
+            self._last_output,
+            self._habits,
         )
 
         # No two of these handle the same message, so their order does not matter.
@@ -335,7 +344,7 @@ class Engine(Actor):
         self._touched = dict(self._busy)
         self._outage.expect_list()
         routing = self._decide_routing() if self._is_known else None
-        self.calls.run(Runtime.observe, routing, self._habits.stacks, lane="list", then=self._receive_list)
+        self.calls.run(Runtime.observe, routing, self._habits.services, lane="list", then=self._receive_list)
 
     def _decide_routing(self) -> Routing:
         """Collect what decides where the names of services lead. The parts replace these mappings, and never change
@@ -389,15 +398,16 @@ class Engine(Actor):
         """Find out which task each replica belongs to, and take the steps of `_order_steps`."""
         replicas = observation.replicas
         self._pools.note_fenced(replicas)  # A container that the fence has stopped must not be kept.
-        reassigned = self._kept.reassign(replicas, self._touched, has_compose_stacks=bool(self._habits.stacks))
+        reassigned = self._kept.reassign(replicas, self._touched, has_compose_stacks=bool(self._habits.services))
         known = self._listening.redirect_default_ports(filter(self.table.knows_node_of, reassigned))
         self.table.observe(known)
         listing = Listing(
             replicas=replicas,
             reassigned=reassigned,
             known=known,
-            compose_stacks=observation.compose_stacks,
+            compose_services=observation.compose_services,
             rivals=observation.rivals,
+            strays=observation.strays,
             foreign_changes=observation.foreign_changes,
         )
         for step in self._steps:

@@ -21,6 +21,7 @@ from ...runtimes.interface import (
 )
 from ...runtimes.last_output import LastOutput, matching
 from ...runtimes.permissions import HostAccess
+from ...runtimes.resource_names import name_on_engine
 from ...system import Context
 from ...units import NS_PER_S
 from ..engine_messages import CallResult, CheckAccess, DescribeAccess, MeasureReplicas, ReplicasUse
@@ -38,6 +39,7 @@ from .answers import (
     replica_view,
     replicas_asked_for,
 )
+from .compose_habits import ComposeHabits
 from .health import HealthChecks
 from .ports import EnginePorts
 
@@ -63,6 +65,7 @@ class EngineQuestions:
         ports: EnginePorts,
         checks: HealthChecks,
         last_output: LastOutput,
+        habits: ComposeHabits,
     ) -> None:
         self._context = context
         self._kind = kind
@@ -73,6 +76,7 @@ class EngineQuestions:
         self._ports = ports
         self._checks = checks
         self._last_output = last_output
+        self._habits = habits
         self._used: Mapping[str, ReplicaUsage] = {}
         """The last measured usage of running replicas, by the engine's ID."""
         self._used_ns = 0
@@ -171,6 +175,11 @@ class EngineQuestions:
                 health["answers"] = [self._table.answers.get(id) for id in running]
             health["listeners"] = self._ports.listening.report(question.cluster)
             health["failing"] = [failing_view(port) for port in self._ports.failing if port.cluster == question.cluster]
+            if not self._table.away and not name_on_engine("", question.cluster):
+                health["strays"] = [
+                    {"name": stray.name, "stack": stray.stack, "service": stray.service}
+                    for stray in self._habits.strays
+                ]
             value["health"] = [health]
         if question.with_volumes:
             self._volumes.describe(

@@ -38,6 +38,11 @@ class ComposeContainer(msgspec.Struct, frozen=True, kw_only=True):
     """Their names by their paths in the container."""
 
     @property
+    def full_service(self) -> str:
+        """The name that its service has in a cluster."""
+        return f"{self.project}_{self.service}"
+
+    @property
     def is_offer(self) -> bool:
         return self.name.endswith(OFFER)
 

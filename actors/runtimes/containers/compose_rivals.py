@@ -1,14 +1,19 @@
-"""Finds the containers that Docker Compose has started for the services of stacks that are like Compose's."""
+"""Finds the containers that Docker Compose has started, and decides which of them stand in for replicas.
+
+Compose's container only gets the traffic of a service where a replica of that service has yielded to it. Anywhere
+else it is a stray: on the former host of a database, for example, it has old data or none.
+"""
 
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Any
 
 import msgspec
 
-from ..interface import ComposeRival
+from ..interface import ComposeRival, ComposeStray
 from .compose_containers import ComposeContainer, project_filter, read_compose_containers
 from .container_list import list_exposed_ports
 from .labels import LABEL
@@ -23,41 +28,57 @@ class ComposeRivals:
     """Asks the engine again whenever its list of replicas may have changed."""
 
     def __init__(self) -> None:
-        self._asked_for: tuple[object, frozenset[str]] = None, frozenset()
+        self._asked_for: tuple[object, Mapping[str, int]] = None, {}
         self._found: list[tuple[ComposeContainer, Row]] = []
         self._with_replicas: list[Row] = []
+        self.strays: tuple[ComposeStray, ...] = ()
+        """See `Observation`."""
 
-    def look(self, client: Any, replicas: list[Row], stacks: frozenset[str]) -> list[Row]:
-        """Return the rows of the replicas, followed by Compose's running containers in the same form, so that the
-        connector answers for their names. The same object while nothing changes."""
-        if replicas is not self._asked_for[0] or stacks != self._asked_for[1]:
-            rows = {row["Id"]: row for row in client.containers(all=True, filters=project_filter())} if stacks else {}
-            containers = read_compose_containers(rows.values())
-            self._found = [(one, rows[one.id]) for one in containers if one.project in stacks]
-            others = [_as_replica(one, row) for one, row in self._found if one.is_running]
-            self._with_replicas = [*replicas, *others] if others else replicas
-            self._asked_for = replicas, stacks
+    def look(self, client: Any, replicas: list[Row], assigned: Mapping[str, int], *, finds_strays: bool) -> list[Row]:
+        """Return the rows of the replicas, followed by the containers that stand in for others in the same form, so
+        that the connector answers for their names. The same object while nothing changes.
+
+        assigned: how many replicas of each service should run here. Without any, only `finds_strays` asks the engine.
+        """
+        if replicas is self._asked_for[0] and assigned == self._asked_for[1]:
+            return self._with_replicas
+        listed = client.containers(all=True, filters=project_filter()) if assigned or finds_strays else []
+        rows = {row["Id"]: row for row in listed}
+        containers = read_compose_containers(rows.values())
+        own = Counter(row["Labels"].get(f"{LABEL}service") for row in replicas if row["State"] == "running")
+        yielded = {service for service, count in assigned.items() if own[service] < count}
+        running = [container for container in containers if container.is_running]
+        standing_in = [_as_replica(rival, rows[rival.id]) for rival in running if rival.full_service in yielded]
+        self.strays = tuple(
+            ComposeStray(name=stray.name, stack=stray.project, service=stray.full_service)
+            for stray in running
+            if stray.full_service not in yielded
+        )
+        self._found = [(rival, rows[rival.id]) for rival in containers if rival.full_service in assigned]
+        self._with_replicas = [*replicas, *standing_in] if standing_in else replicas
+        self._asked_for = replicas, assigned
         return self._with_replicas
 
     def by_service(self, address_of: Callable[[Row], str]) -> dict[str, ComposeRival]:
         """See `Observation.rivals`."""
         since_s = time.time() - STARTS_WITHIN_S
         rivals: dict[str, ComposeRival] = {}
-        for one, row in self._found:
-            if one.is_running or (row["State"] == "created" and not one.is_offer and one.created_s > since_s):
-                service = f"{one.project}_{one.service}"
-                older = rivals.get(service, ComposeRival(name=""))
-                rivals[service] = ComposeRival(
-                    name=one.name,
-                    is_running=one.is_running,
-                    addresses=tuple(filter(None, (*older.addresses, address_of(row) if one.is_running else ""))),
+        for container, row in self._found:
+            is_starting = row["State"] == "created" and not container.is_offer and container.created_s > since_s
+            if container.is_running or is_starting:
+                older = rivals.get(container.full_service, ComposeRival(name=""))
+                address = address_of(row) if container.is_running else ""
+                rivals[container.full_service] = ComposeRival(
+                    name=container.name,
+                    is_running=container.is_running,
+                    addresses=tuple(filter(None, (*older.addresses, address))),
                     exposed=list_exposed_ports(row) or older.exposed,
                 )
         return rivals
 
 
 def _as_replica(container: ComposeContainer, row: Row) -> Row:
-    service = f"{container.project}_{container.service}"
+    service = container.full_service
     networks = (row.get("NetworkSettings") or {}).get("Networks") or ()
     names = ReplicaNames(networks={network: [container.service, service] for network in networks})
     labels = {"service": service, "stack": container.project, "slot": str(container.number)}

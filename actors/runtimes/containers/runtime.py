@@ -134,8 +134,8 @@ class DockerRuntime:
         self._later = LaterTasks(self._folder / images.replace("images", "tasks"))
         permit = self._access.permit_spec
         self.volumes = ContainerVolumes(self._api, home, self._folder, permit, self._pools, self._later)
-        self._compose_stacks: frozenset[str] = frozenset()
-        """The stacks of the last `observe`. Every list tells the connector about their rivals."""
+        self._compose_services: Mapping[str, int] = {}
+        """The services of the last `observe`. Every list tells the connector about their rivals."""
         self._rivals = ComposeRivals()
         self._checks = ContainerChecks(self._api)
         self._usage = ContainerUsage(self._api)
@@ -180,15 +180,16 @@ class DockerRuntime:
                     return str(pool.get("Gateway") or ip_network(pool["Subnet"], strict=False)[1])
         return ""
 
-    def observe(self, routing: Routing | None, compose_stacks: frozenset[str]) -> Observation:
+    def observe(self, routing: Routing | None, compose_services: Mapping[str, int]) -> Observation:
         if routing is not None:
             self.networks.follow(routing)
-        self._compose_stacks = compose_stacks
+        self._compose_services = compose_services
         replicas = self.list_replicas()
         return Observation(
             replicas=replicas,
-            compose_stacks=compose_stacks,
+            compose_services=compose_services,
             rivals=self._rivals.by_service(self._observer.address_of),
+            strays=self._rivals.strays,
             foreign_changes=self._list.reads,
         )
 
@@ -199,7 +200,8 @@ class DockerRuntime:
                 self._gateway = self._gateway_of(client)
                 self.volumes.backups.clear()
             rows = self._list.rows(client)
-            with_rivals = self._rivals.look(client, rows, self._compose_stacks)
+            is_polled = self._api.is_podman or self._api.is_remote  # Their lists are read again every second.
+            with_rivals = self._rivals.look(client, rows, self._compose_services, finds_strays=not is_polled)
         if is_first:
             self.images.hold_images_of(rows)
         if not self.networks.tell(with_rivals) and self._is_unchanged(rows):

@@ -33,7 +33,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Literal
@@ -145,8 +145,8 @@ class ProcessRuntime:
     def describe(self) -> str:
         return ""
 
-    def observe(self, routing: Routing | None, compose_stacks: frozenset[str]) -> Observation:
-        return Observation(replicas=self.list_replicas(), compose_stacks=compose_stacks)
+    def observe(self, routing: Routing | None, compose_services: Mapping[str, int]) -> Observation:
+        return Observation(replicas=self.list_replicas(), compose_services=compose_services)
 
     def list_replicas(self) -> tuple[ObservedReplica, ...]:
         self._reap()

@@ -30,6 +30,7 @@ from ...units import NS_PER_MS, NS_PER_S
 from ..channel_buffers import ChannelBuffers
 from ..interface import (
     ComposeRival,
+    ComposeStray,
     DesiredReplica,
     EndedOutput,
     EngineAway,
@@ -126,6 +127,7 @@ class SimulatedEngine:
         self.answered_s = 0.0
         self.routing = Routing()
         """The last one that its client has sent."""
+        self.strays: tuple[ComposeStray, ...] = ()
         self.rivals: Mapping[str, ComposeRival] = {}
         """What Docker Compose runs, by the full name of the service."""
         self.foreign_names: set[str] = set()
@@ -222,14 +224,14 @@ class SimulatedEngine:
                 return _single(Step(kind="interrupted", id=arguments[0]))
         return _single(Step(kind=method, id=arguments[0]))
 
-    def _observe(self, routing: Routing | None, compose_stacks: frozenset[str]) -> Steps[Observation]:
+    def _observe(self, routing: Routing | None, compose_services: Mapping[str, int]) -> Steps[Observation]:
         self.routing = routing or self.routing
         replicas = yield Step(kind="list")
-        prefixes = tuple([f"{stack}_" for stack in sorted(compose_stacks)])
         return Observation(
             replicas=replicas,
-            compose_stacks=compose_stacks,
-            rivals={service: rival for service, rival in self.rivals.items() if service.startswith(prefixes)},
+            compose_services=compose_services,
+            rivals={service: rival for service, rival in self.rivals.items() if service in compose_services},
+            strays=self.strays,
             foreign_changes=len(self.volumes.outsiders),
         )
 

@@ -20,7 +20,7 @@ from raftyard.actors.requests import (
     RollBackStack,
     StartService,
 )
-from raftyard.actors.runtimes.interface import ComposeRival
+from raftyard.actors.runtimes.interface import ComposeRival, ComposeStray
 from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape
 from raftyard.actors.state.values.commands import RULES
@@ -200,6 +200,18 @@ def test_a_removal_counts_as_a_stop_and_nothing_starts_beside_compose():
         assert (yard.running_ids(), problems(yard)) == ([], ["run-by-compose"])
         yard.engine.rivals = {}
         yard.until_running(1)
+
+
+def test_a_container_of_compose_beside_the_stacks_own_is_a_problem_and_other_projects_are_not():
+    with EngineYard(nodes=1) as yard:
+        deployed(yard)
+        yard.engine.strays = (
+            ComposeStray(name="blog-db-1", stack="blog", service="blog_db"),
+            ComposeStray(name="shop-adminer-1", stack="shop", service="shop_adminer"),
+            ComposeStray(name="shop-db-2", stack="shop", service="shop_db"),
+        )
+        yard.run(10)
+        assert [problem["command"] for problem in yard.ask(DescribeHealth())["problems"]] == ["docker stop shop-db-2"]
 
 
 def test_nothing_starts_empty_after_the_container_and_its_volume_were_removed():
