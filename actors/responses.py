@@ -643,6 +643,8 @@ class ServiceRollout(TypedDict):
     """As in the service's update."""
     monitor_left_s: NotRequired[float]
     """Once all replicas are new and running: the remaining seconds of their `monitor` time."""
+    outcome: NotRequired[str]
+    """After a change of several services has failed: which version this one runs, and whether it is broken."""
 
 
 class RolloutView(TypedDict):
@@ -650,12 +652,15 @@ class RolloutView(TypedDict):
 
     state: Literal["in-progress", "succeeded", "failed"]
     is_final: bool
-    """False while there is something to wait for, which includes the rollback after a failure."""
+    """False while there is something to wait for, which includes the other services and the rollback after a
+    failure."""
     message: str
     """Why it has failed, or what it is waiting for."""
     services: list[ServiceRollout]
     problems: list[ProblemView]
     """The errors and warnings about these services, and about the cluster."""
+    command: NotRequired[str]
+    """After a deployment has failed: the command that returns all of its services to what has served."""
 
 
 class StackSummary(TypedDict):

@@ -25,6 +25,15 @@ class Delays(TypedDict):
     update: str
 
 
+class Versions(TypedDict):
+    """The versions from which the replicas of a service were created."""
+
+    current: int
+    running: list[int]
+    new: list[int]
+    """Those of all these that belong to the change."""
+
+
 class RolloutFacts(TypedDict):
     """The facts about one service. Hosts exchange this, so fields are only added."""
 
@@ -57,3 +66,8 @@ class RolloutFacts(TypedDict):
     """If the service is stopped."""
     has_failed_in_rollback: NotRequired[bool]
     """For a job that a rollback has restored. The rollback continues without it."""
+    versions: NotRequired[Versions]
+    is_held: NotRequired[bool]
+    """Whether its new replicas wait for another service."""
+    stack_rollback: NotRequired[str]
+    """The command that undoes the change, if that is a deployment which has left anything to undo."""

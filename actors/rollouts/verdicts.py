@@ -8,6 +8,7 @@ from ..causes.kinds import PausedByRequest
 from ..causes.stored import decode, decode_failure
 from ..responses import ProblemView, RolloutView, ServiceRollout
 from .facts import RolloutFacts
+from .outcomes import describe_outcome
 from .progress import (
     JOBS,
     are_replicas_ready,
@@ -61,7 +62,8 @@ class Rollout:
             for problem in problems
             if problem["severity"] != "notice" and ("service" not in problem or problem["service"] in services)
         ]
-        return _sum_up(verdicts, warnings)
+        view = _sum_up(verdicts, warnings)
+        return _with_outcomes(view, services) if view["state"] == "failed" else view
 
     def _judge_service(
         self, facts: RolloutFacts, own: list[ProblemView], general: list[ProblemView], max_monitor_s: float | None
@@ -122,6 +124,33 @@ class Rollout:
             since_s = self.judged_s
         self._problem_since[service] = worst["kind"], since_s
         return worst if self.judged_s - since_s >= worst["fails_after_s"] else None
+
+
+def _with_outcomes(view: RolloutView, services: Mapping[str, RolloutFacts | None]) -> RolloutView:
+    """Complete a failed verdict with what has become of each service. It is only final once the others have come as far
+    as they can, unless another change has taken over."""
+    if any(verdict.get("cause") in ("overtaken", "removed") for verdict in view["services"]):
+        return view
+    for verdict in view["services"]:
+        facts = services[verdict["name"]]
+        if facts is None or "versions" not in facts:
+            continue
+        if verdict["state"] == "in-progress" and not facts.get("is_held"):
+            view["is_final"] = False
+        if "stack_rollback" in facts:
+            view["command"] = facts["stack_rollback"]
+        if len(services) > 1:
+            verdict["outcome"] = describe_outcome(facts, verdict)
+    if "command" in view:
+        for verdict in view["services"]:
+            if "problem" in verdict and _advises_rollback(verdict["problem"]):
+                verdict["problem"] = verdict["problem"] | {"command": ""}  # It would leave the others behind.
+    return view
+
+
+def _advises_rollback(problem: ProblemView) -> bool:
+    """Check whether a problem has the usual command of a failed update, and no better one such as a login."""
+    return problem["kind"] == "update-failed" and "denied_image" not in problem
 
 
 def judge_removal(services: Sequence[RemovalFacts]) -> RolloutView:

@@ -63,10 +63,14 @@ def rollout_error(rollout: RolloutView) -> RolloutFailed:
     problem = next(service["problem"] for service in rollout["services"] if "problem" in service)
     is_stuck = all(cause in ("stuck", "update-failed", "unreachable") for cause in causes.values())
     hint = "fix the cause, or roll back" if is_stuck and "unreachable" not in causes.values() else ""
-    error = (RolloutStuck if is_stuck else RolloutFailed)(rollout["message"], hint=hint, command=problem["command"])
+    command = rollout.get("command") or problem["command"]
+    error = (RolloutStuck if is_stuck else RolloutFailed)(rollout["message"], hint=hint, command=command)
     error.causes = causes
     if output := problem.get("output"):
         error.add_note(output)
+    outcomes = [f"{service['name']} {service['outcome']}" for service in rollout["services"] if "outcome" in service]
+    if outcomes:
+        error.add_note("\n".join(outcomes))
     return error
 
 

@@ -121,6 +121,7 @@ def _follow(
             screen.show(tuple([_standing_of(name, service) for name, service in services.items()]))
     if rollout["state"] == "failed":
         _report_problems([service["problem"] for service in services.values() if "problem" in service])
+        _report_outcomes(services, rollout.get("command", ""))
         return FAILED
     if late := ", ".join([name for name, service in services.items() if service["state"] != "succeeded"]):
         click.echo(f"raftyard: not ready after {timeout_s:g} s: {late}; the deployment continues", err=True)
@@ -129,6 +130,15 @@ def _follow(
     if known:
         click.echo(f"raftyard: `raftyard status` still shows {counted(len(known), 'warning')}", err=True)
     return LATE if late else 0
+
+
+def _report_outcomes(services: Mapping[str, ServiceRollout], command: str) -> None:
+    """Say which version each service has after a failure, and how to bring them all back."""
+    outcomes = [f"  {name} {service['outcome']}" for name, service in services.items() if "outcome" in service]
+    if outcomes:
+        click.echo("\n".join(["raftyard: This is the state of the services now:", *outcomes]), err=True)
+    if command:
+        click.echo(f"raftyard: To return to the last release that worked, run:\n  {command}", err=True)
 
 
 def _standing_of(name: str, service: ServiceRollout) -> Standing:

@@ -124,3 +124,13 @@ def test_a_file_without_a_login_never_ends_in_a_traceback(docker_config, content
     docker_config.write_text(content, encoding="utf-8")
     with suppress(Failed):
         assert find_docker_login(HUB) is None
+
+
+def test_a_failed_up_ends_with_the_state_of_each_service_and_a_command_that_restores_them(shop):
+    shop.write(web=QUICK, worker=QUICK)
+    shop.run("up")
+    broken = {"x-raftyard": {"simulate": {"fails_to_start": True}}}
+    shop.write(web=QUICK | {"environment": ["A=1"]}, worker=QUICK | broken)
+    *_, web, worker, _, command = shop.run("up", 1).stderr.splitlines()
+    assert (web, worker) == ("  web runs the new version 2", "  worker is broken with the new version 2")
+    assert "shop_worker returns to version 1" in shop.run(command.removeprefix("  raftyard ")).stdout

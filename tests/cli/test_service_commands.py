@@ -172,7 +172,7 @@ def test_a_service_is_created_updated_and_rolled_back_once_its_replicas_run(run:
     assert "raftyard service update new" in run("create", "new").stderr
 
     assert run("update", "new", "--patch", '{"env": {"A": "2"}}').stdout == "new updated, version 2\n"
-    assert run("rollback", "new").stdout == "new rolled back, version 3\n"
+    assert run("rollback", "new").stdout == "new rolled back, version 3\nnew returns to version 1\n"
     assert client.ask("GET", "services/new")["spec"]["env"] == {"A": "1"}
     assert run("update", "new").exit_code == 2
     assert run("update", "new", "--replicas", "2", "--version", "1").exit_code == 1

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import cache
 from itertools import pairwise
 from typing import cast
 
 from msgspec.structs import replace
 
 from ...causes.delays import SlowStart
+from ...errors import command_line
 from ...messages import Question
 from ...responses import ChangedService, ServiceDetail
 from ...rollouts.error_rates import Release
-from ...rollouts.facts import Delays, Fate, RolloutFacts
+from ...rollouts.facts import Delays, Fate, RolloutFacts, Versions
 from ...rollouts.guards import guard_digests
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
@@ -34,10 +36,18 @@ def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
 def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFacts | None]:
     parts = [text.split(" ", 2) for text in question.names]
     changes = {name: (int(version), int(log_index)) for version, log_index, name in parts}
-    return {name: _gather_facts(source, name, *change) for name, change in changes.items()}
+
+    @cache
+    def list_undoable(stack: str, log_index: int) -> list[str]:
+        # Several services only change together in a deployment, which restarts may have followed.
+        return source.state.list_undoable(stack, log_index if len(changes) == 1 else 0)
+
+    return {name: _gather_facts(source, name, *change, list_undoable) for name, change in changes.items()}
 
 
-def _gather_facts(source: Source, name: str, version: int, log_index: int) -> RolloutFacts | None:
+def _gather_facts(
+    source: Source, name: str, version: int, log_index: int, list_undoable: Callable[[str, int], list[str]]
+) -> RolloutFacts | None:
     state, now_ms = source.state, source.now_ms
     record = state.service(name)
     if record is None:
@@ -62,6 +72,13 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
         "member_ages_s": [(task.id, (now_ms - task.updated_ms) / 1_000) for task in members],
         "delays": _describe_delays(view, record, source),
     }
+    undoable = list_undoable(record.stack, log_index)
+    is_current_new = facts["fate"] == "current" and (name in undoable or record.updated_index == log_index)
+    facts["versions"] = _list_versions(source, record, version, is_current_new=is_current_new)
+    if undoable:
+        facts["stack_rollback"] = command_line("rollback", "-p", record.stack, cluster=source.cluster)
+    if record.spec.depends_on and (state.unmet(name) or state.unmet_for_update(name)):
+        facts["is_held"] = True
     if record.update is not None and has_canary(record):
         facts["stopping"] = state.count_replaced_ending(record)
     if left_ms := _time_to_completion_ms(source, record):
@@ -77,6 +94,14 @@ def _gather_facts(source: Source, name: str, version: int, log_index: int) -> Ro
         facts["guards"] = guards
         facts["engine_hosts"] = sorted({node.host_id for node in nodes.among(nodes.is_present & nodes.is_real)})
     return facts
+
+
+def _list_versions(source: Source, record: ServiceRecord, changed_to: int, *, is_current_new: bool) -> Versions:
+    """List the versions that run. After a rollback, the new one has a higher number than the current one."""
+    running = source.state.desired_tasks(record.name).on(source.state.node_table().ready).running()
+    versions, current = sorted(running.version_numbers()), record.version if record.spec.is_cron else record.template
+    new = [current] if is_current_new else [version for version in versions if current < changed_to <= version]
+    return {"current": current, "running": versions, "new": new}
 
 
 def _time_to_completion_ms(source: Source, record: ServiceRecord) -> float:

@@ -10,7 +10,7 @@ import msgspec
 
 from ...causes.delays import Delay, Noticed
 from ...causes.kinds import Cause
-from ..services import like_compose, nested
+from ..services import deployments, like_compose, nested
 from ..services.dependencies import is_waiting, unmet, unmet_for_update
 from ..services.earlier_images import list_rollback_builds
 from ..services.retries import waits_for_newer_image
@@ -79,6 +79,10 @@ class ServiceQueries:
     def preview_rollback(self, stack: str) -> RollbackPreview:
         """Say what a rollback of a stack would do. Raises Refused if it has no previous deployment."""
         return preview_rollback(self._tables, stack)
+
+    def list_undoable(self, stack: str, index: int) -> list[str]:
+        """List the services in which a rollback would undo the deployment of the entry `index`."""
+        return deployments.list_undoable(self._tables, stack, index)
 
     def list_rollback_builds(self, known_local: Collection[str]) -> list[str]:
         """List the images without a registry that rollbacks can need. `known_local` are such, despite their digests."""

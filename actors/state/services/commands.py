@@ -28,7 +28,16 @@ from ..tables.services import Service, with_count_of
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
-from . import deployments, image_lookups, nested, removals, served, stay_simulated as simulation, updates
+from . import (
+    deployments,
+    image_lookups,
+    jobs,
+    nested,
+    removals,
+    served,
+    stay_simulated as simulation,
+    updates,
+)
 from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
 from .earlier_images import remember_image
 from .like_compose import tell_hosts
@@ -219,6 +228,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
     before, restored_version = service.spec.simulate, command.to_version or service.previous[0]
     updates.roll_back(service, change, tables.clock_ms, keeps_count=keeps_count)
     updates.record_restored_version(service, restored_version)
+    jobs.withdraw_waiting_updates(tables, change, service)
     tables.tell_load(change, service, before)
     finish_change(tables, change, service)
     return Outcome(services=True, version=service.version)

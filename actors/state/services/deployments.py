@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable
 from msgspec.structs import replace
 
 from ..rules import Rules
-from ..specs.service import is_temporary
+from ..specs.service import is_same_template, is_temporary
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, has_finished
 from ..values.removals import Definition, PreviousDeployment
@@ -35,6 +35,28 @@ def end_trial_if_passed(tables: ClusterTables, stack: str) -> None:
     """Store the result of `find_target`, before a deployment restarts services that have passed."""
     if (target := find_target(tables, stack)) is not None:
         tables.previous_deployments[stack] = target
+
+
+def list_undoable(tables: ClusterTables, stack: str, index: int) -> list[str]:
+    """List the services that a rollback would replace, remove or bring back, if it would undo the deployment of the
+    entry `index`. 0 stands for the last one."""
+    target = find_target(tables, stack)
+    if target is None or target.is_being_restored or index not in (0, target.index):
+        return []
+    services = {service.name: service for service in _list_services(tables, stack)}
+    changed = [
+        definition.name
+        for definition in target.services
+        if definition.has_served and not _runs_definition(services.get(definition.name), definition)
+    ]
+    known = {definition.name for definition in target.services}
+    return [*changed, *[name for name in services if name not in known]]
+
+
+def _runs_definition(service: Service | None, definition: Definition) -> bool:
+    if service is None or not is_same_template(service.spec, definition.spec):
+        return False
+    return definition.image in ("", dict(service.images).get(service.next_template))
 
 
 def _has_passed(tables: ClusterTables, service: Service) -> bool:

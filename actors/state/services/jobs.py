@@ -5,15 +5,32 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ..rules import Rules
 from ..tables import exit_history, restarts
 from ..tables.exit_history import EXITS_KEPT, Exit
-from ..tables.services import Service
+from ..tables.services import Service, jobs_under_way
 from ..tables.tasks import Tasks
 from ..values.changes import Change
 from ..values.task_states import TaskState
+from . import served, updates
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
+
+
+def withdraw_waiting_updates(tables: ClusterTables, change: Change, job: Service) -> None:
+    """Roll back the updates that wait for a job which is being rolled back. Its previous version would let them pass
+    without their migration."""
+    is_going_back = job.spec.is_job and job.update is not None and job.update.state == "rollback_started"
+    if not is_going_back or tables.rules < Rules.ROLLBACKS_RESTORE_WHAT_SERVED:
+        return
+    for service in tables.services.unsettled():
+        is_waiting = job.name in jobs_under_way(service, tables.services) and service.stack == job.stack
+        is_untried = service.template in service.unproven and served.has_way_back(service)
+        if is_waiting and is_untried and not tables.replicas_of(service).of_version(service.template):
+            updates.roll_back(service, change, tables.clock_ms, keeps_count=True)
+            tables.suspect((service.number,))
+            tables.services.settle(service)
 
 
 def overdue(service: Service, tables: ClusterTables, now_ms: int) -> Tasks:

@@ -69,7 +69,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     if change.is_limited:
         domain_guards.note_own(after, guards)
     version = version_of_stack(after)
-    if target is not None and version != version_before:
+    if target is not None and (version != version_before or target.on_trial):
         _keep_target(tables, change, target, replaced)
     if is_changed:
         added = set(named).difference([service.name for service in before])

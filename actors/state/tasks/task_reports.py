@@ -7,7 +7,7 @@ import msgspec
 import numpy as np
 
 from ..rules import Rules
-from ..services import deployments, like_compose, updates
+from ..services import deployments, jobs, like_compose, updates
 from ..specs.service import restart_of
 from ..tables import exit_history, restarts, volume_places
 from ..tables.cluster_tables import ClusterTables
@@ -85,6 +85,8 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
             deployments.record_success(tables, service)
         load = service.spec.simulate
         updates.count_failures(service, change, failures, tables.clock_ms, keeps_count=bool(tables.rules))
+        if failures:
+            jobs.withdraw_waiting_updates(tables, change, service)
         tables.tell_load(change, service, load)
         tables.suspect((number,))
 

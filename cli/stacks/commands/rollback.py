@@ -36,7 +36,8 @@ def rollback(
     """Undo the last deployment of the project in this directory, or of a stack.
 
     With the NAME of a service, only its last change is undone. The data in volumes is not rolled back, and neither are
-    your files, so the next `raftyard up` deploys them again. A second rollback undoes the first.
+    your files, so the next `raftyard up` deploys them again. Versions that have never served are skipped. Once a
+    rollback has succeeded, a second one undoes it.
     """
     wait_s = timeout_s if is_waiting else None
     if services := _name_services(client, selection):
@@ -81,6 +82,8 @@ def undo_service_changes(client: Client, names: Sequence[str], to_version: int |
     for name in names:
         changed.append(client.ask("POST", f"services/{name}/rollback", body))
         click.echo(f"{name} rolled back, version {changed[-1]['version']}")
+        if version := changed[-1].get("update", {}).get("restored_version"):
+            _echo_target(name, version, changed[-1]["spec"].get("image", ""))
     if wait_s is not None:
         raise click.exceptions.Exit(follow_services(client, changed, wait_s))
 
@@ -97,7 +100,7 @@ def roll_back_stack(
     """Return a stack to its previous deployment, including removed services.
 
     This also undoes the removal of a stack, for seven days. The data in volumes is not rolled back, and domains keep
-    their current passwords and address lists. A second rollback undoes the first.
+    their current passwords and address lists. Once a rollback has succeeded, a second one undoes it.
     """
     _undo_deployment(client, name, version, timeout_s if is_waiting else None, is_dry_run=is_dry_run)
 
@@ -115,10 +118,19 @@ def _undo_deployment(client: Client, name: str, version: int | None, wait_s: flo
         raise click.exceptions.Exit(follow(client, cast("StackDetail", deployed), wait_s))
 
 
+def _echo_target(service: str, version: int, image: str) -> None:
+    target = f"version {version}" if version else "its previous version"
+    click.echo(f"{service} returns to {target}" + (f" ({image})" if image else ""))
+
+
 def _echo_changes(preview: Answer) -> None:
     kinds = [kind for kind in ("restored", "changed", "removed") if preview[kind]]
     for kind in kinds:
         click.echo(f"{kind}: {', '.join(preview[kind])}")
+    for name, target in preview.get("returns_to", {}).items():
+        _echo_target(name, target["version"], target["image"])
+    for name in preview.get("kept", ()):
+        click.echo(f"{name} stays as it is, because no earlier version of it has served")
     echo_dangers(preview.get("dangers", ()))
     if not kinds:
         click.echo("all services are already as they were before the last deployment")

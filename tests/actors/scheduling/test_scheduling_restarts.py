@@ -462,8 +462,8 @@ def test_a_service_that_waits_for_a_job_that_has_given_up_says_so_and_what_helps
     assert loop.after(100) == []
     reason = explain(loop.state, "web").pending.reason
     assert "waiting for migrate to be completed (migrate has given up 1 of 1 replicas: " in reason
-    assert "force_update" in reason
-    loop.put("migrate", mode="replicated-job", replicas=1, restart={"condition": "none"}, force_update=1)
+    assert "deploy it again" in reason
+    loop.put("migrate", mode="replicated-job", replicas=1, restart={"condition": "none"})
     loop.settle()
     assert explain(loop.state, "web").pending.reason == "not started yet: waiting for migrate to be completed"
     loop.end(1, state=TaskState.COMPLETE, service="migrate")

@@ -21,7 +21,7 @@ FLAWS: dict[str, dict[str, dict[str, Any]]] = {
     "migration": {"migrate": {"exit_code": 1}},
     "web": {"web": {"run_s": 1, "exit_code": 1}},
     "worker": {"worker": {"run_s": 1, "exit_code": 1}},
-    "crashes": {"web": {"run_s": 0.1, "exit_code": 1}, "worker": {"run_s": 1.8, "exit_code": 1}},
+    "crashes": {"web": {"run_s": 0.1, "exit_code": 1}, "worker": {"run_s": 1.3, "exit_code": 1}},
 }
 """How the services of a bad release behave, by the name of its flaw."""
 MONITOR_S = 2
@@ -45,7 +45,7 @@ class ReleasedShop:
             return {
                 "image": f"shop:{release}",
                 "restart": "always",
-                "deploy": {"update_config": policy, "rollback_config": policy},
+                "deploy": {"update_config": policy, "rollback_config": dict(policy)},
                 "x-raftyard": {"simulate": simulate | FLAWS[flaw].get(name, {})},
             }
 

@@ -1,0 +1,57 @@
+"""A failed release ends with the state of every service, and with the command that brings them all back."""
+
+import pytest
+from released_shop import released_shop
+
+from raftyard.actors.requests import DescribeRollout
+
+pytestmark = pytest.mark.slow
+
+NEW = "the new version 2"
+
+
+@pytest.fixture
+def shop():
+    with released_shop() as shop:
+        assert shop.release(1)["state"] == "succeeded"
+        yield shop
+
+
+def outcomes(verdict):
+    return [service["outcome"] for service in verdict["services"]]
+
+
+@pytest.mark.parametrize(
+    ("flaw", "expected"),
+    [
+        ("crashes", [f"has completed with {NEW}", "runs version 1", f"is broken with {NEW}"]),
+        ("worker", [f"has completed with {NEW}", f"runs {NEW}", f"is broken with {NEW}"]),
+        ("migration", [f"has failed with {NEW}", "runs version 1, and waits for another service", f"runs {NEW}"]),
+    ],
+)
+def test_the_verdict_waits_for_all_services_and_names_their_versions(shop, flaw, expected):
+    verdict = shop.release(2, flaw)
+    assert (outcomes(verdict), verdict["command"]) == (expected, "raftyard rollback -p shop")
+    assert "service rollback" not in str(verdict["services"])
+    assert shop.sim.ask(DescribeRollout(stack="shop"), "the verdict")["command"] == verdict["command"]
+    assert shop.release(2, flaw)["command"] == verdict["command"]
+    assert shop.roll_back()["state"] == "succeeded"
+    assert (shop.running("web"), shop.running("worker"), shop.problems()) == ({1}, {1}, [])
+
+
+def test_no_rollback_is_advised_if_everything_is_as_before(shop):
+    verdict = shop.follow(shop.deploy(shop.services(1) | {"web": shop.services(2, "web")["web"]}))
+    assert outcomes(verdict) == ["has completed with version 1", "runs version 1", "runs version 1"]
+    assert "command" not in verdict
+
+
+@pytest.mark.parametrize("is_automatic", [False, True])
+def test_rolling_back_a_failed_migration_does_not_let_its_release_pass(shop, is_automatic):
+    services = shop.services(2, "migration")
+    if is_automatic:
+        services["migrate"]["deploy"]["update_config"]["failure_action"] = "rollback"
+    shop.follow(shop.deploy(services))
+    if not is_automatic:
+        shop.roll_back("migrate")
+    shop.wait(8)
+    assert (shop.migrations, ("web", 2) in shop.started) == ([1, 2, 1], False)
