@@ -96,15 +96,20 @@ def _explain_lag(facts: PoolFacts, engine: str, age_ms: int | None, *, is_reacha
     return "" if age_ms is None else "the latest changes are still being sent"
 
 
-def list_kept_volumes(volumes: VolumeTable, pool: Pool, takeover: Takeover) -> list[str]:
+def list_kept_volumes(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover) -> list[str]:
     """List the volumes with the writes that a takeover has left behind. An absent host has yet to name them."""
     suffix, there = kept_suffix(takeover.former_epoch), volumes.found.get(takeover.former_engine, ())
-    unnamed = pool.volumes if is_former_source_away(volumes, pool, takeover) else ()
-    return sorted({*[name + suffix for name in unnamed], *[name for name in there if name.endswith(suffix)]})
+    if kept := sorted([name for name in there if name.endswith(suffix)]):
+        return kept
+    return [name + suffix for name in facts.pool.volumes] if is_former_source_away(volumes, facts, takeover) else []
 
 
-def is_former_source_away(volumes: VolumeTable, pool: Pool, takeover: Takeover) -> bool:
-    """Check whether the host that a takeover has replaced still has its live data."""
-    former = takeover.former_engine
+def is_former_source_away(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover) -> bool:
+    """Check whether the host that a takeover has replaced has yet to set its data aside. Once it has, somebody may
+    create other volumes with the same names there."""
+    pool, former, suffix = facts.pool, takeover.former_engine, kept_suffix(takeover.former_epoch)
+    is_back = facts.has_copy(former) or (facts.is_reachable(former) and former not in pool.engines)
+    if is_back or any(name.endswith(suffix) for name in volumes.found.get(former, ())):
+        return False
     has_returned = takeover.has_returned or former == pool.source
     return not has_returned and any(former in volumes.copies(name) for name in pool.volumes)

@@ -139,11 +139,11 @@ def _find_uncovered(state: ClusterState) -> Iterator[ProblemView]:
 
 def _describe_takeover(volumes: VolumeTable, condition: PoolCondition, takeover: Takeover) -> ProblemView | None:
     pool, facts, former = condition.pool, condition.facts, takeover.former_node
-    kept = list_kept_volumes(volumes, pool, takeover)
+    kept = list_kept_volumes(volumes, facts, takeover)
     if not pool.volumes or (facts.wall_ms - takeover.at_ms) / 1_000 > (MAX_TAKEOVER_S if kept else MIN_TAKEOVER_S):
         return None
     reason = "Save what you need from them, then delete each with `raftyard volume remove NAME --accept-loss`."
-    if is_former_source_away(volumes, pool, takeover):
+    if is_former_source_away(volumes, facts, takeover):
         never = f"If it never returns, give them up with `raftyard host remove {former}`, and add another host."
         reason = f"These volumes appear once {former} returns. {reason} {never}"
     minutes, seconds = divmod(takeover.data_ms // 1_000, 60)

@@ -35,8 +35,8 @@ class Loop(msgspec.Struct, frozen=True, kw_only=True):
 def worst_loop(ended: Iterable[Past], template: int, running_since_ms: Mapping[int, int], now_ms: int) -> Loop | None:
     """The replica that has ended most often and has not recovered. Crashes come before ends without an error.
 
-    ended: oldest first. Those of versions before `template` do not count. running_since_ms: by slot, for replicas that
-    are running.
+    ended: oldest first. Those of versions before `template` do not count. running_since_ms: by slot, for those that
+    have a replica. One that is still starting has `now_ms`.
     """
     by_slot: dict[int, list[Past]] = {}
     for past in ended:
@@ -53,7 +53,9 @@ def _loop(ended: list[Past], running_since_ms: int | None, now_ms: int) -> Loop 
         return None
     last = ended[-1]
     between_ms = max(SHORTEST_MS, (last.at_ms - ended[-ENDS].at_ms) // (ENDS - 1))
-    if running_since_ms is not None and now_ms - running_since_ms >= RECOVERS_AFTER * between_ms:
+    # A reboot restarts the replica without a crash. No delay after a crash is as long as the time to recover.
+    recovery_ms = RECOVERS_AFTER * between_ms
+    if running_since_ms is not None and now_ms - min(running_since_ms, last.at_ms + recovery_ms) >= recovery_ms:
         return None
     return Loop(
         slot=last.slot,

@@ -517,10 +517,13 @@ def _worst_loop(state: ClusterState, record: ServiceRecord, replicas: Tasks, now
     # Replicas that could not be started have not crashed, and an engine that stopped is not their fault.
     others = TaskState.REJECTED, TaskState.SHUTDOWN
     ran = [past for past in state.repeated_ends(record.name, ENDS) if past.state not in others]
+    if not record.spec.is_cron:
+        # After a rollback, the version that has crashed has a higher number than the current one.
+        ran = [past for past in ran if past.version == record.template]
     replicas = replicas.in_slots([past.slot for past in ran])
     waiting = restarts.slots_of(state.restarts(record.name), restarts.WAITS).tolist()
     active = {*waiting, *[task.slot for task in replicas]}
-    since = {task.slot: task.updated_ms for task in replicas.running()}
+    since = {task.slot: task.updated_ms if task.state == TaskState.RUNNING else now_ms for task in replicas}
     return worst_loop([past for past in ran if past.slot in active], record.template, since, now_ms)
 
 

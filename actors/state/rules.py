@@ -177,3 +177,5 @@ class Rules(IntEnum):
     """Services and stacks record which versions have served, and only return to those (`services/deployments.py`)."""
     LOGS_HAVE_DRIVERS = 17
     """A spec can have a log driver with options, and a limit for swap."""
+    RETRIES_ARE_ADVISED = 17
+    """A call that waits for a failed job records the advice to deploy it again (`services/dependencies.py`)."""

@@ -24,6 +24,7 @@ from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.node_filters import NodeFilters
 from ..tables.services import Service
+from ..tables.tasks import Tasks
 from ..tasks.notices import notice_of
 from ..values.records import Pending, ServiceRecord
 from ..values.task_states import TaskState
@@ -301,7 +302,19 @@ def find_update_delay(state: Queries, service: str, now_ms: int | None = None) -
     if starting or record.update is None or now_ms - record.update.started_ms < SLOW_MS:
         return None
     is_resting = now_ms - new.last_change_ms(0) < policy.delay_s * 1_000
-    return None if is_resting else delays.NoRoomForUpdate(summary=_summary(filters), starts_first=False)
+    if is_resting or _fits_in_place(state, record, replicas - new, policy.parallelism or len(replicas)):
+        return None
+    return delays.NoRoomForUpdate(summary=_summary(filters), starts_first=False)
+
+
+def _fits_in_place(state: Queries, record: ServiceRecord, old: Tasks, at_once: int) -> bool:
+    """Check whether any node would take a new replica after so many of its old ones have stopped."""
+    room, held = state.room_for(record), state.held_by_node(record.name)
+    for needs, counts in old.on(state.node_table().ready).per_needs_and_node(held.size):
+        leaving = counts.clip(max=at_once)
+        room.take(state.needs(needs), -leaving)
+        held = held - leaving
+    return bool(NodeFilters(state.volume_table(), room, record.located, lambda: held).passed)
 
 
 def _filters(state: Queries, record: ServiceRecord) -> NodeFilters:

@@ -55,7 +55,7 @@ def _not_so(
     conditions: Iterable[tuple[str, str]], tables: ClusterTables, most: int | None = None
 ) -> tuple[str, ...]:
     found = (
-        f"{name} to be {condition}{_why_never(name, tables.services.find(name), condition)}"
+        f"{name} to be {condition}{_why_never(name, condition, tables)}"
         for name, condition in conditions
         if not _is_met(tables.services.find(name), condition, tables)
     )
@@ -99,8 +99,9 @@ def _has_started(other: Service, tables: ClusterTables) -> bool:
     return any(exit.code is not None for exit in other.exits)
 
 
-def _why_never(name: str, other: Service | None, condition: str) -> str:
+def _why_never(name: str, condition: str, tables: ClusterTables) -> str:
     """Why the condition cannot be met before a user changes something. Empty if it can."""
+    other = tables.services.find(name)
     if other is None:
         return f" (there is no service {name}: create it, or remove it from depends_on)"
     if not other.replicas and not other.spec.is_cron:
@@ -113,4 +114,7 @@ def _why_never(name: str, other: Service | None, condition: str) -> str:
     if not given_up or (condition == "started" and given_up < other.replicas):
         return ""
     told = f"{other.name} has given up {given_up} of {other.replicas} replicas"
-    return f" ({told}: fix it and change its force_update to start it again, or remove it from depends_on)"
+    # The results of service calls record these words.
+    is_older = tables.rules < Rules.RETRIES_ARE_ADVISED
+    advice = "fix it and change its force_update to start it again" if is_older else "fix it and deploy it again"
+    return f" ({told}: {advice}, or remove it from depends_on)"

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from raftyard.actors.replicas.copies import keeper
 from raftyard.actors.requests import DescribeHealth, DescribeVolume
+from raftyard.actors.runtimes.simulated.volumes import SimulatedVolume
 from raftyard.actors.state.machine import ClusterState
 
 pytestmark = pytest.mark.slow
@@ -223,6 +224,21 @@ def test_after_a_takeover_an_idle_host_gets_a_copy_at_once_and_both_of_two_takeo
         newer, older = [problem for problem in problems if problem["kind"] == "taken-over"]
         assert newer["about"] != older["about"]
         assert "shop continues on" in newer["sentence"] and "shop continued on" in older["sentence"]
+
+
+def test_a_host_that_has_returned_is_not_awaited_again_if_it_gets_a_volume_of_the_same_name():
+    with copied_shop() as shop:
+        old = shop.source
+        shop.sim.lose(old, for_="25s")
+        shop.until(lambda: shop.pool.takeover, 30)
+        assert f"once {old} returns" in shop.list_problems()["taken-over"]["reason"]
+        shop.until(lambda: "returns" not in shop.list_problems()["taken-over"]["reason"], 40)
+        shop.sim.wait(15)
+
+        shop.engine(old).volumes.named = {"shop_data": SimulatedVolume()}
+        shop.until(lambda: shop.state.volume_table().found[shop.pool.takeover.former_engine] == ("shop_data",), 90)
+
+        assert shop.list_problems()["taken-over"]["reason"] == f"It was on {old} before."
 
 
 @pytest.mark.release("long-tests")

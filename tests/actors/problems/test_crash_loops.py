@@ -34,3 +34,7 @@ def test_crashes_come_before_ends_without_an_error():
     rows = ends(0, 1, 2, 3, slot=1, state=TaskState.COMPLETE) + ends(0, 1, 2, slot=2)
     assert worst_loop(rows, 1, {}, 10).slot == 2
     assert not worst_loop(rows[:4], 1, {}, 10).is_crash
+
+
+def test_a_reboot_does_not_bring_back_a_loop_that_had_ended():
+    assert worst_loop(ends(0, 1_000, 2_000), 1, {1: HOUR_MS}, HOUR_MS) is None
