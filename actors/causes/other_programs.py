@@ -54,5 +54,6 @@ def is_password_wrong(error: str) -> bool:
 
 
 def may_blame_disk(error: str) -> bool:
-    """Check whether the operating system names an error that a full or failing disk causes, among other things."""
+    """Check whether the operating system names an error that a full or failing disk causes, among other things.
+    Log entries are applied with this, so other words need new rules (`state/rules.py`)."""
     return any(words in error.lower() for words in _DISK_ERRORS)

@@ -113,8 +113,9 @@ class ImagePreparation:
             return
         if record.update.is_active and record.template == template.version:
             reason = f"{node} cannot get the new image: {problem}"
+            blamed = node if state.rules >= Rules.HOST_FAULTS_ARE_EXCUSED else ""
             self._failed[template.service] = FailUpdate(
-                name=template.service, template=template.version, reason=reason
+                name=template.service, template=template.version, reason=reason, node=blamed
             )
 
     def take_failed(self) -> list[FailUpdate]:

@@ -104,9 +104,11 @@ class NodeQueries(TaskQueries):
         )
 
     def faulty_nodes(self, service: str, now_ms: int) -> Mask:
-        """bool[nodes]: nodes that are degraded, or on which the service has failed often recently."""
+        """bool[nodes]: nodes that are degraded, that its update suspects, or on which the service has failed often."""
         found, nodes = self._tables.services.find(service), self._tables.nodes
         degraded = nodes.with_health("degraded")
         if found is None:
             return degraded
+        if found.update is not None and found.update.is_active and found.update.suspect is not None:
+            degraded = degraded | nodes.using(found.update.suspect.engine)
         return degraded | exit_history.faulty_nodes(found.history, found.template, now_ms, nodes.size)

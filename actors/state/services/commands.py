@@ -30,6 +30,7 @@ from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from . import (
     deployments,
+    host_faults,
     image_lookups,
     jobs,
     nested,
@@ -292,7 +293,8 @@ def fail_update(tables: ClusterTables, change: Change, command: c.FailUpdate) ->
     service = tables.services.known(command.name)
     if service.template != command.template or service.update is None or not service.update.is_active:
         return Outcome(duplicate=True, version=service.version)
-    updates.fail(service, change, command.reason, tables.clock_ms, may_continue=command.may_continue)
+    if not (command.node and host_faults.suspect_host(tables, service, tables.nodes.known(command.node).number)):
+        updates.fail(service, change, command.reason, tables.clock_ms, may_continue=command.may_continue)
     tables.services.settle(service)
     return Outcome(services=True, version=service.version)
 

@@ -7,7 +7,7 @@ import msgspec
 import numpy as np
 
 from ..rules import Rules
-from ..services import deployments, jobs, like_compose, updates
+from ..services import deployments, host_faults, jobs, like_compose, updates
 from ..specs.service import restart_of
 from ..tables import exit_history, restarts, volume_places
 from ..tables.cluster_tables import ClusterTables
@@ -78,6 +78,7 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
     for number in reached:
         service, mine = tables.services.all[number], services == number
         is_early = ~were_running | (age_ms <= updates.policy_of(service).monitor_s * 1_000)
+        host_faults.excuse_failures(tables, service, failed[mine & is_early])
         failures = updates.failures_among(failed[mine & is_early], service, tables.rules)
         _record(tables, service, failed[mine], (were_running * age_ms)[mine])
         has_lasted = service.update is None and not service.spec.is_job and bool((mine & ~is_early).any())

@@ -69,6 +69,7 @@ NEWER: dict[str, int] = {
     "Observe.notices": 7,
     "FailUpdate": 7,
     "FailUpdate.may_continue": 11,
+    "FailUpdate.node": int(Rules.HOST_FAULTS_ARE_EXCUSED),
     "ExecuteCall.until": 7,
     "ClaimAddresses": 8,
     "ReleaseAddresses": 8,
@@ -407,6 +408,8 @@ class FailUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
     reason: str
     may_continue: bool = False
     """Whether its replicas run, so that `failure_action: continue` applies."""
+    node: str = ""
+    """The node that cannot get the image. Another one may."""
 
 
 class ResumeUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="resume-update"):

@@ -73,6 +73,13 @@ UpdateState = Literal[
 """The states of an update, named as in Swarm. A service that was never updated has none of them."""
 
 
+class SuspectHost(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """The engine on which an update has failed first. Failures of its tasks before `next_task` do not count."""
+
+    engine: str
+    next_task: int
+
+
 class UpdateStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The progress of an update. Times are in ms on the cluster clock. `total` replicas have to be replaced."""
 
@@ -89,6 +96,8 @@ class UpdateStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     log has the current time."""
     restored_version: int | None = None
     """If a user has asked for a rollback: the version to which it returns, or 0 if that was not recorded."""
+    suspect: SuspectHost | None = None
+    """See `state/services/host_faults.py`."""
 
     @property
     def is_active(self) -> bool:

@@ -230,7 +230,7 @@ def test_a_host_that_has_returned_is_not_awaited_again_if_it_gets_a_volume_of_th
     with copied_shop() as shop:
         old = shop.source
         shop.sim.lose(old, for_="25s")
-        shop.until(lambda: shop.pool.takeover, 30)
+        shop.until(lambda: shop.pool.takeover and "taken-over" in shop.list_problems(), 30)
         assert f"once {old} returns" in shop.list_problems()["taken-over"]["reason"]
         shop.until(lambda: "returns" not in shop.list_problems()["taken-over"]["reason"], 40)
         shop.sim.wait(15)

@@ -35,6 +35,8 @@ class ReleasedShop:
         self.sim, self.hosts, self.replicas = sim, sim.hosts.hosts, replicas
         self.refuses_newer_schema = False
         """Whether a migration fails after that of a later release, as with Alembic."""
+        self.crashes_on: dict[str, str] = {}
+        """By host: the last words of the replicas that start there from now on."""
         self.started: list[tuple[str, int]] = []
         """The service and the release of each replica that has started."""
         self._seen: set[Any] = set()
@@ -95,6 +97,8 @@ class ReleasedShop:
                 self.started.append((service, release))
                 if service == "migrate" and self.refuses_newer_schema and release < max(self.migrations):
                     host.engine.signal_replica(self.sim.now_ns, replica.id, is_kill=True)
+                elif host.id in self.crashes_on and replica.state == "running":
+                    host.engine._end(replica, 1, self.crashes_on[host.id])
 
     @property
     def migrations(self) -> list[int]:

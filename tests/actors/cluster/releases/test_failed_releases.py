@@ -38,7 +38,7 @@ def test_the_verdict_waits_for_all_services_and_names_their_versions(shop, flaw,
     assert shop.sim.ask(DescribeRollout(stack="shop"), "the verdict")["command"] == verdict["command"]
     assert shop.release(2, flaw)["command"] == verdict["command"]
     assert shop.roll_back()["state"] == "succeeded"
-    assert (shop.running("web"), shop.running("worker"), shop.problems()) == ({1}, {1}, [])
+    assert (shop.running("web"), shop.running("worker"), shop.verdicts[-1]["problems"]) == ({1}, {1}, [])
 
 
 def test_no_rollback_is_advised_if_everything_is_as_before(shop):
