@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Any
 
 from raftyard.actors.requests import (
@@ -21,9 +22,10 @@ FLAWS: dict[str, dict[str, dict[str, Any]]] = {
     "migration": {"migrate": {"exit_code": 1}},
     "web": {"web": {"run_s": 1, "exit_code": 1}},
     "worker": {"worker": {"run_s": 1, "exit_code": 1}},
+    "errors": {},
     "crashes": {"web": {"run_s": 0.1, "exit_code": 1}, "worker": {"run_s": 1.3, "exit_code": 1}},
 }
-"""How the services of a bad release behave, by the name of its flaw."""
+"""How the services of a bad release behave, by the name of its flaw. With `errors`, web answers with status 500."""
 MONITOR_S = 2
 STEP_S = 0.25
 
@@ -39,7 +41,14 @@ class ReleasedShop:
         """By host: the last words of the replicas that start there from now on."""
         self.started: list[tuple[str, int]] = []
         """The service and the release of each replica that has started."""
+        self.flaws: dict[int, str] = {}
+        self.visited: list[Any] = []
+        """The hosts at which visitors arrive."""
         self._seen: set[Any] = set()
+        self._answers: dict[str, list[tuple[str, int, int, int]]] = {host.id: [] for host in self.hosts}
+        """By host: the address, good answers and errors of replicas, since its proxy was last asked."""
+        for host in self.hosts:
+            host.proxy.traffic = partial(self._take_traffic, host)
 
     def services(self, release: int, flaw: str = "") -> dict[str, Any]:
         def service(name: str, **simulate: Any) -> dict[str, Any]:
@@ -51,6 +60,7 @@ class ReleasedShop:
                 "x-raftyard": {"simulate": simulate | FLAWS[flaw].get(name, {})},
             }
 
+        self.flaws[release] = flaw
         waits = {"depends_on": {"migrate": {"condition": "service_completed_successfully"}}}
         return {
             "migrate": service("migrate", run_s=1) | {"restart": "no"},
@@ -89,6 +99,32 @@ class ReleasedShop:
         for _ in range(round(seconds / STEP_S)):
             self.sim.wait(STEP_S)
             self._note_starts()
+            self.visit()
+
+    def visit(self) -> set[int]:
+        """Send requests to the visited hosts, and return the releases that answer. Hosts prefer their own replicas."""
+        reached = set()
+        for entrance in self.visited:
+            gates = [gate.host for gates in entrance.proxy.elsewhere.values() for gate in gates]
+            hosts = [entrance, *[host for host in self.hosts if host.address in gates]]
+            host = next((host for host in hosts if self._list_backends(host)), entrance)
+            for backend, release in self._list_backends(host):
+                is_error = self.flaws[release] == "errors"
+                self._answers[host.id].append((backend.host, backend.port, int(not is_error), int(is_error)))
+                reached.add(release)
+        return reached
+
+    def _list_backends(self, host: Any) -> list[tuple[Any, int]]:
+        """List the running replicas behind the proxy of a host, each with its release."""
+        releases = {replica.id: release for there, replica, _, release in self._list_replicas() if there is host}
+        running = [replica for replica in host.engine.seen() if replica.state == "running"]
+        ports = {port: releases[replica.id] for replica in running for _, port in replica.ports}
+        backends = [backend for backends in host.proxy.served.values() for backend in backends]
+        return [(backend, ports[backend.port]) for backend in backends if backend.port in ports]
+
+    def _take_traffic(self, host: Any) -> dict[Any, dict[str, Any]]:
+        answers, self._answers[host.id] = self._answers[host.id], []
+        return {key: {"replicas": answers} for key in host.proxy.served}
 
     def _note_starts(self) -> None:
         for host, replica, service, release in self._list_replicas():
