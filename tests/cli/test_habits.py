@@ -190,7 +190,7 @@ def test_a_dry_run_shows_the_changes_and_makes_none(project: Client) -> None:
 
 def test_rollback_undoes_the_change_of_a_project_a_stack_or_a_service(client: Client, monkeypatch) -> None:
     edit("nginx:1", "nginx:2")
-    run("up --no-wait")
+    run("up")
     assert run("rollback --dry-run").startswith("changed: shop_web\nshop_web returns to version 1 (")
     assert image_of(client, "shop_web") == "nginx:2"
     assert "stack shop rolled back" in run("rollback")

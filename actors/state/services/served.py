@@ -1,7 +1,7 @@
 """Which versions of a service have served. A rollback returns to no other, unless the user names it.
 
 A version has served once its update is complete, and a job once it has completed. The first version of a service has
-no update, so it counts unless it is failing or still waits for another service.
+no update, so it counts unless it is failing, or is held back by a job or a failure.
 """
 
 from __future__ import annotations
@@ -23,8 +23,15 @@ def has_served(tables: ClusterTables, service: Service) -> bool:
         return is_completed(service) or not service.spec.replicas
     if service.update is not None:
         return False
-    is_waiting = bool(service.spec.depends_on and service.spec.replicas) and not service.has_begun
-    return is_up(tables, service) or not (service.history or is_waiting)
+    return is_up(tables, service) or not (service.history or _is_held_back(tables, service))
+
+
+def _is_held_back(tables: ClusterTables, service: Service) -> bool:
+    """Check whether a service has yet to start because it waits for a job, or for a service that has failed."""
+    if service.has_begun or not service.spec.replicas:
+        return False
+    dependencies = [tables.services.find(name) for name in service.spec.depends_on]
+    return any(other is None or other.spec.is_job or other.history for other in dependencies)
 
 
 def is_up(tables: ClusterTables, service: Service) -> bool:

@@ -26,7 +26,6 @@ FLAWS: dict[str, dict[str, dict[str, Any]]] = {
     "crashes": {"web": {"run_s": 0.1, "exit_code": 1}, "worker": {"run_s": 1.3, "exit_code": 1}},
 }
 """How the services of a bad release behave, by the name of its flaw. With `errors`, web answers with status 500."""
-MONITOR_S = 2
 STEP_S = 0.25
 
 
@@ -52,7 +51,7 @@ class ReleasedShop:
 
     def services(self, release: int, flaw: str = "") -> dict[str, Any]:
         def service(name: str, **simulate: Any) -> dict[str, Any]:
-            policy = {"monitor": f"{MONITOR_S}s"}
+            policy = {"monitor": "4s" if self.visited and name == "web" else "2s"}  # Errors take three seconds to show.
             return {
                 "image": f"shop:{release}",
                 "restart": "always",
