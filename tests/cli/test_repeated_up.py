@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
+from project_in_place import project as project
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.runtimes.simulated import runtime as simulated
