@@ -14,6 +14,7 @@ from other_mutants import CODE_VERSIONS, STORAGE
 from outage_mutants import OUTAGES
 from planting import NoLongerApplies, find, planted
 from raft_mutants import MUTANTS, PITFALLS
+from release_mutants import RELEASES
 from standby_mutants import STANDBYS
 from status_mutants import STATUS
 from volume_mutants import VOLUMES
@@ -25,6 +26,7 @@ ALL |= CARELESS
 ALL |= CLIENTS
 ALL |= COPIES
 ALL |= KEPT_CONTAINERS
+ALL |= RELEASES
 ALL |= STATUS
 ALL |= STANDBYS
 CASES = [(name, check) for name, (_, _, _, *checks) in ALL.items() for check in checks]

@@ -54,7 +54,7 @@ class ReleaseStory:
     def overtake(self) -> None:
         """Begin a release, and replace it before it can have succeeded."""
         self._deploy(self.chance.choice(["", *self._list_flaws()]))
-        self.shop.wait(self.chance.choice([0, 1, 2.5]))
+        self.shop.wait(self.chance.choice([0.25, 1, 2.5]))
         self.undoes_to = self.serving
         self.chance.choice([self.release, self.roll_back])()
 
@@ -63,15 +63,14 @@ class ReleaseStory:
         assert expected is not None
         has_failed = self.undoes_to == self.serving
         print(f"roll back to {expected}")
-        changed = shop.begin_rollback()
-        shop.wait(0.75)  # Until then, the hosts may start what they had been told to.
-        starts_before = len(shop.started)
+        first_task, changed = shop.next_task(), shop.begin_rollback()
+        shop.wait(0.75)
         if not has_failed and self.chance.random() < 0.4:
             print("again, while it is pending")
             changed = shop.begin_rollback()
         self._may_interrupt()
         verdict = shop.follow(changed)
-        self.check_only_served_return(shop.started[starts_before:], expected)
+        self.check_only_served_return(shop.started_since(first_task), expected)
         self.check_rollback(verdict, expected)
         self.undoes_to, self.serving = self.serving, expected
 

@@ -38,12 +38,11 @@ class ReleasedShop:
         """Whether a migration fails after that of a later release, as with Alembic."""
         self.crashes_on: dict[str, str] = {}
         """By host: the last words of the replicas that start there from now on."""
-        self.started: list[tuple[str, int]] = []
-        """The service and the release of each replica that has started."""
+        self._starts: dict[int, tuple[str, int]] = {}
+        """By task: the service and the release of each replica that has started."""
         self.flaws: dict[int, str] = {}
         self.visited: list[Any] = []
         """The hosts at which visitors arrive."""
-        self._seen: set[Any] = set()
         self._answers: dict[str, list[tuple[str, int, int, int]]] = {host.id: [] for host in self.hosts}
         """By host: the address, good answers and errors of replicas, since its proxy was last asked."""
         for host in self.hosts:
@@ -127,13 +126,22 @@ class ReleasedShop:
 
     def _note_starts(self) -> None:
         for host, replica, service, release in self._list_replicas():
-            if replica.state != "created" and replica.wanted.key not in self._seen:
-                self._seen.add(replica.wanted.key)
-                self.started.append((service, release))
+            if replica.state != "created" and replica.wanted.key.task not in self._starts:
+                self._starts[replica.wanted.key.task] = service, release
                 if service == "migrate" and self.refuses_newer_schema and release < max(self.migrations):
                     host.engine.signal_replica(self.sim.now_ns, replica.id, is_kill=True)
                 elif host.id in self.crashes_on and replica.state == "running":
                     host.engine._end(replica, 1, self.crashes_on[host.id])
+
+    @property
+    def started(self) -> list[tuple[str, int]]:
+        return self.started_since(0)
+
+    def started_since(self, first_task: int) -> list[tuple[str, int]]:
+        return [start for task, start in self._starts.items() if task >= first_task]
+
+    def next_task(self) -> int:
+        return self.sim.inside.state()._tables.tasks.next_id
 
     @property
     def migrations(self) -> list[int]:
