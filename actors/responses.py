@@ -689,8 +689,8 @@ class Danger(TypedDict):
 
     kind: str
     """`service-removed`, `data-left`, `starts-empty`, `other-data`, `backups-removed`, `copies-removed`,
-    `replicas-stop`, `domain-removed`, `guard-removed`, `tie-removed` or `direct-ports-removed`. `more` counts those
-    after the first 100. New versions can add kinds."""
+    `replicas-stop`, `domain-removed`, `guard-removed`, `tie-removed`, `direct-ports-removed` or `networks-replaced`.
+    `more` counts those after the first 100. New versions can add kinds."""
     service: str
     sentence: str
 
@@ -772,6 +772,8 @@ class PermissionHost(TypedDict):
     nodes: list[str]
     is_alone: bool
     """Whether all nodes of the cluster are on this host."""
+    published_at: str
+    """The address of published ports that name none. Empty: all addresses."""
 
 
 class PermissionList(TypedDict):
@@ -1154,6 +1156,8 @@ class DrainFacts(TypedDict):
     """Whether this happens by itself."""
     databases: NotRequired[list[DrainedMember]]
     """The services among `stays` that have standbys."""
+    taken_over: NotRequired[dict[str, str]]
+    """The services among `stays` that need the networks or ports that Docker has there, each with the reason."""
 
 
 class DrainReason(TypedDict):

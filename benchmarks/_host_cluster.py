@@ -46,9 +46,16 @@ class HostCluster:
         until(lambda: _JOIN.search(log.read_text()) is not None)
         found = _JOIN.search(log.read_text())
         assert found is not None
+        self._join_command = found[1].split()
         for host in others:
-            self.serve(host, *found[1].split())
+            self.serve(host, *self._join_command)
         until(lambda: all(self.is_complete(host) for host in hosts))
+
+    def join(self, host: Host) -> None:
+        """Add a further host, and wait until all know it."""
+        self.hosts = [*self.hosts, host]
+        self.serve(host, *self._join_command)
+        until(lambda: all(map(self.is_complete, self.hosts)))
 
     def serve(self, host: Host, *words: str) -> None:
         """Start a server, also again."""

@@ -2,7 +2,8 @@
 
 The same containers run with Docker alone, with Swarm and with Raftyard, each on its own hosts. All are measured at the
 same time, because the speed of a shared machine changes. The CPU time and the private memory of all other processes of
-a host count, minus the figures of Docker alone. Raftyard also serves a port and a domain. Requires `.ci/engines run`.
+a host count, minus the figures of Docker alone. Raftyard also serves a port and a domain. On a single host, a
+further setup has taken the same project, without the domain, over from Docker Compose. Requires `.ci/engines run`.
 """
 
 from __future__ import annotations
@@ -22,6 +23,8 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import yaml
+
+from raftyard.actors.projects.loader import reference_loader
 
 from . import Options, UsageError, cpu_s, cpu_s_of, number, sample, talk
 from ._host_cluster import HostCluster
@@ -66,6 +69,24 @@ def compose_file(containers: int) -> dict[str, Any]:
 
 def start_raftyard(hosts: list[Host], containers: int, program: str | None = None) -> None:
     HostCluster(hosts, program=program).ask(hosts[0], "PUT", "stacks/shop", compose_file(containers))
+
+
+def start_takeover(hosts: list[Host], containers: int) -> None:
+    [host], document = hosts, compose_file(containers)
+    document["services"]["web"] = {"image": IMAGE, "command": list(WEB), "ports": ["8080:80"]}
+    document["services"]["other"] = {"image": IMAGE, "command": list(WEB), "scale": WEB_REPLICAS - 1}
+    for service in document["services"].values():
+        service["stop_signal"] = "SIGKILL"
+    HostCluster(hosts)
+    project = host.folder / "shop"
+    project.mkdir()
+    (project / "compose.yaml").write_text(yaml.safe_dump(document))
+    server = {"RAFTYARD_API": f"http://{host.address}:8000", "TOKEN": "benchmark", "PLAIN_HTTP": "1"}
+    environment = os.environ | server | {"DOCKER_HOST": host.engine_url}
+    if (compose := reference_loader()) is None:
+        raise UsageError("the takeover needs Docker Compose")
+    for command in ((*compose, "up", "--detach"), (str(Path(sys.executable).with_name("raftyard")), "up", "--yes")):
+        subprocess.run(command, cwd=project, env=environment, stdout=sys.stderr, check=True)
 
 
 def processes(hosts: list[Host]) -> dict[int, str]:
@@ -149,6 +170,8 @@ def run(options: Options) -> dict[str, Any]:
         raise UsageError("hosts need engines: .ci/engines run .venv/bin/python -m benchmarks footprint")
     starts: dict[str, Callable[[list[Host], int], None]]
     starts = {"raftyard": start_raftyard, "swarm": start_swarm, "docker": start_docker}
+    if count == 1:
+        starts["takeover"] = start_takeover
     if "baseline" in options:
         starts["baseline"] = partial(start_raftyard, program=str(options["baseline"]))
     report: dict[str, Any] = {"hosts": count, "containers": containers, "runs": runs}

@@ -11,7 +11,7 @@ from .kinds import Cause
 
 FilterKind = Literal[
     "down", "broken", "draining", "paused", "runtime", "volume", "slots", "resource", "gpu", "gpu-model", "gpu-room",
-    "constraint", "constraints", "tie", "platform", "port", "limit", "passed",
+    "constraint", "constraints", "tie", "platform", "port", "limit", "passed", "takeover",
 ]  # fmt: skip
 _FILTERS: dict[FilterKind, str] = {
     "down": "down",
@@ -27,6 +27,7 @@ _FILTERS: dict[FilterKind, str] = {
     "constraint": "constraint {} not met",
     "constraints": "constraints not met",
     "tie": "excluded by its tie to {}",
+    "takeover": "without the networks or ports that Docker has for it on {}",
     "platform": "different platform",
     "port": "port {} in use",
     "limit": "maximum replicas per node reached",

@@ -22,6 +22,7 @@ from ..state.specs.service import (
     Reservations,
     RestartPolicy,
     ServiceSpec,
+    has_docker_ports,
     on_nodes,
     one_a_node,
     tidied,
@@ -111,7 +112,8 @@ def _removed_settings(spec: ServiceSpec, patch: Mapping[str, Any], merged: Mappi
     is_untied = any(isinstance(part, Mapping) and part.get(key, "") is None for part, key in parts)
     if is_untied and tie_of(spec) and isinstance(placement := merged.get("placement", {}), dict):
         removed["placement"] = {"tied_to": []} | placement
-    if has_direct_ports(spec) and patch.get("direct_ports", True) in (None, False):
+    stated = patch.get("direct_ports", True)
+    if stated is False if has_docker_ports(spec) else has_direct_ports(spec) and stated in (None, False):
         removed["direct_ports"] = False
         if "ports" not in patch:
             removed["ports"] = [port | {"mode": "ingress"} for port in merged.get("ports", ())]
@@ -247,6 +249,8 @@ def _rule_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
     if place.tied_to and not _are_node_names(place.tied_to):
         hint = 'list the nodes of one host, for example ["node_0"], or send [] to end the tie'
         yield InvalidCall("$.placement.tied_to", "these are not names of nodes", hint)
+    if place.taken_over and place.taken_over.nodes and not _are_node_names(place.taken_over.nodes):
+        yield InvalidCall("$.placement.taken_over.nodes", "these are not names of nodes", "omit taken_over to keep it")
     for i, attribute in enumerate(place.preferences):
         fault = constraints.fault_of_attribute(attribute)
         if fault:

@@ -14,7 +14,8 @@ from ..state.specs.direct_ports import has_direct_ports, is_proxied
 from ..state.specs.directories import is_directory
 from ..state.specs.domains import find_route, wildcard_of
 from ..state.specs.kept_settings import keep_settings
-from ..state.specs.service import Domain, ServiceSpec, is_temporary
+from ..state.specs.service import Domain, ServiceSpec, has_docker_networks, has_docker_ports, is_temporary
+from ..state.specs.taken_over import BEHIND_PROXY, find_network_nodes, why_needs_our_networks
 from ..state.specs.ties import tie_of
 from ..state.specs.volumes import (
     anonymous,
@@ -46,10 +47,21 @@ def list_dangers(state: ClusterState, deployment: StackPlanRequest) -> list[Dang
         for name, record in before.items()
         for kind, sentence in dict.fromkeys(comparison.list_effects(record))
     )
-    listed = list(islice(dangers, MAX_DANGERS))
+    listed = [*_compare_networks(deployment, before), *islice(dangers, MAX_DANGERS)]
     if omitted := sum(1 for _ in dangers):
         listed.append(Danger(kind="more", service="", sentence=f"And {omitted:,} more."))
     return listed
+
+
+def _compare_networks(deployment: StackPlanRequest, before: Mapping[str, ServiceRecord]) -> Iterator[Danger]:
+    specs, current = dict(deployment.services), [record.spec for record in before.values()]
+    if any(map(has_docker_networks, current)) and not find_network_nodes(specs, current):
+        why = why_needs_our_networks(specs) or "they end at one host"
+        sentence = (
+            f"All services of {deployment.name} restart once to leave Docker's networks, because {why}. Their data "
+            "stays, but their addresses change, so rules that trust Docker's range, 172.16.0.0/12, stop matching."
+        )
+        yield Danger(kind="networks-replaced", service="", sentence=sentence)
 
 
 def list_service_dangers(state: ClusterState, change: ServicePlanRequest) -> list[Danger]:
@@ -98,7 +110,10 @@ def _compare_kept_settings(
         where = f"it moves to {some(new, 'node')}" if new else "it can move to another host"
         lost = "without the files and permissions that it has there"
         yield "tie-removed", f"{name} is no longer tied to {some(old, 'node')}: {where}, {lost}."
-    if has_direct_ports(before) and not has_direct_ports(spec) and any(map(is_proxied, spec.ports)):
+    if has_docker_ports(before):
+        if not has_docker_ports(spec) and any(port.mode == "ingress" for port in spec.ports):
+            yield "direct-ports-removed", f"The ports of {name} move from Docker to Raftyard's proxy: {BEHIND_PROXY}."
+    elif has_direct_ports(before) and not has_direct_ports(spec) and any(map(is_proxied, spec.ports)):
         yield "direct-ports-removed", f"The ports of {name} become load balanced, which hides its clients' addresses."
 
 

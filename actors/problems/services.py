@@ -30,6 +30,7 @@ from ..responses import ProblemView
 from ..state.machine import ClusterState
 from ..state.queries.waiting_reasons import Obstacle, obstacle
 from ..state.specs.directories import is_directory
+from ..state.specs.update_defaults import has_canary
 from ..state.tables import restarts
 from ..state.tables.exit_history import KEPT, Exit
 from ..state.tables.tasks import Tasks
@@ -71,6 +72,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """As it is stored."""
     previous_ran: bool = True
     """Whether a rollback would lead to a version that was running."""
+    overlaps_by_default: bool = False
+    """Whether new replicas start beside old ones, although the user has not asked for that."""
     is_job: bool = False
     """Whether its replicas are meant to end."""
     has_failed_in_rollback: bool = False
@@ -325,6 +328,8 @@ def _rolled_back(service: ServiceFacts) -> Found:
         return None
     reason = _explain_failure(service, f"{_describe_versions(service)} Migrations are not undone.")
     has_ended = isinstance(decode_failure(service.update_message), ReplicasFailed)
+    if has_ended and service.overlaps_by_default and service.exit is not None and service.exit.code is not None:
+        reason += " If it cannot run beside its predecessor, set the order of its update_config to stop-first."
     return problem("rolled-back", service=service.name, reason=reason) | _output(service.exit if has_ended else None)
 
 
@@ -417,6 +422,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
     facts = ServiceFacts(
         name=name,
         replicas=record.replicas,
+        overlaps_by_default=has_canary(record) and not record.spec.update.order,
         running=state.running_count(name),
         pending=record.pending,
         given_up=record.done - record.completed,

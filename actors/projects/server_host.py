@@ -29,6 +29,7 @@ class ServerHost(msgspec.Struct, frozen=True, kw_only=True):
     policy: Policy = Policy()
     nodes: tuple[str, ...] = ()
     is_alone: bool = True
+    published_at: str = ""
     permissions: tuple[Permission, ...] = ()
 
     @property

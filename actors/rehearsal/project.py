@@ -203,6 +203,7 @@ def _set_hosts(service: Document, spec: ServiceSpec, solver: ConstraintSolver) -
         constraint = write_constraint(solver.select_hosts(rules))
         service[OURS]["placement"] = service[OURS].get("placement", {}) | {"constraints": [constraint]}
         service[OURS]["placement"].pop("tied_to", None)
+        service[OURS]["placement"].pop("taken_over", None)
 
 
 def _drop_devices(service: Document, spec: ServiceSpec) -> None:

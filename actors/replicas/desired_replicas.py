@@ -122,6 +122,7 @@ def _replicas(
             like_compose=template.like_compose if kind == "container" else None,
             listening=template.listening,
             attempt=template.attempt,
+            has_docker_networks=template.has_docker_networks,
         )
         for offset in range(run.count)
     ]

@@ -49,6 +49,8 @@ class DrainProgress(TypedDict):
     """The other nodes of its machine that have replicas."""
     copied: NotRequired[dict[str, str]]
     """The services with copies, each with why it is not handed over. Empty if it will be."""
+    taken_over: NotRequired[dict[str, str]]
+    """Those of `stays` that need the networks or ports that Docker has there, each with the reason."""
 
 
 class DrainsFacts(TypedDict):

@@ -12,7 +12,7 @@ from ..responses import DrainReason, DrainView, NodeDrain
 from .drain_facts import DrainProgress
 from .visitors import Visitors
 
-_STOPPED_BY_REBOOT = ("data", "primary", "neighbours")
+_STOPPED_BY_REBOOT = ("data", "takeover", "primary", "neighbours")
 
 
 class Drain(NamedTuple):
@@ -86,11 +86,11 @@ def _find_failure(facts: DrainProgress, label: str) -> tuple[str, str] | None:
 def _services_with_data(facts: DrainProgress) -> list[str]:
     """List the services that can only leave with their volumes. Databases with standbys have their own way."""
     databases = [member["service"] for member in facts["members"]]
-    return [service for service in facts["stays"] if service not in databases]
+    return [service for service in facts["stays"] if service not in (*databases, *facts.get("taken_over", ()))]
 
 
 def _staying_services(facts: DrainProgress) -> list[str]:
-    return [] if facts["moves_volumes"] else _services_with_data(facts)
+    return [*facts.get("taken_over", ()), *([] if facts["moves_volumes"] else _services_with_data(facts))]
 
 
 def _list_unfinished(facts: DrainProgress) -> Iterator[DrainReason]:
@@ -127,6 +127,9 @@ def _count_leaving(facts: DrainProgress, databases: Collection[str]) -> dict[str
 def _list_remaining(drain: Drain, facts: DrainProgress, ignored: Collection[str]) -> Iterator[DrainReason]:
     """Say what is still on the machine of a drained node, or is sent there."""
     for name in _staying_services(facts):
+        if reason := facts.get("taken_over", {}).get(name):
+            yield {"kind": "takeover", "names": [name], "sentence": f"{name} stays on this host: {reason}"}
+            continue
         why = facts.get("copied", {}).get(name)
         waits = f", and will wait for this host unless a copy can take over by then ({why})" if why else ""
         yield {"kind": "data", "names": [name], "sentence": f"{name} stays with its data{waits}"}

@@ -77,7 +77,8 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     like_compose: LikeCompose | None = None
     listening: Listening = ""
     attempt: int = 0
-    """See `Template`."""
+    has_docker_networks: bool = False
+    """For both, see `Template`."""
 
     @property
     def is_kept(self) -> bool:

@@ -230,7 +230,8 @@ class _Preemption:
         """int64[nodes]: how many more replicas each node could take, regardless of room."""
         table, volume_table, spec = self.state.node_table(), self.state.volume_table(), self.target.spec
         volumes = volumes_in(spec.placement)
-        may = (table.open | volume_table.staying(volumes)) & table.suitable(spec) & volume_table.with_all(volumes)
+        accepts = table.open | volume_table.staying(volumes) | table.keeping(spec.placement)
+        may = accepts & table.suitable(spec) & volume_table.with_all(volumes)
         most = np.where(may, MOST_AT_ONCE, 0)
         return within_limit(spec.where, most, self._held)
 

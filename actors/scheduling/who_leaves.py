@@ -86,9 +86,8 @@ class WhoLeaves:
         yield self._have_to_move(), reasons.NodesDrained
         for rule in placement.constraints:
             yield self._violating(rule), partial(reasons.ConstraintNotMet, constraint=rule)
-        if placement.tied_to:
-            tie = partial(reasons.TiedElsewhere, tied_to=placement.tied_to)
-            yield self._violating(on_nodes(placement.tied_to)), tie
+        for host in placement.ties:
+            yield self._violating(on_nodes(host)), partial(reasons.TiedElsewhere, tied_to=host)
         yield self._forbidden(), reasons.WrongPlatform
         yield alive.on(~nodes.suitable(self._spec)), reasons.WrongRuntime
         yield self._on_other_gpus(), reasons.WrongGpuModel
@@ -100,7 +99,7 @@ class WhoLeaves:
         """Replicas on draining nodes, without those that keep running until their data has been moved."""
         if not self._nodes.has_draining:
             return NO_TASKS
-        draining = self._alive.on(self._nodes.draining)
+        draining = self._alive.on(self._nodes.draining & ~self._nodes.keeping(self._spec.placement))
         return draining.on(self._nodes.with_open_neighbour()) if volumes_in(self._spec.placement) else draining
 
     def _with_drained(self, chosen: Tasks, draining: Tasks, places: Callable[[], int]) -> Tasks:

@@ -181,3 +181,5 @@ class Rules(IntEnum):
     """A call that waits for a failed job records the advice to deploy it again (`services/dependencies.py`)."""
     HOST_FAULTS_ARE_EXCUSED = 17
     """An update tries another host before it fails because of one (`services/host_faults.py`)."""
+    TAKEOVERS_KEEP_DOCKER = 17
+    """A takeover can leave published ports and networks to Docker (`specs/taken_over.py`)."""

@@ -129,6 +129,7 @@ class Placement(TypedDict, total=False):
     profile: Literal["", "spread", "binpack", "cosine", "mixed", "usage"] | None
     affinities: Sequence[Affinity] | None
     tied_to: list[str] | tuple[str, ...] | None
+    taken_over: TakenOver | None
 
 
 class Platform(TypedDict, total=False):
@@ -140,6 +141,12 @@ class Affinity(TypedDict, total=False):
     constraint: str
     service: str
     weight: int
+
+
+class TakenOver(TypedDict, total=False):
+    nodes: list[str] | tuple[str, ...] | None
+    ports: bool | None
+    networks: bool | None
 
 
 class RestartPolicy(TypedDict, total=False):

@@ -16,6 +16,7 @@ from raftyard.actors.state import ClusterState
 from raftyard.actors.state.specs import constraints
 from raftyard.actors.state.specs.directories import contains
 from raftyard.actors.state.specs.service import on_nodes
+from raftyard.actors.state.specs.taken_over import with_taken_over
 from raftyard.actors.state.specs.ties import tie_of, with_tie
 from raftyard.actors.state.tables import exit_history
 from raftyard.actors.state.tables.services import Service
@@ -26,12 +27,14 @@ _IDENTITIES = ("node.name", "node.id", "node.hostname", "node.ip")
 
 
 def tie_to_new_host(state: ClusterState) -> None:
-    """Let ties, and constraints that select particular machines, select the remaining nodes instead."""
+    """Let ties, takeovers, and constraints that select particular machines, select the remaining nodes."""
     names = tuple([node.name for node in state.nodes()])
     for service in state.service_table():
         spec = service.spec
         if tie_of(spec):
             spec = with_tie(spec, names, as_label=spec.placement.tied_to is None)
+        if spec.placement.taken_over:
+            spec = with_taken_over(spec, replace(spec.placement.taken_over, nodes=names))
         rules = [on_nodes(names) if _selects_machine(rule) else rule for rule in spec.placement.constraints]
         service.spec = replace(spec, placement=replace(spec.placement, constraints=tuple(rules)))
 

@@ -104,8 +104,9 @@ def _drain(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s: 
 
 def _begun(name: str, drained: Answer, *, move_volumes: bool) -> str:
     members = {one["service"]: one for one in drained.get("drain", {}).get("databases", ())}
-    stays = [service for service in drained.get("drain", {}).get("stays", ()) if service not in members]
-    parts = [f"{name} is being drained"]
+    kept = drained.get("drain", {}).get("taken_over", {})
+    stays = [service for service in drained.get("drain", {}).get("stays", ()) if service not in (*members, *kept)]
+    parts = [f"{name} is being drained", *[f"{service} stays on this host: {why}" for service, why in kept.items()]]
     for service, member in members.items():
         parts.append(member["waiting"] or f"the {member['role']} of {service} stays with its data")
     if stays and move_volumes:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from raftyard.actors.errors import RaftyardError
 from raftyard.api.client import Client
+from raftyard.projects.server_facts import describe_host
 
 from ..client.declaring import shown_as
 from ..output.health import EXIT_CODES, ask_status, describe_status, summary
@@ -30,6 +33,7 @@ def _describe(answer: Status) -> Iterator[str | Rows]:
         yield Rows(SERVICES, answer["selected"])
     else:
         yield from describe_status(answer)
+    yield from (f"warning: {line}" for line in answer.get("firewall", ()))
 
 
 def _with_exit_code(command: Callable[..., None]) -> Callable[..., None]:
@@ -62,5 +66,18 @@ def status(client: Client, selection: Selection) -> Status:
     answer = ask_status(client)
     if selection.names or selection.project:
         answer["selected"] = [match.service for match in selection.resolve_services(client)]
+    if warnings := _check_firewall(client):
+        answer["firewall"] = warnings
     click.get_current_context().meta[_LEVEL] = answer["health"]["level"]
     return answer
+
+
+def _check_firewall(client: Client) -> list[str]:
+    """Add what only a command on the server's machine can see."""
+    with suppress(RaftyardError):  # The health says why the server does not answer.
+        host = describe_host(client)
+        if host.is_here and host.socket:
+            from ..stacks.host_firewall import describe_all_ports
+
+            return describe_all_ports(client, host.published_at)
+    return []

@@ -34,12 +34,16 @@ class ComposeProject:
         self._removed_networks: list[dict[str, Any]] = []
 
     def release(self) -> None:
-        """Stop the containers, offer their anonymous volumes, and free their names and networks."""
+        """Stop the containers, offer their anonymous volumes, and free their names."""
         run_in_order(find_dependents(self._list_dependencies()), self._stop_container)
         with self._engine.docker() as docker:
             for container in self._containers.values():
                 if not container.is_offer:
                     docker.rename(container.id, container.name + OFFER)
+
+    def release_networks(self) -> None:
+        """Remove the networks that no other containers have joined, so that ours can have their names."""
+        with self._engine.docker() as docker:
             networks = docker.networks(filters=project_filter(self._name))
             others = [row for row in docker.containers(all=True) if row["Id"] not in self._containers]
         shared = {name for row in others for name in (row.get("NetworkSettings") or {}).get("Networks") or ()}
@@ -54,7 +58,7 @@ class ComposeProject:
                         docker.disconnect_container_from_network(id, network["Name"], force=True)
 
     def restore(self) -> None:
-        """Undo as much of `release` as has happened. The same containers run again, whatever the files now say."""
+        """Undo as much as has been released. The same containers run again, whatever the files now say."""
         with self._engine.docker() as docker:
             for network in self._removed_networks:
                 self._restore_network(docker, network)

@@ -32,7 +32,9 @@ from ..output.tables import SERVICES
 from .dangers import confirm_dangers, echo_dangers, is_attended
 from .deployment_request import Deployment
 from .file_messages import echo_warnings, naming
+from .host_firewall import HostFirewall
 from .lifecycle import can_restart
+from .network_notes import describe_differences, describe_trusted_ranges, read_stored_specs
 from .notes import Notes
 from .other_names import warn_of_other_names, warn_of_unadopted_volumes
 from .reading import read_project
@@ -78,12 +80,12 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
             import_directories(client, name, document, imports, deployment.import_image)
     deployed = _apply_deployment(client, deployment, document, before)
     try:
-        _report_deployment(client, deployment, deployed, notes, before)
+        _report_deployment(client, deployment, deployed, notes, engine, before)
     except click.exceptions.Exit as failure:
         if failure.exit_code != FAILED or not _pass_logins_on(client, deployment, deployed):
             raise
         deployment = replace(deployment, version=None, force_recreate=False, has_shown_dangers=True)
-        _report_deployment(client, deployment, _apply_deployment(client, deployment, document, before), notes)
+        _report_deployment(client, deployment, _apply_deployment(client, deployment, document, before), notes, engine)
 
 
 def _read_with_labels(
@@ -108,7 +110,10 @@ def find_takeover(
     from .takeover import Takeover  # Releases start faster without it.
 
     takeover = Takeover(client, engine, deployment.sources, deployment.name, document)
-    return takeover if takeover.containers else None
+    if not takeover.containers:
+        return None
+    takeover.keep_ports_and_networks()
+    return takeover
 
 
 def _apply_deployment(
@@ -168,10 +173,10 @@ def _take_over(
     """Deploy in place of Compose's containers. This always waits, because they are only removed after a success."""
     pinned = takeover.pin_to_this_host()
     with naming(deployment.sources.label, deployment.sources):
-        takeover.prepare(_plan_stack(client, deployment, pinned), is_agreed=deployment.is_agreed)
+        takeover.prepare(_plan_stack(client, deployment, pinned), notes, is_agreed=deployment.is_agreed)
         deployment = replace(deployment, is_waiting=True, version=None, max_monitor_s=TAKEOVER_MONITOR_S)
         with takeover.replace_compose():
-            _report_deployment(client, deployment, _put_stack(client, deployment, pinned), notes)
+            _report_deployment(client, deployment, _put_stack(client, deployment, pinned), notes, takeover.engine)
         if pinned != document:
             _put_stack(client, deployment, document)
 
@@ -203,7 +208,12 @@ def _put_stack(client: Client, deployment: Deployment, document: dict[str, Any])
 
 
 def _report_deployment(
-    client: Client, deployment: Deployment, deployed: StackDetail, notes: Notes, before: StackDetail | None = None
+    client: Client,
+    deployment: Deployment,
+    deployed: StackDetail,
+    notes: Notes,
+    engine: LocalEngine | None,
+    before: StackDetail | None = None,
 ) -> None:
     """Print what was deployed, and wait for it if the user asked to. Raises Exit only if it fails."""
     name, is_waiting, timeout_s = deployment.name, deployment.is_waiting, deployment.timeout_s
@@ -222,9 +232,29 @@ def _report_deployment(
     if not is_waiting:
         for line in SERVICES.lines(deployed["services"], width=terminal_width()):
             click.echo(line)
+    if deployment.is_up:
+        deployed = _warn_about_network(deployed, notes, engine)
     finish(client, deployed, partial(wait, is_quiet=is_unchanged) if is_waiting else None, notes.is_new)
     if deployment.is_up:
+        # Only now is it known which images declare volumes.
+        for note in describe_differences(find_stack(client, name) or deployed, deployed.get("notes", ())):
+            notes.tell(note)
         notes.store(client, deployed)
+
+
+def _warn_about_network(deployed: StackDetail, notes: Notes, engine: LocalEngine | None) -> StackDetail:
+    """Print what may keep services from working. Returns the stack, whose notes call no blocked port reachable."""
+    specs = read_stored_specs(deployed)
+    for note in describe_trusted_ranges(specs, reads_files=engine is not None):
+        notes.tell(note)
+    if engine is None:
+        return deployed
+    firewall = HostFirewall(engine.host.published_at)
+    for note in firewall.describe_ports(specs):
+        notes.tell(note)
+    full = {f"{deployed['name']}_{name}": spec for name, spec in specs.items()}
+    corrected = [part for note in deployed.get("notes", ()) for part in firewall.correct_addresses(note, full)]
+    return deployed | {"notes": corrected}
 
 
 def _is_up_to_date(client: Client, deployment: Deployment, before: StackDetail, deployed: StackDetail) -> bool:

@@ -26,6 +26,7 @@ class Notes:
     def __init__(self, stack: StackDetail | None = None) -> None:
         self._known = frozenset(stack.get("shown_notes", ()) if stack else ())
         self._digests: dict[str, None] = {}
+        self._told: set[str] = set()
 
     def is_new(self, note: str) -> bool:
         """Record that a note is true, and check whether it has to be printed."""
@@ -34,8 +35,9 @@ class Notes:
         return digest not in self._known
 
     def tell(self, note: str) -> None:
-        """Print a note if it is new."""
-        if self.is_new(note):
+        """Print a note if it is new, and only once."""
+        if self.is_new(note) and note not in self._told:
+            self._told.add(note)
             click.echo(f"raftyard: {note}", err=True)
 
     def store(self, client: Client, deployed: StackDetail) -> None:

@@ -10,10 +10,18 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from raftyard.actors.errors import UnknownService
-from raftyard.actors.runtimes.containers.compose_containers import ADOPTS, COMPOSE, OFFER, PLACEHOLDER
+from raftyard.actors.projects.errors import ProjectError
+from raftyard.actors.runtimes.containers.compose_containers import (
+    ADOPTS,
+    COMPOSE,
+    OFFER,
+    PLACEHOLDER,
+    project_filter,
+)
 from raftyard.api.calling.http_client import TooOld
 from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
+from raftyard.projects.docker_networks import uses_docker_networks
 from raftyard.projects.local_engine import LocalEngine
 
 from .lifecycle import MAX_OVERTIME_S, still_running, stop_services
@@ -42,6 +50,8 @@ def remove_stack(
         if not wait_until(lambda: not list_stack_containers(engine, name), MAX_OVERTIME_S):
             raise still_running([name])
         wait_until(lambda: not _has_unused_networks(engine, name), MAX_NETWORK_WAIT_S)
+        if uses_docker_networks(stack["services"]):
+            _remove_compose_networks(engine, name)
     if unconfirmed:
         raise still_running(unconfirmed)
 
@@ -115,6 +125,16 @@ def _has_unused_networks(engine: LocalEngine, stack: str) -> bool:
         rows = [row for row in docker.containers(all=True) if "raftyard.connector" not in (row["Labels"] or {})]
     joined = {name for row in rows for name in (row.get("NetworkSettings") or {}).get("Networks") or ()}
     return any(network["Name"] not in joined for network in networks)
+
+
+def _remove_compose_networks(engine: LocalEngine, project: str) -> None:
+    """Remove the networks that Compose has created, unless any container needs them. The server only removes ours."""
+    with engine.docker() as docker:
+        networks = docker.networks(filters=project_filter(project))
+    for network in networks:
+        if not engine.list_containers({"network": [network["Name"]]}):
+            with suppress(ProjectError), engine.docker() as docker:
+                docker.remove_network(network["Id"])
 
 
 def _select_own(engine: LocalEngine, resources: list[Mapping[str, Any]]) -> list[Mapping[str, Any]]:

@@ -15,13 +15,19 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.parsing.compose.like_compose import read_docker_networks
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.problems.words import counted
 from raftyard.actors.projects.host_ties import constrain_service
 from raftyard.actors.projects.loader import reference_loader
+from raftyard.actors.projects.services import read_specs
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder, readable
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
+from raftyard.actors.state.specs.direct_ports import is_proxied
+from raftyard.actors.state.specs.service import has_docker_ports
+from raftyard.actors.state.specs.taken_over import BEHIND_PROXY
 from raftyard.api.client import Client
+from raftyard.projects.docker_networks import leave_to_docker, uses_docker_networks
 from raftyard.projects.local_engine import LocalEngine
 
 from ..client.lookups import find_stack
@@ -30,6 +36,11 @@ from ..output.health import described
 from ..stop_signals import signals_raise
 from .comparison import compare_with_compose
 from .compose_project import ComposeProject
+from .failing_containers import describe_failing
+from .file_messages import echo_warnings
+from .host_firewall import HostFirewall
+from .network_notes import describe_trusted_ranges
+from .notes import Notes
 from .questions import require_consent
 from .removal import list_stack_containers, remove_stack
 
@@ -45,7 +56,7 @@ class Takeover:
     def __init__(
         self, client: Client, engine: LocalEngine, sources: Sources, name: str, document: dict[str, Any]
     ) -> None:
-        self._client, self._engine = client, engine
+        self._client, self.engine = client, engine
         self._sources, self._name, self._document = sources, name, document
         self._services = active_services(document)
         containers = [container for container in engine.list_compose_containers(name) if not container.is_placeholder]
@@ -62,24 +73,38 @@ class Takeover:
                 if (container.is_offer or f"{name}_{container.service}" not in deployed)
                 and not self._is_from_elsewhere(container)
             ]
+        self._keeps_networks = False
         self.containers = [container for container in containers if container.service in self._services]
+
+    def keep_ports_and_networks(self) -> None:
+        """On a single server, let the document leave these to Docker. A stack that is only taken back from Compose
+        keeps what it had."""
+        services = self._stack["services"] if self._stack else []
+        if any(service.get("like_compose") for service in services):
+            self._keeps_networks = uses_docker_networks(services) and read_docker_networks(self._document) is not False
+        elif self.engine.host.is_alone:
+            if why := leave_to_docker(self.engine.host, self._name, self._document):
+                _echo(f"{self._name} gets Raftyard's networks, with other addresses, because {why}")
+            self._keeps_networks = not why and read_docker_networks(self._document) is not False
 
     def pin_to_this_host(self) -> dict[str, Any]:
         """Return a document whose services start where their anonymous volumes are, which the cluster cannot know."""
         document = deepcopy(self._document)
         names = {container.service for container in self.containers if container.anonymous_volumes}
-        for name in () if self._engine.host.is_alone else names:
-            constrain_service(document["services"][name], self._engine.host.nodes)
+        for name in () if self.engine.host.is_alone else names:
+            constrain_service(document["services"][name], self.engine.host.nodes)
         return document
 
     def compare(self) -> None:
-        """Print how the containers differ from the files. Raises Failed if data or a value would be lost."""
+        """Print how the containers differ from the files. Raises Failed if they fail, or something would be lost."""
         # An offer was compared before its takeover was interrupted.
         compared = [container for container in self.containers if not container.is_offer]
-        if lines := compare_with_compose(self._engine, self._sources, self._name, self._document, compared):
+        if lines := compare_with_compose(self.engine, self._sources, self._name, self._document, compared):
             _echo("\n  ".join(("the files differ from the containers of Docker Compose:", *lines)))
+        if failing := [*describe_failing(self.engine, read_specs(self._name, self._document), self._running)]:
+            raise Failed("\n  ".join((f"{self._name} would not start, so {_UNCHANGED}:", *failing)))
 
-    def prepare(self, plan: PlanView, *, is_agreed: bool) -> None:
+    def prepare(self, plan: PlanView, notes: Notes, *, is_agreed: bool) -> None:
         """Do all that is possible while Compose still serves: compare, check the plan, ask, pull. Raises Failed."""
         self.compare()
         if not self._running:
@@ -90,20 +115,35 @@ class Takeover:
             obstacles += [f"{service['name']}: {service.get('reason', '')}" for service in waiting]
         if obstacles:
             raise Failed("\n  ".join((f"{self._name} would not start, so {_UNCHANGED}:", *obstacles)))
+        self._tell_changes(plan, notes)
         _echo(f"Docker Compose is running {self._name} in {counted(len(self._running), 'container')}")
         require_consent("Stop these containers, and continue with their data?", is_agreed=is_agreed)
         self._pull_missing_images()
 
+    def _tell_changes(self, plan: PlanView, notes: Notes) -> None:
+        """Print what would be ignored, and what our addresses and our proxy would change."""
+        echo_warnings(plan.get("warnings", []), self._sources.label, notes.tell)
+        if self._stack is None:
+            specs = read_specs(self._name, self._document)
+            unkept = {name: spec for name, spec in specs.items() if not has_docker_ports(spec)}
+            if proxied := [name for name, spec in unkept.items() if any(map(is_proxied, spec.ports))]:
+                _echo(f"the ports of {', '.join(proxied)} move from Docker to Raftyard's proxy: {BEHIND_PROXY}")
+            warnings = HostFirewall(self.engine.host.published_at).describe_ports(unkept)
+            for note in (*warnings, *describe_trusted_ranges(specs, reads_files=True)):
+                notes.tell(note)
+
     @contextmanager
     def replace_compose(self) -> Iterator[None]:
         """Stop Compose for the deployment in this block. Any failure, also Ctrl-C, starts its containers again."""
-        project = ComposeProject(self._engine, self._name, self.containers)
+        project = ComposeProject(self.engine, self._name, self.containers)
         with signals_raise(), _ignore_hangup():
             try:
                 if self._running:
                     self._remove_stack()  # It was deployed beside Compose, and has started without its data.
                     _echo("stopping the containers of Docker Compose")
                 project.release()
+                if not self._keeps_networks:
+                    project.release_networks()
                 yield
                 self._check_exits()
             except BaseException:
@@ -137,7 +177,7 @@ class Takeover:
 
     def _remove_stack(self) -> None:
         if stack := find_stack(self._client, self._name):
-            remove_stack(self._client, self._engine, stack, is_quiet=True)
+            remove_stack(self._client, self.engine, stack, is_quiet=True)
 
     def _check_running_containers(self) -> None:
         """Refuse to replace containers that are not what the user is about to deploy."""
@@ -172,7 +212,7 @@ class Takeover:
 
     def _list_unreplaced(self, stack: StackDetail) -> list[str]:
         """List the services of the stack, except those whose containers `docker compose up` may have replaced."""
-        present = {row["Labels"]["raftyard.service"] for row in list_stack_containers(self._engine, self._name)}
+        present = {row["Labels"]["raftyard.service"] for row in list_stack_containers(self.engine, self._name)}
         return [
             service["name"]
             for service in stack["services"]
@@ -186,21 +226,21 @@ class Takeover:
         unreplaced = self._list_unreplaced(stack)
         if not any(f"{self._name}_{container.service}" in unreplaced for container in self._running):
             return False
-        replicas = list_stack_containers(self._engine, self._name)
+        replicas = list_stack_containers(self.engine, self._name)
         if not replicas:
             return any(service.get("is_stopped") or service["running"] for service in stack["services"])
-        with self._engine.docker() as docker:
+        with self.engine.docker() as docker:
             started = min(docker.inspect_container(container.id)["State"]["StartedAt"] for container in self._running)
         return any(row["Created"] < int(datetime.fromisoformat(started).timestamp()) for row in replicas)
 
     def _pull_missing_images(self) -> None:
         """Pull with Compose, which has the user's logins."""
-        services, find_image = self._services, self._engine.find_image
+        services, find_image = self._services, self.engine.find_image
         missing = [name for name in services if (image := services[name].get("image")) and not find_image(image)]
         command = reference_loader()
         if not missing or command is None:
             return
-        environment = self._sources.environment() | {"DOCKER_HOST": self._engine.url}
+        environment = self._sources.environment() | {"DOCKER_HOST": self.engine.url}
         with readable(self._sources) as sources:
             words = [*command, *sources.options(self._name), "pull", *missing]
             subprocess.run(words, env=environment, stdout=2, check=False)

@@ -1,11 +1,11 @@
 """Lets a stack's own proxy or mail server see its clients' addresses, by having the engine publish its ports.
 
-`up` decides this when it creates a service. The server keeps the decision in later deployments.
+`up` decides this when it creates a service. The server keeps the decision in later deployments. A takeover does not
+depend on this guess, because it keeps all ports (`docker_networks.py`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import Any
 
 from raftyard.actors.errors import NotPermitted
@@ -24,35 +24,17 @@ from .server_facts import deployed_services
 Service = dict[str, Any]
 
 
-def publish_directly(client: Client, stack: str, document: dict[str, Any]) -> list[str]:
-    """Set `direct_ports` for the new proxies and mail servers in the document. Returns notes for the user."""
+def publish_directly(client: Client, stack: str, document: dict[str, Any]) -> None:
+    """Set `direct_ports` for the new proxies and mail servers in the document."""
     services = {name: service for name, service in document["services"].items() if _open_ports(service)}
     deployed = deployed_services(client, stack) if services else {}
     specs = read_specs(stack, document) if services.keys() - deployed.keys() else {}
-    direct, proxied = [], []
     for name, service in services.items():
         if name in deployed or name not in specs or specs[name].direct_ports is not None:
             continue
-        if not checks_client_addresses(_names_of(name, service), _port_numbers(service)):
-            proxied.append(name)
-        elif not needs_load_balancing(specs[name], specs[name].replicas) and _has_single_host(client):
+        is_proxy = checks_client_addresses(_names_of(name, service), _port_numbers(service))
+        if is_proxy and not needs_load_balancing(specs[name], specs[name].replicas) and _has_single_host(client):
             add_fields(service, {"direct_ports": True})
-            direct.append(name)
-    return list(_describe_ports(direct, proxied))
-
-
-def _describe_ports(direct: list[str], proxied: list[str]) -> Iterator[str]:
-    """The server itself warns about proxies and mail servers that are not direct."""
-    if direct:
-        yield (
-            f"{', '.join(direct)}: to keep the client's address, ports are published as under Compose: for one "
-            "replica, on its host only, and regardless of ufw"
-        )
-    if proxied:
-        yield (
-            f"{', '.join(proxied)}: ports are load balanced, so the client's address only arrives in X-Forwarded-For; "
-            "a port with `mode: host` keeps it"
-        )
 
 
 def _open_ports(service: object) -> list[dict[str, Any]]:

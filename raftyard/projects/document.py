@@ -13,6 +13,7 @@ from raftyard.api.client import Client
 
 from .build import prepare_images
 from .direct_ports import publish_directly
+from .docker_networks import extend_networks
 from .host_access import prepare_access
 from .images.delivery import DeliveryOptions
 from .options import AccessOptions
@@ -49,7 +50,8 @@ def compose_document(
     prepare_images(client, sources, loaded.document, name, delivery, build=build)
     free_server_port(client, loaded.document, access)
     if access.is_up:
-        for note in publish_directly(client, name, loaded.document):
-            access.tell(f"{sources.label}: {note}")
+        publish_directly(client, name, loaded.document)
+    if access.is_up and not choice.names:
+        extend_networks(client, name, loaded.document)
     adapt_to_server(client, name, loaded.document, deployed_services(client, name))
     return loaded.document, imports

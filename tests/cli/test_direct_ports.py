@@ -6,6 +6,7 @@ import pytest
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.problems.deployments import notes_on
 from raftyard.actors.state.specs.kept_settings import keep_settings
+from raftyard.cli.stacks.network_notes import describe_differences
 from raftyard.projects.direct_ports import publish_directly
 
 
@@ -23,10 +24,14 @@ class Server:
         """Return the mode of the port, and how many messages mention the address."""
         port = {"mode": "ingress", "published": str(number), "target": number, "host_ip": host_ip}
         document = {"services": {"front": {"image": "app", "ports": [port]} | (keys or {})}}
-        notes, before = publish_directly(self, "shop", document) if is_up else [], dict(self.services)
-        specs = read_stack("shop", document).services
+        if is_up:
+            publish_directly(self, "shop", document)
+        specs, before = read_stack("shop", document).services, dict(self.services)
         self.services = [(name, keep_settings(spec, before.get(name))) for name, spec in specs]
-        notes += [note["sentence"] for note in notes_on(self.services, ("container",), "0.0.0.0", ())]
+        of_server = notes_on(self.services, ("container",), "0.0.0.0", ())
+        views = [view | {"runtime": "container"} for view in self.ask("GET", "stacks/shop")["services"]]
+        notes = [note["sentence"] for note in of_server]
+        notes += describe_differences({"name": "shop", "services": views}, of_server) if is_up else ()
         return self.services[0][1].ports[0].mode, sum("client's address" in note for note in notes)
 
 

@@ -68,6 +68,7 @@ class MountChecks(Part):
                 "policy": msgspec.to_builtins(access.policy),
                 "nodes": [node.name for node in self._directory.here()],
                 "is_alone": not self._directory.elsewhere(),
+                "published_at": self._offer.published_at,
             },
         }
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
 
 from ...messages import Question
@@ -15,6 +15,7 @@ from ...rollouts.drain_facts import (
     ServiceOnNode,
 )
 from ...state.machine import ClusterState
+from ...state.specs.taken_over import why_stays
 from ...state.values.records import NodeRecord
 from ...state.views import service_status
 from .copies import count_staying_replicas, list_drained_copies
@@ -56,7 +57,13 @@ def _gather_facts(source: Source, node: NodeRecord) -> DrainProgress:
         "failed_moves": [(one.named_volumes[0], one.problem) for one in moves if one.problem and one.source == engine],
         "neighbours": list(islice(neighbours, MAX_NEIGHBOURS)),
         "copied": list_drained_copies(state, source.loop, node.name),
+        "taken_over": explain_taken_over(state, stays),
     }
+
+
+def explain_taken_over(state: ClusterState, services: Iterable[str]) -> dict[str, str]:
+    """Say why these services stay with Docker's networks or ports, for those that do."""
+    return {name: why for name in services if (why := why_stays(state.service_table().known(name).spec))}
 
 
 def _list_members(source: Source, node: NodeRecord, stays: list[str]) -> list[DrainedMember]:

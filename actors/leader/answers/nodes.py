@@ -9,6 +9,7 @@ from ...state.values.needs import Needs
 from ...state.values.records import NodeRecord
 from .conditions import add_health
 from .copies import count_staying_replicas
+from .drains import explain_taken_over
 from .kinds import Page, QuestionKind, Source, Value, select_page
 from .standbys import drained_members
 
@@ -82,6 +83,8 @@ def _gather_node_facts(source: Source, node: NodeRecord) -> responses.NodeFacts:
             "stays": list(stays),
             "moves_volumes": node.moves_volumes,
         }
+        if taken_over := explain_taken_over(state, stays):
+            facts["drain"]["taken_over"] = taken_over
     return facts
 
 

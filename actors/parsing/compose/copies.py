@@ -21,11 +21,11 @@ def read_copies(document: object) -> int:
         return 1
     if not isinstance(ours, Mapping):
         raise InvalidCall("$.x-raftyard", f"expected an object, got {kind_of(ours)}", _HOW)
-    for key in [str(key)[:100] for key in ours if key not in ("copies", "like_compose")]:
+    for key in [str(key)[:100] for key in ours if key not in ("copies", "like_compose", "docker_networks")]:
         if key.lower().startswith("cop"):
             raise unknown("key", key, ("copies",), "$.x-raftyard")
         hint = f"put an x-raftyard with {key} below the name of its service or volume"
-        what = f"the only settings of a whole stack are copies and like_compose, not {key}"
+        what = f"the only settings of a whole stack are copies, like_compose and docker_networks, not {key}"
         raise InvalidCall(f"$.x-raftyard.{key}", what, hint)
     given = ours.get("copies", 1)
     if not (type(given) is int and given in _COUNTS) and given not in map(str, _COUNTS):

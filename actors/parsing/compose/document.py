@@ -21,6 +21,7 @@ import msgspec
 from ...state.specs.circles import CIRCLE_HINT, in_words
 from ...state.specs.placeholders import is_unsupported
 from ...state.specs.service import ServiceSpec
+from ...state.specs.taken_over import request_networks
 from ..errors import InvalidCall
 from ..expansion import SizeLimit
 from ..names import service_name
@@ -35,7 +36,7 @@ from . import (
 from .copies import read_copies
 from .exposed_port import use_exposed_port
 from .extensions import OURS
-from .like_compose import read_compose_labels, read_likeness
+from .like_compose import read_compose_labels, read_docker_networks, read_likeness
 from .logs import read_logging
 from .mounts import Shared
 from .notes import Draft, Notes
@@ -121,6 +122,8 @@ def _read(stack: str, document: object, leaves_labels: bool) -> StackSpec:
     reader.refuse_circles(services)
     inactive = _inactive_services(stack, document)
     assert isinstance(document, Mapping), "the reader has checked it"
+    if (docker_networks := read_docker_networks(document)) is not None:
+        services = {name: request_networks(spec, of_docker=docker_networks) for name, spec in services.items()}
     return StackSpec(
         services=tuple([(name, spec) for name, spec in services.items() if name not in inactive]),
         ignored=tuple(dict.fromkeys(reader.notes.ignored)),

@@ -1,4 +1,4 @@
-"""Reads whether a document asks for containers like those of Docker Compose."""
+"""Reads whether a document asks for containers and networks like those of Docker Compose."""
 
 from __future__ import annotations
 
@@ -15,10 +15,19 @@ _LABELS = ("config-hash", "project.config_files", "project.working_dir", "versio
 
 def read_likeness(document: Mapping[str, object]) -> bool | None:
     """Read `x-raftyard: {like_compose: true}`, which is the default for `raftyard up`. None if it is not given."""
+    stated = _read_switch(document, "like_compose")
+    return True if stated is None and COMPOSE_LABELS in document else stated
+
+
+def read_docker_networks(document: Mapping[str, object]) -> bool | None:
+    """Read `x-raftyard: {docker_networks: false}`. None if it is not given."""
+    return _read_switch(document, "docker_networks")
+
+
+def _read_switch(document: Mapping[str, object], key: str) -> bool | None:
     ours = document.get("x-raftyard")
-    if isinstance(ours, Mapping) and ours.get("like_compose") is not None:
-        return boolean(ours["like_compose"], "$.x-raftyard.like_compose")
-    return True if COMPOSE_LABELS in document else None
+    given = ours.get(key) if isinstance(ours, Mapping) else None
+    return None if given is None else boolean(given, f"$.x-raftyard.{key}")
 
 
 def read_compose_labels(stack: str, document: Mapping[str, object]) -> dict[str, dict[str, str]]:

@@ -142,7 +142,7 @@ def read_ports(given: object) -> list[dict[str, Any]]:
 def _ports(given: object, path: str, draft: Draft, notes: Notes) -> Iterator[dict[str, Any]]:
     """All ports without duplicates. Ports that only differ in the address are duplicates if one of them listens on
     all addresses."""
-    found: dict[tuple[str, int, int], dict[str, Any]] = {}
+    found: dict[tuple[str, int, int], list[dict[str, Any]]] = {}
     for i, port in enumerate(items(given, path)):
         at = f"{path}[{i}]"
         if isinstance(port, Mapping):
@@ -152,13 +152,13 @@ def _ports(given: object, path: str, draft: Draft, notes: Notes) -> Iterator[dic
         else:
             raise InvalidCall(at, f"expected a port, got {kind_of(port)}", 'write "8080:80"')
         for one in ports:
-            key = (one["protocol"], one["published"], one["target"])
-            known = found.get(key)
-            if known is None or (one.get("host_ip") in _EVERYWHERE and "host_ip" not in known):
-                found[key] = one
-            elif known.get("host_ip", "") not in _EVERYWHERE:
-                found[key] = one | ({"host_ip": ""} if one.get("host_ip") != known["host_ip"] else {})
-    yield from found.values()
+            found.setdefault((one["protocol"], one["published"], one["target"]), []).append(one)
+    for same in found.values():
+        by_address = {one.get("host_ip", ""): one for one in same}
+        everywhere = [one for address, one in by_address.items() if address in _EVERYWHERE]
+        if "127.0.0.1" in by_address:
+            by_address.pop("::1", None)  # The proxy listens on both.
+        yield from [one for one in everywhere if "host_ip" in one][:1] or everywhere or by_address.values()
 
 
 def _short_port(given: str, path: str, draft: Draft) -> Iterator[dict[str, Any]]:

@@ -33,6 +33,13 @@ def _aliases(wanted: DesiredReplica, network: Network) -> list[str]:
     return list(dict.fromkeys([short, wanted.service, *network.aliases]))
 
 
+def _aliases_of_compose(wanted: DesiredReplica, network: Network) -> list[str]:
+    """List the names of the container and of its service, and the aliases in the spec."""
+    short = wanted.service.removeprefix(f"{wanted.stack}_")
+    own = wanted.spec.container_name or f"{wanted.stack}-{short}-{compose_number(wanted)}"
+    return list(dict.fromkeys([own, short, *network.aliases]))
+
+
 def slot_names(service: str, stack: str, slot: int, number: int) -> list[str]:
     """List the names of the replica in a slot: `web-1`, `shop_web-1`, and `shop-web-1` as in Compose. After a
     start-first update, it can also have those of its container's `number`."""
@@ -66,6 +73,8 @@ def endpoints(
     def known_names(name: str, network: Network) -> dict[str, Any]:
         own = _aliases(wanted, network)
         older = names_for_older(name, own)
+        if wanted.has_docker_networks and name not in resolvers:
+            return {"Aliases": _aliases_of_compose(wanted, network) + older}
         if name not in resolvers:
             return {"Aliases": own + older + _other_aliases(wanted, network)} | named
         if name in aliased:

@@ -18,7 +18,7 @@ from .compose_likeness import HOSTNAME, like_compose
 from .container_files import archive_of, file_volumes, filled_directories
 from .endpoints import endpoints, networks_of
 from .images.identity import ImageIdentity
-from .labels import LABEL, WARNINGS
+from .labels import IN_DOCKER_NETWORKS, LABEL, WARNINGS
 from .log_config import choose_log_config, with_rotation
 from .members import as_member
 from .shown_health import with_shown_health
@@ -127,6 +127,8 @@ def _all_labels(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, str]:
     labels[f"{LABEL}folder"] = facts.folder
     loses_logging = facts.is_podman and not spec.logging.only_rotates
     labels[WARNINGS] = "On Podman, only max-size and max-file of `logging` apply." if loses_logging else ""
+    if wanted.has_docker_networks and not wanted.is_job:
+        labels[IN_DOCKER_NETWORKS] = wanted.stack
     if spec.hostname:
         labels[HOSTNAME] = spec.hostname
     if facts.outdated_volumes:
@@ -306,7 +308,7 @@ def _bindings(spec: ServiceSpec, facts: EngineFacts) -> dict[str, list[dict[str,
     bindings: dict[str, list[dict[str, str]]] = {}
     for port in _ports(spec):
         if port.mode == "host":
-            place = {"HostIp": port.host_ip or facts.host_ip, "HostPort": str(port.published)}
+            place = {"HostIp": port.host_ip or facts.host_ip, "HostPort": str(port.published or "")}
         elif facts.publish_at:
             place = {"HostIp": facts.publish_at, "HostPort": ""}
         else:

@@ -12,13 +12,14 @@ from typing import Any
 from msgspec.structs import replace
 
 from ...state.specs.containers import Mount, Network, is_exact
-from ..interface import DesiredReplica, EngineRefused
+from ..interface import DesiredReplica, EngineConflict, EngineRefused
 from ..resource_names import check_cluster, volume_name
 from .client.api import EngineApi, EngineFailure
+from .compose_containers import COMPOSE
 from .compose_likeness import network_labels
 from .copies.labels import is_pointer
 from .endpoints import networks_of
-from .labels import LABEL
+from .labels import IN_DOCKER_NETWORKS, LABEL
 from .network_names import original_name
 from .networks.connector_request import LABEL as CONNECTOR
 from .networks.podman_networks import create_in_podman
@@ -53,8 +54,8 @@ class StackResources:
         self._lock = Lock()
         self._in_use: Counter[str] = Counter()
         """Networks of containers that are being created."""
-        self._found: dict[str, tuple[float, str]] = {}
-        """When a network was last known to exist, and its name in the engine."""
+        self._found: dict[str, tuple[float, str, bool]] = {}
+        """When a network was last known to exist, its name in the engine, and whether it was left to Docker."""
         self._drivers: dict[str, str] = {}
         """The drivers of networks by ID and name."""
 
@@ -82,10 +83,10 @@ class StackResources:
 
     def _provided(self, wanted: DesiredReplica, name: str, network: Network) -> str:
         """The name that a network has in the engine, where it exists now."""
-        found_s, here = self._found.get(name, (-_LOOK_AGAIN_S, ""))
-        if found_s + _LOOK_AGAIN_S <= time.monotonic():
+        found_s, here, is_dockers = self._found.get(name, (-_LOOK_AGAIN_S, "", False))
+        if found_s + _LOOK_AGAIN_S <= time.monotonic() or is_dockers != wanted.has_docker_networks:
             here = self._make_network(wanted, name, network)
-            self._found[name] = time.monotonic(), here
+            self._found[name] = time.monotonic(), here, wanted.has_docker_networks
         return here
 
     @contextmanager
@@ -167,26 +168,25 @@ class StackResources:
         with self._api.client() as client:
             known = {other["Name"]: other for other in client.networks(names=[name])}
             found = known.get(name)
-            if (
-                found
-                and not network.external
-                and self._is_foreign("network", name, found)
-                and self._remove_network(name)
-            ):
-                del known[name]
+            if found and not network.external:
+                is_obsolete = self._is_foreign("network", name, found) or self._is_left(wanted, found)
+                if is_obsolete and self._remove_network(name):
+                    del known[name]
             if name in known and not is_exact(network):
                 _check_cluster("network", name, wanted, known[name])
-            here, place = self._spanning.place_of(name, network, known)
+            is_dockers = wanted.has_docker_networks and not self._spanning.is_shared(name, network)
+            here, place = (name, None) if is_dockers else self._spanning.place_of(name, network, known)
             if here not in known:
                 if network.external:
                     raise EngineRefused(f"there is no network {name}, which the stack declares as external")
                 options = ({} if place is None else self._spanning.options()) | network.driver_opts
                 if here != name:  # The network that it succeeds still has this bridge.
                     options.pop("com.docker.network.bridge.name", None)
+                labels = self._labels(wanted) | network_labels(wanted, here)
                 settings: dict[str, Any] = {
                     "options": options,
                     "ipam": _addresses(network) if place is None else place.ipam(network.subnets),
-                    "labels": self._labels(wanted) | network_labels(wanted, here),
+                    "labels": labels | {IN_DOCKER_NETWORKS: wanted.stack} if is_dockers else labels,
                     "internal": network.internal,
                     "enable_ipv6": network.enable_ipv6,
                 }
@@ -197,6 +197,20 @@ class StackResources:
             if place is not None:
                 self._spanning.join(here, place)
             return here
+
+    def _is_left(self, wanted: DesiredReplica, network: Mapping[str, Any]) -> bool:
+        """Check whether this is a network of Docker's that the stack has given up, so that ours can have its name. One
+        with other containers gets a successor instead. Raises EngineConflict until the stack's have stopped."""
+        labels, stack = network.get("Labels") or {}, wanted.stack
+        owner = labels.get(IN_DOCKER_NETWORKS if f"{LABEL}home" in labels else f"{COMPOSE}project")
+        if wanted.has_docker_networks or owner != stack:
+            return False
+        with self._api.client() as client:
+            users = client.containers(all=True, filters={"network": [network["Name"]]})
+        own = [user for user in users if (user["Labels"] or {}).get(IN_DOCKER_NETWORKS) == stack]
+        if any(user["State"] in ("running", "paused", "stopping") for user in own):
+            raise EngineConflict(f"replicas of {stack} have yet to leave Docker's network {network['Name']}")
+        return len(own) == len(users)
 
     def _is_foreign(self, kind: str, name: str, found: Mapping[str, object]) -> bool:
         """Whether another installation has created it. Raises EngineRefused if it is in use there: two installations

@@ -184,6 +184,7 @@ class _Proof:
             max_replicas_per_node=place.max_replicas_per_node,
             platforms=place.platforms,
             tied_to=place.tied_to,
+            taken_over=place.taken_over,
         )
         if needs != Needs(needs.slots, needs.more) or place != known or record.spec.is_job:
             return None

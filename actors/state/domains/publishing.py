@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ..specs.service import HostPort, ServiceSpec
+from ..specs.service import HostPort, ServiceSpec, has_docker_ports
 from ..tables.cluster_tables import ClusterTables
 from ..values.records import Refused
 
@@ -50,7 +50,7 @@ def _check_domains(tables: ClusterTables, specs: Mapping[str, ServiceSpec], leav
 
 
 def _published(spec: ServiceSpec) -> list[HostPort]:
-    return [port for port in spec.ports if port.published and port.mode == "ingress"]
+    return [port for port in spec.ports if port.published and (port.mode == "ingress" or has_docker_ports(spec))]
 
 
 def _take(taken: dict[tuple[int, str], list[tuple[HostPort, str]]], name: str, spec: ServiceSpec) -> None:

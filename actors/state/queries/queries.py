@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..nodes.hosts import Hosts
 from ..services import jobs, nested, removals, temporary
+from ..services.commands import fault_of_request
 from ..services.simulated_usage import waits_for_its_beginning
 from ..services.updates import is_complete
 from ..tables import restarts
@@ -151,7 +152,7 @@ class Queries(ServiceQueries, NodeQueries):
             if fault:
                 return fault
         found = self._tables.services.find
-        faults = (nested.fault_of_request(found(request.name), request) for request in requests)
+        faults = (fault_of_request(found(request.name), request) for request in requests)
         return "; ".join(fault for fault in faults if fault)
 
     def head(self) -> CallRecord | None:

@@ -42,13 +42,15 @@ class VolumeQueries:
         return self._tables.backup_key
 
     def staying_on(self, node: str) -> dict[str, int]:
-        """The number of replicas that stay on a draining node, by service, because no other node has their data."""
+        """The number of replicas that stay on a draining node, by service, with their data or with Docker's network."""
         found: dict[str, int] = {}
         number = self._tables.nodes.number(node)
         for task in NO_TASKS if number is None else self._tables.tasks.of_node(number).desired():
             service = self._tables.services.all[task.service]
             volumes = of_slot(service.volumes, task.slot)
-            if volumes and self._tables.volumes.staying(volumes)[task.node]:
+            placement = service.spec.placement
+            is_kept = placement.taken_over and self._tables.nodes.keeping(placement)[task.node]
+            if is_kept or (volumes and self._tables.volumes.staying(volumes)[task.node]):
                 found[service.name] = found.get(service.name, 0) + 1
         return found
 

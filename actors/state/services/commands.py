@@ -21,6 +21,7 @@ from ..specs.redaction import (
     with_secrets_of,
 )
 from ..specs.service import ServiceSpec, in_notation_of, in_order_of, is_same_template, is_temporary
+from ..specs.taken_over import find_conflict
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.kept_settings import complete_spec
@@ -141,6 +142,8 @@ def check_spec(tables: ClusterTables, command: c.PutService) -> None:
     if fault:
         raise Refused("invalid", fault)
     before = None if service is None else service.spec
+    counted = before if before is not None and command.keeps_replicas else command.spec
+    _check_taken_over(command.name, command.spec, counted.replicas)
     secret = unknown_secret(command.spec, before)
     if secret:
         raise Refused("unknown-secret", f"{command.name} has no secret {secret} yet; send its content")
@@ -150,6 +153,11 @@ def check_spec(tables: ClusterTables, command: c.PutService) -> None:
             raise Refused("unknown-secret", f"{command.name} has no hidden value for {hidden} yet; send the value")
     if tables.rules >= Rules.CREDENTIALS_STAY_HIDDEN:
         check_stays_hidden(command.name, command.spec, before, tables.rules)
+
+
+def _check_taken_over(name: str, spec: ServiceSpec, replicas: int) -> None:
+    if conflict := find_conflict(name, spec, replicas):
+        raise Refused("invalid", conflict)
 
 
 def check_stays_hidden(name: str, spec: ServiceSpec, before: ServiceSpec | None, rules: int = c.RULES) -> None:
@@ -194,6 +202,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
         if not served.has_way_back(service):
             raise Refused("no-earlier", f"the previous version of {command.name} has never served")
         check_ports(tables, {command.name: service.previous[1]})
+        _check_taken_over(command.name, keep_in_rollback(service.previous[1], service.spec), service.spec.replicas)
         if not service.spec.standbys:
             check_standbys(tables, service.stack, {command.name: service.previous[1]})
     else:
@@ -211,6 +220,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
         if tables.rules >= Rules.TIES_ARE_KEPT:
             spec = keep_in_rollback(spec, service.spec)
         check_ports(tables, {command.name: spec})
+        _check_taken_over(command.name, spec, spec.replicas)
         check_standbys(tables, service.stack, {command.name: spec})
         image, images = dict(service.earlier_images).get(command.to_version, ""), dict(service.images)
         is_other = image != images.get(service.template) if image else _had_other_image(service, command.to_version)
@@ -344,7 +354,7 @@ def set_by_call(tables: ClusterTables, change: Change, request: c.ServiceRequest
     service = tables.services.find(request.name) or tables.add_service(request.name)
     if request.cluster is not None and nested.fault_of_hosts(tables):
         return
-    if service.spec.is_global or nested.fault_of_request(service, request):
+    if service.spec.is_global or fault_of_request(service, request):
         return
     start_replicas(tables, change, service)
     spec = nested.as_asked(service.spec, request)
@@ -352,6 +362,12 @@ def set_by_call(tables: ClusterTables, change: Change, request: c.ServiceRequest
         # Service calls cannot specify dependencies, so existing ones stay unchanged.
         service.has_begun |= not spec.depends_on
         set_spec(tables, change, service, spec, keeps_template=True, scales=True)
+
+
+def fault_of_request(service: Service | None, request: c.ServiceRequest) -> str:
+    """Say why a service call cannot give a service what it requests. Empty if it can."""
+    conflict = "" if service is None else find_conflict(service.name, service.spec, request.replicas)
+    return conflict or nested.fault_of_request(service, request)
 
 
 def _is_scaled(service: Service, spec: ServiceSpec) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from ..rules import Rules
 from ..specs.circles import find_circle
-from ..specs.service import wanted_runtime
+from ..specs.service import has_docker_networks, wanted_runtime
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, has_finished, jobs_under_way
 from ..values.task_states import TaskState
@@ -48,7 +48,19 @@ def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]
     jobs = _not_so([(name, "completed") for name in jobs_under_way(service, tables.services)], tables)
     is_updating = service.update is not None and service.update.state == "updating"
     others = [tables.services.find(name) for name in service.spec.restarts_with if is_updating]
-    return (*jobs, *[f"{one.name} to be updated" for one in others if one and one.update and one.update.is_active])
+    awaited = [one.name for one in others if one and one.update and one.update.is_active]
+    if is_updating and has_docker_networks(service.spec):
+        # Names lead to containers there, so a program that resolves them once has to start after their replacement.
+        awaited += [name for name in service.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
+    return (*jobs, *[f"{name} to be updated" for name in dict.fromkeys(awaited)])
+
+
+def _is_being_replaced(service: Service | None, tables: ClusterTables) -> bool:
+    """Check whether the update of a service has yet to start some of its containers."""
+    if service is None or service.spec.is_job or service.update is None or not service.update.is_active:
+        return False
+    started = tables.replicas_of(service).of_version(service.template).at_least(TaskState.STARTING)
+    return len(started) < service.replicas - service.done
 
 
 def _not_so(

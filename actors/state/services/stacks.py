@@ -20,6 +20,7 @@ from ..values.records import Outcome, Refused
 from ..values.removals import PreviousDeployment
 from . import commands as service_commands, deployments, removals
 from .copy_checks import check_copied_once
+from .docker_networks import leave_docker_networks
 from .like_compose import tell_hosts
 from .standby_checks import check_standbys
 
@@ -41,6 +42,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
         tables.documents[command.name] = command.document, command.variables
     guards = domain_guards.of_administrators(before)
     is_changed = False
+    leave_docker_networks(tables, change, before, command)
     for name, spec in command.services:
         put = c.PutService(
             name=name,
@@ -137,12 +139,13 @@ def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutSta
     if not names or len(dict.fromkeys(names)) < len(names):
         raise Refused("invalid", f"{command.name}: a stack has at least one service, and each once")
     _check_version(command.name, before, command.version)
+    uncounted = frozenset(command.keeps_replicas)
     for name, spec in command.services:
         service = tables.services.find(name)
         if service is not None and service.stack != command.name:
             whose = f"of stack {service.stack}" if service.stack else "a separate service"
             raise Refused("taken", f"{name} is {whose}; remove it first, or give the stack another name")
-        service_commands.check_spec(tables, c.PutService(name=name, spec=spec))
+        service_commands.check_spec(tables, c.PutService(name=name, spec=spec, keeps_replicas=name in uncounted))
     leaving = {service.name for service in before}.difference(names, command.keeps)
     owners.check_free(tables, command.name, [spec for _, spec in command.services])
     check_ports(tables, dict(command.services), leaving)

@@ -249,7 +249,7 @@ def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
     placed = tables.replicas_of(service).on(nodes.ready)
     if service.spec.is_global:
         placed -= placed.not_of_version(service.template).on(nodes.paused)
-    if not service.is_placed_with(len(placed.on(tables.volumes.staying(service.volumes)))):
+    if not service.is_placed_with(len(placed.on(tables.staying(service)))):
         return False
     if len(placed.of_version(service.template).running()) < len(placed):
         return False

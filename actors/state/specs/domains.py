@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import msgspec
 
 from .credentials import HIDDEN
-from .service import Domain, HostPort, ServiceSpec, wanted_runtime
+from .service import Domain, HostPort, ServiceSpec, has_docker_ports, wanted_runtime
 
 DEFAULT_PORT = HostPort(published=0, target=80, mode="ingress", host_ip="127.0.0.1")
 """What a domain leads to if neither it nor its service names a port."""
@@ -121,6 +121,8 @@ def wildcard_of(name: str) -> str:
 
 def with_ports(spec: ServiceSpec) -> ServiceSpec:
     """Publish the port of each domain on a free port of this machine's loopback address, unless it is published."""
+    if has_docker_ports(spec) and any(not domain.target for domain in spec.domains):
+        spec = _with_first_port_proxied(spec)
     # A redirect can use any port, so it comes last.
     for domain in sorted(spec.domains, key=lambda one: bool(one.redirect)):
         if port_of(spec, domain) is None:
@@ -128,6 +130,16 @@ def with_ports(spec: ServiceSpec) -> ServiceSpec:
             port = msgspec.structs.replace(DEFAULT_PORT, target=domain.target or first.target or first.published)
             spec = msgspec.structs.replace(spec, ports=(*spec.ports, port))
     return spec
+
+
+def _with_first_port_proxied(spec: ServiceSpec) -> ServiceSpec:
+    """Let domains without a target lead to the first TCP port, although Docker publishes that."""
+    first = next((port for port in spec.ports if port.protocol == "tcp"), None)
+    if first is None or first.mode != "host":
+        return spec
+    proxied = msgspec.structs.replace(DEFAULT_PORT, target=first.target or first.published)
+    ports, after = [port for port in spec.ports if port != proxied], spec.ports.index(first) + 1
+    return msgspec.structs.replace(spec, ports=(*ports[:after], proxied, *ports[after:]))
 
 
 def covers_path(route: Domain, path: str) -> bool:

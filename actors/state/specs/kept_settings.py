@@ -1,4 +1,5 @@
-"""The settings that a service keeps although its new spec omits them: its tie to a host, and its direct ports.
+"""The settings that a service keeps although its new spec omits them: its tie to a host, its direct ports, and
+what a takeover has left to Docker.
 
 These functions decide what log entries mean, so a change needs new rules (`state/rules.py`).
 """
@@ -9,13 +10,24 @@ from msgspec.structs import replace
 
 from .direct_ports import has_direct_ports, keep_direct_ports, with_direct_ports_as_label, with_host_ports
 from .service import ServiceSpec, is_same_template, tidied
+from .taken_over import keep_with_docker, on_current_host
 from .ties import keep_tie, tie_of, with_tie, with_tie_as_label
 
 
-def keep_settings(spec: ServiceSpec, before: ServiceSpec | None, *, keeps_replicas: bool = False) -> ServiceSpec:
-    """Return the spec that is stored in place of `before`. With `keeps_replicas`, its number of replicas is ignored."""
+def keep_settings(
+    spec: ServiceSpec,
+    before: ServiceSpec | None,
+    *,
+    keeps_replicas: bool = False,
+    network_nodes: tuple[str, ...] | None = None,
+    removed: ServiceSpec | None = None,
+) -> ServiceSpec:
+    """Return the spec that is stored in place of `before`. With `keeps_replicas`, its number of replicas is ignored.
+    A service that returns keeps what Docker had of it when it was `removed`. For `network_nodes`, see
+    `keep_with_docker`."""
     replicas = before.replicas if keeps_replicas and before is not None else spec.replicas
-    kept = keep_direct_ports(keep_tie(spec, before), before, replicas)
+    kept = keep_with_docker(spec, before or removed, replicas, network_nodes)
+    kept = keep_direct_ports(keep_tie(kept, before), before, replicas)
     return spec if kept is spec else tidied(kept)
 
 
@@ -27,6 +39,7 @@ def keep_in_rollback(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec
 def request_rollback(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:
     """Turn an earlier spec into a request for `keep_settings`. With the same directories, the service stays on the host
     that has their newest data. Direct ports end if there is nothing else to undo."""
+    restored = on_current_host(restored, current)
     if tie_of(current) not in ((), tie_of(restored)) and _directories(restored) == _directories(current):
         restored = with_tie(restored, (), as_label=False)
     undoes_direct_ports = has_direct_ports(current) and not is_same_template(restored, current)

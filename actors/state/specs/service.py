@@ -145,6 +145,16 @@ Profile = Literal["", "spread", "binpack", "cosine", "mixed", "usage"]
 """How suitable nodes are ranked. Empty means `spread`."""
 
 
+class TakenOver(_Spec, frozen=True, kw_only=True):
+    """What a takeover has left to Docker on the host with these nodes, where the service therefore stays."""
+
+    nodes: tuple[str, ...] = ()
+    ports: bool = False
+    """Whether Docker publishes its ports. Only `direct_ports: false` ends that."""
+    networks: bool | None = None
+    """Whether its stack has Docker's networks. False in a deployment of the stack ends that."""
+
+
 class Placement(_Spec, frozen=True, kw_only=True):
     """On which nodes replicas may and should run. `constraints.py` describes the syntax of constraints and
     preferences."""
@@ -161,11 +171,18 @@ class Placement(_Spec, frozen=True, kw_only=True):
     tied_to: tuple[str, ...] | None = None
     """The nodes of the host whose files or permissions the service uses. A request without it keeps the present tie,
     and an empty list ends it (`ties.py`)."""
+    taken_over: TakenOver | None = None
+    """A request without it keeps the present one (`taken_over.py`)."""
+
+    @property
+    def ties(self) -> list[tuple[str, ...]]:
+        """The nodes of the host that it is tied to, and of the one that it was taken over on, if there are such."""
+        return [nodes for nodes in (self.tied_to, self.taken_over.nodes if self.taken_over else ()) if nodes]
 
     @property
     def all_constraints(self) -> tuple[str, ...]:
-        """The constraints, and one for the tie."""
-        return (*self.constraints, on_nodes(self.tied_to)) if self.tied_to else self.constraints
+        """The constraints, and one for each tie."""
+        return (*self.constraints, *map(on_nodes, self.ties)) if self.tied_to or self.taken_over else self.constraints
 
 
 def on_nodes(nodes: Iterable[str]) -> str:
@@ -449,6 +466,7 @@ NEWER_IN_SPECS = {
     **dict.fromkeys(("Placement.tied_to", "ServiceSpec.direct_ports"), 16),
     **dict.fromkeys(("ServiceSpec.expose", "RestartPolicy.unless_stopped"), 16),
     **dict.fromkeys(("Limits.memory_swap_mib", "Logging.driver", "Logging.options"), 17),
+    **dict.fromkeys(("Placement.taken_over", "TakenOver"), 17),
 }
 """The `commands.RULES` that newer parts of a spec need. A spec with one of them waits until all hosts know it."""
 
@@ -470,6 +488,16 @@ _PARTS: dict[str, _Spec] = {
     for field in msgspec.structs.fields(ServiceSpec)
     if isinstance(field.default, _Spec)
 }
+
+
+def has_docker_ports(spec: ServiceSpec) -> bool:
+    """Check whether a takeover has left the published ports of a service to Docker."""
+    return spec.placement.taken_over is not None and spec.placement.taken_over.ports
+
+
+def has_docker_networks(spec: ServiceSpec) -> bool:
+    """Check whether a takeover has left the networks of a service's stack to Docker."""
+    return spec.placement.taken_over is not None and bool(spec.placement.taken_over.networks)
 
 
 def nested_cluster(parent: str, service: str) -> str:

@@ -11,7 +11,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from .service import ServiceSpec, UpdatePolicy, tidied
+from .service import ServiceSpec, UpdatePolicy, has_docker_networks, tidied
 from .volumes import Owner, is_exclusive, is_written_alone, volumes_of
 
 
@@ -42,6 +42,8 @@ def why_no_canary(service: Updated) -> str:
         return "another service runs in its network or namespace"
     if spec.update.order == "stop-first":
         return "its update_config says stop-first"
+    if has_docker_networks(spec) and not spec.update.order:
+        return "it was taken over from Docker Compose, and its update_config does not say start-first"
     return "" if spec.update.order or spec.ports else "it has no domain or published port"
 
 
@@ -56,7 +58,7 @@ def why_runs_once(spec: ServiceSpec, owner: Owner) -> str:
         return f"it writes to the {'directory' if mount.type == 'bind' else 'volume'} {mount.source or mount.target}"
     if spec.network_mode not in ("", "none"):
         return f"it uses the network of {'its host' if spec.network_mode == 'host' else 'another container'}"
-    if port := next((port for port in spec.ports if port.mode == "host"), None):
+    if port := next((port for port in spec.ports if port.mode == "host" and port.published), None):
         return f"it has port {port.published} of its host"
     if any(network.ipv4_address or network.ipv6_address for network in spec.networks.values()):
         return "it has a fixed address"

@@ -212,6 +212,10 @@ class ClusterTables:
         self.services.remove(service)
         return stopped
 
+    def staying(self, service: Service) -> Mask:
+        """bool[nodes]: draining nodes that still start replicas of a service, because no other node could."""
+        return self.volumes.staying(service.volumes) | self.nodes.keeping(service.spec.placement)
+
     def stop_all(self, change: Change, service: Service) -> int:
         """Stop all tasks of a service, and return their number."""
         replicas = self.replicas_of(service)
@@ -288,7 +292,7 @@ class ClusterTables:
             return 0, 0
         nodes, spec = self.nodes, service.spec
         names_models = bool(service.spec.reservations.gpu_models)
-        has_rules = bool(spec.placement.constraints or spec.placement.tied_to or spec.placement.platforms)
+        has_rules = bool(spec.placement.all_constraints or spec.placement.platforms)
         is_bound = names_models or has_rules or nodes.minds_runtime(spec)
         if not spec.is_global and not nodes.has_draining and not is_bound:
             return service.replicas, 0

@@ -13,6 +13,7 @@ import numpy as np
 from ...causes.delays import Filter
 from ..specs import constraints
 from ..specs.service import Placement, ServiceSpec, wanted_runtime
+from ..specs.taken_over import why_stays
 from ..specs.volumes import volumes_in
 from ..values.needs import PORT, SLOTS, Needs, needs_of
 from ..values.number_runs import Ints, Mask
@@ -51,6 +52,7 @@ class NodeFilters:
         nodes = volumes.nodes
         self._nodes, self._volumes, self._room = nodes, volumes, room
         self._needs, self._placement = needs_of(spec), spec.where
+        self._why_stays = why_stays(spec)
         self._held = held() if self._placement.max_replicas_per_node else np.zeros(nodes.size, dtype=np.int64)
         self._failed: list[tuple[Filter, Mask]] = []
         """The filters, each with the nodes that it is the first to exclude."""
@@ -95,6 +97,8 @@ class NodeFilters:
                 return "; ".join(_broken(nodes, placement, number))
             case "tie":
                 return f"it is tied to {failed.subject} (placement.tied_to)"
+            case "takeover":
+                return f"it stays on {failed.subject}: {self._why_stays}"
             case "limit":
                 return f"{int(self._held[number])} replicas here, at most {placement.max_replicas_per_node} per node"
             case "gpu-model":
@@ -115,7 +119,7 @@ def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) ->
     needs, placement = needs_of(spec), spec.where
     yield Filter("down"), nodes.ready
     yield Filter("broken"), ~nodes.with_health("broken")
-    stays = volumes.staying(volumes_in(placement))
+    stays = volumes.staying(volumes_in(placement)) | nodes.keeping(placement)
     yield Filter("draining"), ~nodes.draining | stays
     yield Filter("paused"), nodes.open | stays
     if nodes.minds_runtime(spec):
@@ -134,6 +138,9 @@ def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) ->
             yield Filter("constraint", rule[:80]), nodes.meeting(Placement(constraints=(rule,)))
         if placement.tied_to:
             yield Filter("tie", ", ".join(placement.tied_to)[:80]), nodes.meeting(Placement(tied_to=placement.tied_to))
+        if placement.taken_over:
+            host = Placement(taken_over=placement.taken_over)
+            yield Filter("takeover", ", ".join(placement.taken_over.nodes)[:80]), nodes.meeting(host)
     yield Filter("platform"), nodes.on_platform(placement)
     for name in ports:
         yield Filter("port", _port(name)), room.free(name) >= 1

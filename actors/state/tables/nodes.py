@@ -480,6 +480,14 @@ class NodeTable:
         """The existing nodes that have one of these engines."""
         return self.among(self.using(*engines) & self.is_present)
 
+    def keeping(self, placement: Placement) -> Mask:
+        """bool[nodes]: draining nodes that keep their replicas with this placement, because a takeover has left their
+        networks or ports to Docker there."""
+        if placement.taken_over is None or not self.has_draining or (self.allowed(placement) & self.open).any():
+            return self.only([])
+        keeps: Mask = self.allowed(placement) & self.ready & self.draining
+        return keeps
+
     def with_open_neighbour(self) -> Mask:
         """bool[nodes]: whether a node with the same engine accepts new replicas."""
         codes, engines = self.attribute(ENGINE)

@@ -10,7 +10,7 @@ from ..services.like_compose import describe_likeness, list_kept_slots, number_a
 from ..services.updates import need_to_listen
 from ..services.volume_sharing import VolumeSharing
 from ..specs.domains import domain_ports
-from ..specs.service import ServiceSpec, Simulated, runtime_of, wanted_runtime
+from ..specs.service import ServiceSpec, Simulated, has_docker_networks, runtime_of, wanted_runtime
 from ..tables import gpus
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
@@ -106,6 +106,7 @@ def template_of_version(services: dict[int, Service], service: Service, version:
         like_compose=describe_likeness(service, _siblings(services, service)) if service.like_compose else None,
         listening=need_to_listen(service),
         attempt=service.attempt,
+        has_docker_networks=has_docker_networks(service.spec),
     )
 
 

@@ -188,7 +188,7 @@ def _may_go(tables: ClusterTables, service: Service, slots: Ints, nodes: Ints) -
     """Which of these starts are on nodes that allow replicas of this service."""
     known = (nodes >= 0) & (nodes < tables.nodes.size)
     fits = np.zeros(nodes.size, dtype=bool)
-    accepts = tables.nodes.open | tables.volumes.staying(service.volumes)
+    accepts = tables.nodes.open | tables.staying(service)
     may = accepts & tables.nodes.suitable(service.spec)
     fits[known] = may[nodes[known]]
     if service.spec.is_global:
@@ -198,7 +198,7 @@ def _may_go(tables: ClusterTables, service: Service, slots: Ints, nodes: Ints) -
 
 def _within_capacity(tables: ClusterTables, service: Service, nodes: Ints, placed: Tasks) -> Mask:
     """Which of these placements fit, with priority for earlier ones on each node."""
-    most = tables.nodes.room().fits(service.needs, tables.volumes.staying(service.volumes))
+    most = tables.nodes.room().fits(service.needs, tables.staying(service))
     most = within_limit(service.spec.placement, most, lambda: placed.per_node(most.size))
     wanted = np.bincount(nodes, minlength=most.size)
     if np.all(wanted <= most):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import msgspec
 
-from ..specs.service import ServiceSpec
+from ..specs.service import ServiceSpec, has_docker_ports
 
 SLOTS = "slots"
 UNLIMITED = 1 << 62
@@ -35,7 +35,10 @@ def needs_of(spec: ServiceSpec) -> Needs:
     """The needs of a replica of this spec. A port with mode `host` is a resource of which each node has one."""
     kept = spec.reservations
     more = {"cpu_milli": kept.cpu_milli, "memory_mib": kept.memory_mib, **kept.custom}
-    more |= {f"{PORT}{port.protocol}/{port.published}": 1 for port in spec.ports if port.mode == "host"}
+    ports = [port for port in spec.ports if port.mode == "host"]
+    if has_docker_ports(spec):  # Docker selects free ports, and lets services share a number at different addresses.
+        ports = [port for port in ports if port.published and not port.host_ip]
+    more |= {f"{PORT}{port.protocol}/{port.published}": 1 for port in ports}
     resources = tuple(sorted((name, units) for name, units in more.items() if units))
     if not kept.gpus:
         return Needs(kept.slots, resources)

@@ -308,6 +308,8 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     listening: Listening = ""
     attempt: int = 0
     """See `Service`. Earlier refusals of the image say nothing about a new attempt."""
+    has_docker_networks: bool = False
+    """It is no part of the `spec`, because all versions of all services of a stack have the same networks."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from ....causes.kinds import NoFreeAddresses, PacketsBlocked
 from ....causes.stored import decode, encode
 from ....programs.connector.wireguard import VXLAN_BYTES, VXLAN_PORT
-from ....state.specs.containers import Network
+from ....state.specs.containers import Network, is_exact
 from ...interface import DesiredReplica, EngineAway, EngineConflict, EngineRefused, Routing
 from ..client.api import EngineApi, EngineFailure, version_numbers
 from ..endpoints import links_of, names_of, networks_of
@@ -109,6 +109,10 @@ class SpanningNetworks:
             if not needs_connector and self._failure:
                 agreed = None
         return self._places.find(name, network, known, agreed)
+
+    def is_shared(self, name: str, network: Network) -> bool:
+        """Check whether another stack may have this network, and it spans hosts for that one."""
+        return is_exact(network) and self.addresses is not None and name in self.addresses.known()
 
     def options(self) -> dict[str, str]:
         """Of the engine's networks."""

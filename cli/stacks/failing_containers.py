@@ -1,0 +1,66 @@
+"""Finds the containers of Docker Compose that already fail, and would therefore fail a takeover after its outage."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+
+from raftyard.actors.parsing.printable import printable
+from raftyard.actors.projects.errors import ProjectError
+from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
+from raftyard.actors.state.specs.service import ServiceSpec
+from raftyard.projects.local_engine import LocalEngine
+
+from .container_differences import Inspected
+
+MAX_LINES = 5
+MAX_LINE_CHARACTERS = 300
+STABLE_S = 10.0
+"""Docker also considers a container to have recovered once it has run for this long."""
+
+
+def describe_failing(
+    engine: LocalEngine, specs: Mapping[str, ServiceSpec], containers: Sequence[ComposeContainer]
+) -> Iterator[str]:
+    """Yield the lines that say which containers fail, with their last output, and what helps."""
+    for container in containers:
+        spec = specs.get(container.service)
+        if spec is None or not spec.replicas or spec.is_job:
+            continue
+        with engine.docker() as docker:
+            details = docker.inspect_container(container.id)
+        if is_crashing(details, datetime.now(UTC)):
+            yield f"{container.name} keeps crashing"
+            yield from _quote(_read_output(engine, container.id))
+            yield f"repair it under Compose, or give {container.service} `deploy: {{replicas: 0}}`"
+        elif stays_unhealthy(details, spec):
+            yield f"{container.name} is unhealthy, and Raftyard replaces such containers"
+            yield from _quote((details["State"]["Health"].get("Log") or [{}])[-1].get("Output", ""))
+            yield f"correct the check of {container.service}, or give it `healthcheck: {{disable: true}}`"
+
+
+def is_crashing(container: Inspected, now: datetime) -> bool:
+    """Check whether Docker waits to restart a container, or has just done so repeatedly."""
+    state = container["State"]
+    if state.get("Restarting") or not state.get("Running") or container.get("RestartCount", 0) < 2:
+        return bool(state.get("Restarting"))
+    return (now - datetime.fromisoformat(state["StartedAt"])).total_seconds() < STABLE_S
+
+
+def stays_unhealthy(container: Inspected, spec: ServiceSpec) -> bool:
+    """Check whether a container fails the health check that its replica would have."""
+    state, check = container["State"], spec.healthcheck
+    if not state.get("Running") or (state.get("Health") or {}).get("Status") != "unhealthy":
+        return False
+    return check is None or list(check.test) == (container["Config"].get("Healthcheck") or {}).get("Test")
+
+
+def _read_output(engine: LocalEngine, id: str) -> str:
+    with suppress(ProjectError), engine.docker() as docker:  # Some logging drivers cannot be read.
+        return str(docker.logs(id, tail=MAX_LINES).decode(errors="replace"))
+    return ""
+
+
+def _quote(output: str) -> list[str]:
+    return [f"  | {printable(line[:MAX_LINE_CHARACTERS])}" for line in output.strip().splitlines()[-MAX_LINES:]]

@@ -1,0 +1,108 @@
+"""Says what this machine's firewall does to the ports of Raftyard's proxy, which differs from what it does to Docker's.
+
+The server is not root, and cannot read these rules. Commands that run as root on its machine can.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from functools import cached_property
+from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
+
+import msgspec
+
+from raftyard.actors.problems.loopback import is_loopback
+from raftyard.actors.problems.words import answering_at
+from raftyard.actors.state.specs.service import HostPort, ServiceSpec, has_docker_ports
+from raftyard.api.client import Client
+
+from ..errors import Failed
+from ..install.dependencies import SEARCHED
+from ..system_command import run
+from .firewall_rules import is_blocked_by_ufw, is_guarded_in_docker
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ProblemView
+
+MAX_READ_S = 10.0
+Specs = Mapping[str, ServiceSpec]
+
+
+class HostFirewall:
+    """The rules of the server's machine, which are read when a port needs them. `published_at` is the address of ports
+    that name none."""
+
+    def __init__(self, published_at: str) -> None:
+        self._published_at = published_at
+
+    def describe_ports(self, specs: Specs) -> Iterator[str]:
+        """Yield a warning for each proxied port that is closed, or no longer guarded."""
+        for name, spec in specs.items():
+            for port in self._list_proxied(spec):
+                number, protocol = port.published, port.protocol
+                if is_blocked_by_ufw(self._ufw_status, number, protocol):
+                    yield (
+                        f"ufw blocks port {number}/{protocol} of {name} for other machines; "
+                        f"to open it, run: sudo ufw allow {number}/{protocol}"
+                    )
+                elif is_guarded_in_docker(self._docker_rules, number, port.target or number, protocol):
+                    yield (
+                        f"the rules in DOCKER-USER do not apply to port {number}/{protocol} of {name}, because "
+                        "Raftyard's proxy publishes it; repeat them in the chain INPUT, or give the service "
+                        "`x-raftyard: {direct_ports: true}`"
+                    )
+
+    def correct_addresses(self, note: ProblemView, specs: Specs) -> list[ProblemView]:
+        """Split a note about what answers for other machines, if ufw blocks some of it."""
+        if note["kind"] != "answers-others":
+            return [note]
+        blocked: dict[str, list[str]] = {}
+        reachable: dict[str, list[str]] = {}
+        for name, places in note.get("addresses", {}).items():
+            for place in places:
+                group = blocked if self._is_blocked(place, specs.get(name, ServiceSpec())) else reachable
+                group.setdefault(name, []).append(place)
+        if not blocked:
+            return [note]
+        parts = (reachable, "also from other machines"), (blocked, "but ufw blocks other machines")
+        return [note | {"sentence": f"{answering_at(some)}, {how}.", "addresses": some} for some, how in parts if some]
+
+    def _is_blocked(self, place: str, spec: ServiceSpec) -> bool:
+        """`place` is the URL of a domain, or an address such as `localhost:53/udp`."""
+        if place.startswith("https://"):
+            return is_blocked_by_ufw(self._ufw_status, urlsplit(place).port or 443, "tcp")
+        number, _, protocol = place.rpartition(":")[2].partition("/")
+        key = int(number), protocol or "tcp"
+        is_proxied = any((port.published, port.protocol) == key for port in self._list_proxied(spec))
+        return is_proxied and is_blocked_by_ufw(self._ufw_status, *key)
+
+    def _list_proxied(self, spec: ServiceSpec) -> list[HostPort]:
+        ports = [] if has_docker_ports(spec) else [port for port in spec.ports if port.mode == "ingress"]
+        return [port for port in ports if port.published and not is_loopback(port.host_ip or self._published_at)]
+
+    @cached_property
+    def _ufw_status(self) -> str:
+        return _read_rules("ufw", "status", "verbose")
+
+    @cached_property
+    def _docker_rules(self) -> str:
+        return _read_rules("iptables", "-w", "-S", "DOCKER-USER")
+
+
+def describe_all_ports(client: Client, published_at: str) -> list[str]:
+    """Return the warnings about the proxied ports of all services."""
+    services = client.all("services")["results"]
+    publishing = [one for one in services if one.get("runtime") != "simulated" and one["spec"].get("ports")]
+    specs = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in publishing}
+    return list(HostFirewall(published_at).describe_ports(specs))
+
+
+def _read_rules(*command: str) -> str:
+    """Return nothing if the program is missing, or refuses this user."""
+    path = os.pathsep.join(filter(None, (os.environ.get("PATH"), SEARCHED)))
+    with suppress(Failed):
+        return run(*command, env=os.environ | {"LC_ALL": "C", "LANGUAGE": "C", "PATH": path}, timeout=MAX_READ_S)
+    return ""

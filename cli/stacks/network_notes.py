@@ -1,0 +1,143 @@
+"""What `up` says about the ports, addresses and releases of a stack, where they differ from Docker Compose's.
+
+All functions take specs by the names that their services have in the Compose file.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from ipaddress import IPv4Network
+from itertools import islice
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from raftyard.actors.state.specs.direct_ports import has_direct_ports, is_proxied
+from raftyard.actors.state.specs.service import ServiceSpec, has_docker_networks, has_docker_ports
+from raftyard.actors.state.specs.taken_over import RELEASE_PORTS
+from raftyard.actors.state.specs.update_defaults import why_runs_once
+from raftyard.actors.state.specs.volumes import Owner
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ProblemView, StackDetail
+
+Specs = Mapping[str, ServiceSpec]
+MAX_FILES = 100
+"""Of each mounted directory. That covers settings, and keeps `up` from reading a database."""
+MAX_FILE_BYTES = 100_000
+_SETTINGS = (".cf", ".cfg", ".cnf", ".conf", ".env", ".ini", ".toml", ".yaml", ".yml", "Caddyfile")
+_DOCKER_RANGE = re.compile(r"(?<![\d.])172\.(?:1[6-9]|2\d|3[01])\.0\.0/(?:1[2-6])(?!\d)")
+_OUR_RANGE = re.compile(r"(?<![\d.])10\.(?:0\.0\.0/8|(?:64|128|192)\.0\.0/10)(?!\d)")
+_COMMENT = re.compile(r"^[ \t]*[#;].*", re.MULTILINE)
+_START_FIRST = "`deploy: {update_config: {order: start-first}}`"
+
+
+def read_stored_specs(stack: StackDetail) -> dict[str, ServiceSpec]:
+    """Return the specs of the services that run as containers."""
+    return {
+        service["name"].removeprefix(f"{stack['name']}_"): msgspec.convert(service["spec"], ServiceSpec)
+        for service in stack["services"]
+        if service.get("runtime") == "container"
+    }
+
+
+def describe_differences(stack: StackDetail, server_notes: Iterable[ProblemView] = ()) -> Iterator[str]:
+    """Yield the notes on a stack that has been deployed, in addition to those of the server."""
+    specs = read_stored_specs(stack)
+    views = {service["name"].removeprefix(f"{stack['name']}_"): service for service in stack["services"]}
+    if any(map(has_docker_networks, specs.values())):
+        yield (
+            "the ports and networks stay Docker's, and services stop before they are replaced, as under Compose. For "
+            f"releases without downtime and with automatic rollbacks, give a service {_START_FIRST}, and if it "
+            f"publishes ports, also {RELEASE_PORTS}"
+        )
+    owners = {name: Owner(name, has_volumes=views[name].get("image_has_volumes", False)) for name in specs}
+    hidden = {note.get("service") for note in server_notes if note["kind"] == "clients-hidden"}
+    warned = [name for name in specs if views[name]["name"] in hidden]
+    yield from describe_ports(specs, [name for name in specs if why_runs_once(specs[name], owners[name])], warned)
+    yield from _describe_overlap({name: spec for name, spec in specs.items() if views[name].get("has_canary")})
+
+
+def describe_ports(specs: Specs, single: Collection[str], warned: Collection[str]) -> Iterator[str]:
+    """Say who publishes the ports that no takeover has kept. `single` are the services that cannot run twice, and
+    `warned` those of which the server has said that they do not see their clients."""
+    specs = {name: spec for name, spec in specs.items() if not has_docker_ports(spec)}
+    proxied = [name for name, spec in specs.items() if any(map(is_proxied, spec.ports))]
+    if direct := [name for name, spec in specs.items() if has_direct_ports(spec) and name not in proxied]:
+        yield (
+            f"{', '.join(direct)}: to keep the client's address, ports are published as under Compose: for one "
+            "replica, on its host only, and regardless of ufw"
+        )
+    alone = [name for name in proxied if name in single and specs[name].replicas == 1]
+    if balanced := [name for name in proxied if name not in alone and name not in warned]:
+        yield (
+            f"{', '.join(balanced)}: ports are load balanced, so the client's address only arrives in X-Forwarded-For; "
+            "a port with `mode: host` keeps it"
+        )
+    if alone:
+        yield (
+            f"{', '.join(alone)} cannot run twice, but Raftyard's proxy hides the client's address and adds "
+            "X-Forwarded-For. With `x-raftyard: {direct_ports: true}`, Docker publishes the ports instead: they keep "
+            "that address and obey DOCKER-USER, but bypass ufw, answer on one host only, and close during a release"
+        )
+
+
+def _describe_overlap(specs: Specs) -> Iterator[str]:
+    """These services start their new replicas first."""
+    if by_default := [name for name, spec in specs.items() if not spec.update.order]:
+        yield (
+            f"{', '.join(by_default)} will run twice during releases, so that no request fails. If a service must "
+            "not, for example because it runs scheduled work, give it `deploy: {update_config: {order: stop-first}}`"
+        )
+    if moving := [name for name, spec in specs.items() if has_docker_networks(spec)]:
+        yield (
+            f"each release gives {', '.join(moving)} another address; a service that resolves this name only once, as "
+            "nginx does, needs `restart: true` in its depends_on"
+        )
+
+
+def describe_trusted_ranges(specs: Specs, *, reads_files: bool) -> Iterator[str]:
+    """Point out settings that trust Docker's addresses in a stack that has ours. `reads_files`: whether the mounted
+    files are on this machine."""
+    given = [IPv4Network(one, strict=False) for spec in specs.values() for one in _list_subnets(spec) if ":" not in one]
+    for name, spec in specs.items():
+        is_outside = spec.networks and all(network.external or network.subnets for network in spec.networks.values())
+        if has_docker_networks(spec) or spec.network_mode in ("host", "none") or is_outside:
+            continue
+        for place, text in _list_settings(spec, reads_files=reads_files):
+            ranges = [IPv4Network(found, strict=False) for found in _DOCKER_RANGE.findall(text)]
+            if (lost := [one for one in ranges if one not in given]) and not _OUR_RANGE.search(text):
+                yield (
+                    f"{name} trusts {lost[0]} in {place}, but its neighbours have addresses of Raftyard's range. Add "
+                    "that range there: normally 10.64.0.0/10, see `raftyard node inspect`. Visitors who pass the proxy "
+                    "come from it, too, so published ports then need `x-raftyard: {direct_ports: true}`"
+                )
+                break
+
+
+def _list_subnets(spec: ServiceSpec) -> list[str]:
+    return [pool.subnet for network in spec.networks.values() for pool in network.subnets]
+
+
+def _list_settings(spec: ServiceSpec, *, reads_files: bool) -> Iterator[tuple[str, str]]:
+    """Yield the texts that configure a service, each with where it is."""
+    yield from ((f"the variable {name}", value) for name, value in spec.env.items())
+    yield "its command", " ".join((*(spec.entrypoint or ()), *spec.command))
+    yield from ((f"the label {name}", value) for name, value in spec.container_labels.items())
+    yield from ((file.target, _COMMENT.sub("", file.content)) for file in spec.configs)
+    sources = [mount.source for mount in spec.volumes if mount.type == "bind"] if reads_files else []
+    for path in [path for source in sources for path in _list_files(source)]:
+        with suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:
+            yield path, _COMMENT.sub("", file.read(MAX_FILE_BYTES))
+
+
+def _list_files(source: str) -> list[str]:
+    """List a mounted file, or the settings at the top of a mounted directory."""
+    paths = [source]
+    with suppress(OSError), os.scandir(source) as entries:
+        paths = sorted([entry.path for entry in islice(entries, MAX_FILES) if entry.name.endswith(_SETTINGS)])
+    # The files of the kernel have no size, and may block.
+    return [path for path in paths if os.path.isfile(path) and os.path.getsize(path)]

@@ -1,0 +1,42 @@
+"""Asks the server to leave a project's ports and networks to Docker, or to extend its networks to further hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from raftyard.actors.parsing.compose.like_compose import read_docker_networks
+from raftyard.actors.projects.host_ties import add_fields
+from raftyard.actors.projects.server_host import ServerHost
+from raftyard.actors.projects.services import read_specs
+from raftyard.actors.state.specs.taken_over import why_needs_our_networks
+from raftyard.api.client import Client
+
+from .server_facts import deployed_services, describe_host
+
+
+def leave_to_docker(host: ServerHost, stack: str, document: dict[str, Any]) -> str:
+    """Mark the services of a project that is being taken over. Returns why it cannot keep its networks, if it asks for
+    something that needs ours."""
+    specs, stated = read_specs(stack, document), read_docker_networks(document)
+    why = why_needs_our_networks({f"{stack}_{name}": spec for name, spec in specs.items()}) if stated is None else ""
+    for name, spec in specs.items():
+        service = document["services"][name]
+        has_ports = bool(service.get("ports")) and spec.direct_ports is not False
+        add_fields(service, {}, taken_over={"nodes": [*host.nodes], "ports": has_ports, "networks": not why})
+    return why
+
+
+def extend_networks(client: Client, stack: str, document: dict[str, Any]) -> None:
+    """Let a stack leave Docker's networks once the cluster has other hosts, unless its files say otherwise. Only
+    administrators learn of these, so a token for the stack never causes that restart."""
+    ours = document.get("x-raftyard") or {}
+    if not isinstance(ours, Mapping) or ours.get("docker_networks") is not None:
+        return
+    if uses_docker_networks(deployed_services(client, stack).values()) and not describe_host(client).is_alone:
+        document["x-raftyard"] = {**ours, "docker_networks": False}
+
+
+def uses_docker_networks(services: Iterable[Mapping[str, Any]]) -> bool:
+    """Check whether these services, as the server describes them, have Docker's networks."""
+    return any(service["spec"].get("placement", {}).get("taken_over", {}).get("networks") for service in services)
