@@ -7,6 +7,8 @@ import pytest
 
 from raftyard.actors.problems.deployments import notes_on
 from raftyard.actors.projects.services import read_specs
+from raftyard.actors.state.specs.containers import Mount
+from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.cli.stacks.failing_containers import is_crashing, stays_unhealthy
 from raftyard.cli.stacks.firewall_rules import is_blocked_by_ufw, is_guarded_in_docker
 from raftyard.cli.stacks.host_firewall import HostFirewall
@@ -73,10 +75,7 @@ def test_settings_that_trust_dockers_range_are_named(keys, is_named):
 
 
 def test_mounted_files_count_without_their_comments(tmp_path):
-    specs = read(volumes=[{"type": "bind", "source": "/etc/x", "target": "/etc/x"}])
-    specs["web"] = msgspec.structs.replace(
-        specs["web"], volumes=(msgspec.structs.replace(specs["web"].volumes[0], source=str(tmp_path)),)
-    )
+    specs = {"mail": ServiceSpec(volumes=(Mount(type="bind", source=str(tmp_path), target="/etc/postfix"),))}
     (tmp_path / "example.conf").write_text("# allow 172.16.0.0/12;\n")
     assert not [*describe_trusted_ranges(specs, reads_files=True)]
     (tmp_path / "main.cf").write_text("mynetworks = 172.16.0.0/12\n")

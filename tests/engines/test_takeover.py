@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from engine_case import Raftyard
 from moving_project import MovingProject
+from waiting import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(600)]
 
@@ -46,6 +47,17 @@ volumes:
 secrets:
   settings: {file: ./settings.conf}
 """
+RESOLVES_ONCE = """
+x-base: &base {image: "busybox:1", stop_signal: SIGKILL, restart: always}
+services:
+  app: {<<: *base, command: "sh -c 'echo hello >/tmp/index.html && exec httpd -f -h /tmp'"}
+  front:
+    <<: *base
+    command: sh -c 'ping -c 1 app | grep -oE -m 1 "([0-9]+[.]){3}[0-9]+" >/tmp/backend && sleep 600'
+    ports: ["127.0.0.1:16391:80"]
+    depends_on: [app]
+"""
+FETCH = "docker exec notes-front-1 sh -c 'wget -q -T 3 -O- $(cat /tmp/backend)'"
 COUNT = "docker exec notes-db redis-cli incr visits"
 on_docker = pytest.mark.parametrize("raftyard", ["docker"], indirect=True)
 """On Podman, Compose does not inherit the anonymous volumes of a placeholder."""
@@ -206,3 +218,36 @@ def test_stack_deploy_says_how_to_get_the_anonymous_data_of_compose(notes: Movin
     for command in re.search("run: (.*)", notes.run("raftyard stack deploy notes --wait"))[1].split(" && "):
         notes.run(command)
     assert notes.run(COUNT) == "2"
+
+
+@pytest.mark.release("takeovers")
+@on_docker
+def test_failing_containers_and_ignored_keys_are_found_while_compose_serves(notes: MovingProject) -> None:
+    check = "healthcheck: {test: 'echo wrong port; false', interval: 1s, retries: 1}"
+    notes.write(f"services: {{db: {{{check}}}, app: {{command: 'false', restart: always}}}}", "compose.override.yaml")
+    notes.run("docker compose up -d")
+    until(lambda: all(word in notes.run("docker compose ps") for word in ("unhealthy", "Restarting")), 60)
+    refusal = notes.run("raftyard up --yes", code=1)
+    assert "| wrong port" in refusal and "notes-app-1 keeps crashing" in refusal and "stopping" not in refusal
+
+    advised = "db: {healthcheck: {disable: true}, mac_address: '02:42:ac:11:00:09'}, app: {deploy: {replicas: 0}}"
+    notes.write(f"services: {{{advised}}}", "compose.override.yaml")
+    said = notes.run("raftyard up --yes")
+    assert said.count("mac_address") == 1 and said.index("mac_address") < said.index("Docker Compose is running")
+
+
+@pytest.mark.release("takeovers")
+@on_docker
+def test_a_proxy_that_resolves_a_name_once_keeps_finding_its_backend(notes: MovingProject) -> None:
+    notes.write(RESOLVES_ONCE)
+    notes.run("docker compose up -d")
+    commands = ["up --yes"], ["restart app --wait"], ["restart --wait"], ["up --force-recreate app"], ["down", "up"]
+    for words in commands:
+        for word in words:
+            notes.run(f"raftyard {word}")
+        until(lambda: notes.start(FETCH).communicate()[0].strip() == "hello", 30)
+        assert "172." in notes.run("docker exec notes-front-1 cat /tmp/backend")
+        assert notes.run("docker port notes-front-1").endswith(":16391")
+    assert "raftyard-connector" not in notes.run("docker ps")
+    notes.run("raftyard down")
+    assert "notes_default" not in notes.run("docker network ls")

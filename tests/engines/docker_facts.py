@@ -1,0 +1,58 @@
+"""Everything that Docker says about the containers, networks and volumes of a project, as one flat mapping."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+
+from moving_project import MovingProject
+
+INCIDENTAL = re.compile(
+    r"(Id|ID|Created|CreatedAt|Path|SandboxKey|MacAddress|Hostname|\.IPAddress)$"
+    r"|\.(State|GraphDriver|Containers)\.|\.(ExecIDs|ConsoleSize)"
+)
+"""What changes with any new container."""
+INTENDED = {
+    "`raftyard.`": r"\.Labels\.raftyard\.",
+    "`depends_on`": r"\.com\.docker\.compose\.(version|depends_on|replace)$",
+    "`RestartPolicy`": r"\.RestartPolicy\.",
+    "`LogConfig`": r"\.LogConfig\.Config\.max-(size|file)$",
+    "`StopTimeout`": r"\.StopTimeout$|\.Healthcheck\.(Retries|Timeout)$",
+    "`AttachStdout`": r"\.AttachStd(out|err)$",
+    "`Binds`": r"\.HostConfig\.(Binds|Mounts)|\]\.Mode$",
+}
+"""The paths that a takeover may change, by a word of their row in the table of `docs/from-docker.md`."""
+_LISTS = {"container": "ps -q", "network": "network ls -q", "volume": "volume ls -q"}
+
+
+def read_facts(project: MovingProject) -> dict[str, object]:
+    facts: dict[str, object] = {}
+    for kind, command in _LISTS.items():
+        names = project.run(f"docker {command} -f label=com.docker.compose.project={project.folder.name}").split()
+        for thing in json.loads(project.start(f"docker {kind} inspect {' '.join(names)}").communicate()[0]):
+            facts |= _flatten(thing, thing["Name"].lstrip("/"))
+    return {path: value for path, value in facts.items() if not INCIDENTAL.search(path)}
+
+
+def list_surprises(before: dict[str, object], after: dict[str, object]) -> dict[str, tuple[object, object]]:
+    """Return the differences that the manual does not list."""
+    changed = [path for path in before | after if before.get(path) != after.get(path)]
+    intended = re.compile("|".join(INTENDED.values()))
+    return {path: (before.get(path), after.get(path)) for path in changed if not intended.search(path)}
+
+
+def _flatten(value: object, path: str) -> Iterator[tuple[str, object]]:
+    """Yield each value that is set, with its path. The order of lists does not count."""
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield from _flatten(True if inner == {} and "Ports" in path else inner, f"{path}.{key}")
+    elif isinstance(value, list):
+        for inner in value:
+            if isinstance(inner, dict):
+                name = inner.get("Destination") or inner.get("Target") or inner.get("HostIp") or ""
+                yield from _flatten(inner, f"{path}[{name}]")
+            elif not re.fullmatch("[0-9a-f]{12}", str(inner)):  # The ID of a container is one of its names.
+                yield f"{path}[{inner}]", True
+    elif value:
+        yield path, value
