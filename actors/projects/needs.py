@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ..parsing.printable import printable
-from ..runtimes.containers.mount_rules import engine_sockets, explain_new_link, is_mount_allowed
+from ..runtimes.containers.access.mount_rules import engine_sockets, explain_new_link, is_mount_allowed
 from ..runtimes.permissions import Permission
 from ..state.specs.containers import Mount
 from ..state.specs.directories import is_data

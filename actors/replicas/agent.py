@@ -29,7 +29,7 @@ from ..messages import (
 )
 from ..messages.host import EngineStarted
 from ..messages.pools import PoolsReport
-from ..state.services.simulated_usage import usage_of_one
+from ..state.simulation.usage import usage_of_one
 from ..state.specs.service import Simulated
 from ..state.values.number_runs import REPORT, collect, expand, pack
 from ..state.values.records import AssignedTasks, Assignments

@@ -50,7 +50,7 @@ class Rules(IntEnum):
     """Nodes report on replicas that have not ended. A dependency has started as soon as one of its containers or
     processes has, whether or not it is healthy."""
     SIMULATIONS_STAY = 7
-    """Services from a simulation stay simulated (`services/stay_simulated.py`)."""
+    """Services from a simulation stay simulated (`simulation/stay_simulated.py`)."""
 
     VOLUMES_ARE_LISTED = 8
     """New volumes wait until all engines have listed theirs."""

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from raftyard.actors.projects.needs import Need, find_needs
 from raftyard.actors.projects.server_host import ServerHost
-from raftyard.actors.runtimes.containers.mount_rules import SOCKETS
+from raftyard.actors.runtimes.containers.access.mount_rules import SOCKETS
 from raftyard.actors.runtimes.permissions import Permission, Policy
 from raftyard.actors.state import ClusterState
 from raftyard.actors.state.specs import constraints

@@ -39,7 +39,7 @@ from raftyard.actors.ingress.domains.taken_ports import TakenPorts
 from raftyard.actors.ingress.ports.proxy_process import OTHER_FAMILY, ProxyProcess
 from raftyard.actors.portable.machine import IS_WINDOWS
 from raftyard.actors.problems.words import counted
-from raftyard.actors.runtimes.containers.access_policy import Policy
+from raftyard.actors.runtimes.containers.access.policy import Policy
 from raftyard.actors.runtimes.interface import EngineAway, EngineRefused, Kind, Runtime
 from raftyard.actors.runtimes.output_store import OUTPUT, OutputLimits, OutputStore
 from raftyard.actors.storage.disk_space import Disk

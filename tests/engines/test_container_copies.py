@@ -13,7 +13,7 @@ import pytest
 from engine_case import ENGINES, HOME, PODMAN, clear, engine_socket, output, wanted
 from volume_pair import VolumePair, copy_round
 
-from raftyard.actors.runtimes.containers.access_policy import Policy
+from raftyard.actors.runtimes.containers.access.policy import Policy
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.containers.volumes import directories
 from raftyard.actors.runtimes.interface import EngineRefused, ReplicaKey

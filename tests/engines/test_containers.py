@@ -14,7 +14,7 @@ from engine_case import HOME, ended, output, seen, wanted
 from project_paths import HARNESSES
 from waiting import until
 
-from raftyard.actors.runtimes.containers.access_policy import Policy
+from raftyard.actors.runtimes.containers.access.policy import Policy
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import DesiredReplica, EngineAway, EngineRefused, ReplicaKey
 from raftyard.actors.state.specs.containers import (

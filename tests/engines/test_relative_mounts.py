@@ -11,7 +11,7 @@ from engine_case import Raftyard, output, wanted
 from inside_replicas import printed
 from waiting import until
 
-from raftyard.actors.runtimes.containers import access_checks
+from raftyard.actors.runtimes.containers.access import checks
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.actors.runtimes.permissions import Permission, write_permissions
@@ -95,7 +95,7 @@ def test_a_config_only_hides_the_file_of_a_volume_that_has_its_owner(containers:
 def test_links_are_found_where_the_server_cannot_look(
     containers: DockerRuntime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(access_checks, "_is_hidden", lambda path: True)  # Nothing is hidden from root.
+    monkeypatch.setattr(checks, "_is_hidden", lambda path: True)  # Nothing is hidden from root.
     data = f"{tmp_path}/data"
     write_permissions(tmp_path, [Permission(cluster="0", stack="shop", kind="mount", name=data, path=data)])
     spec = {

@@ -16,7 +16,7 @@ from restic_case import repository_in, start, task
 from waiting import until
 from yard_process import free_base
 
-from raftyard.actors.runtimes.containers.access_policy import Policy
+from raftyard.actors.runtimes.containers.access.policy import Policy
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import (
     BackupControl,

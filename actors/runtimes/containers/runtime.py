@@ -50,7 +50,7 @@ from ..permissions import HostAccess, Policy
 from ..reasons import why_ended
 from ..resource_names import public_name
 from ..traefik_labels import needs_shown_health
-from .access_checks import AccessChecks
+from .access.checks import AccessChecks
 from .client.api import EngineApi, EngineFailure, Identity, refusing
 from .commands.health import ContainerChecks
 from .commands.hooks import POST_START, ContainerHooks

@@ -5,8 +5,8 @@ from __future__ import annotations
 from ..nodes.hosts import Hosts
 from ..services import jobs, nested, removals, temporary
 from ..services.commands import fault_of_request
-from ..services.simulated_usage import waits_for_its_beginning
 from ..services.updates import is_complete
+from ..simulation.usage import waits_for_its_beginning
 from ..tables import restarts
 from ..tables.call_queue import CallQueue, QueuedCall
 from ..tables.cluster_tables import ClusterTables

@@ -11,6 +11,7 @@ from ..access import older_ownership, owners
 from ..domains.kept_guards import keep_guards_since, update_removed_guards
 from ..domains.publishing import check_ports
 from ..rules import Rules
+from ..simulation import stay_simulated as simulation
 from ..specs.circles import find_circle, in_words
 from ..specs.kept_settings import keep_in_rollback
 from ..specs.redaction import (
@@ -37,7 +38,6 @@ from . import (
     nested,
     removals,
     served,
-    stay_simulated as simulation,
     updates,
 )
 from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of

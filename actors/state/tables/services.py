@@ -82,7 +82,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """The version whose image is pulled although its name exists on the machine."""
     simulated_until: int = 0
     """Replicas of templates up to this version stay simulated, because they are from a simulation
-    (`state/services/stay_simulated.py`)."""
+    (`state/simulation/stay_simulated.py`)."""
     ran_for_real: bool = False
     """Whether it ran for real before the server was started without a runtime."""
     has_volumes: bool = False

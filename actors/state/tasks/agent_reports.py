@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import msgspec
 
-from ..services import stay_simulated as simulation
 from ..services.image_lookups import take_answer
 from ..services.like_compose import record_hostname, set_stopped
+from ..simulation import stay_simulated as simulation
 from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, with_exits
 from ..tables.volume_places import engine_is_known, image_is_known

@@ -563,7 +563,7 @@ class Observe(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="o
     """All notices about tasks of the node. None if unchanged."""
     since: int = 0
     """The last log entry before the current leader was elected, so that new services are not taken for older ones
-    (`state/services/stay_simulated.py`)."""
+    (`state/simulation/stay_simulated.py`)."""
     volumes: tuple[str, ...] | None = None
     """The names of all named volumes on its engine, in order. None if unchanged."""
     machine: Machine | None = None

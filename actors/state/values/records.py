@@ -179,7 +179,7 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     demand_ms: int | None = None
     stack: str = ""
     is_from_simulation: bool = False
-    """Whether its replicas stay simulated (`state/services/stay_simulated.py`)."""
+    """Whether its replicas stay simulated (`state/simulation/stay_simulated.py`)."""
     lookup: Lookup | None = None
     has_volumes: bool = False
     """Whether its image declares volumes."""

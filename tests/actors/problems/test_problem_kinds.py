@@ -33,7 +33,7 @@ def test_the_command_that_helps_exists(sentence, tmp_path, monkeypatch):
     if not command:
         return
     name, *words = shlex.split(command)
-    if name in ("df", "apt-get", "sudo"):
+    if name in ("df", "apt-get", "sudo", "docker"):
         return
     assert name == "raftyard"
     found = main

@@ -104,12 +104,12 @@ services:
     cap_add: [NET_ADMIN, CHOWN]
     extra_hosts: ["a:1.1.1.1", "b:2.2.2.2"]
     healthcheck: {test: [CMD, b], interval: 5s}
-    logging: {options: {max-size: 1m, max-file: "2"}}
+    logging: {driver: json-file, options: {max-size: 1m, max-file: "2"}}
     ulimits: {nofile: 5}
     devices: ["/dev/zero:/dev/a"]
     hostname: kept
     configs: [{source: second, target: /first}]
-  db: {image: db, ports: ["2:2"]}
+  db: {image: db, ports: ["2:2"], logging: {driver: json-file}}
 volumes: {one: }
 configs: {second: {content: two}}
 networks: {front: {ipam: {config: [{subnet: 10.1.0.0/24, gateway: 10.1.0.1, ip_range: 10.1.0.0/25}]}}, back: }

@@ -16,7 +16,7 @@ from raftyard.actors.messages import VolumeSettings
 from raftyard.actors.programs.mirror.directories import fingerprint
 from raftyard.actors.programs.mirror.receiver import Receiver
 from raftyard.actors.programs.mirror.sender import Sender
-from raftyard.actors.runtimes.containers.access_policy import Policy
+from raftyard.actors.runtimes.containers.access.policy import Policy
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import CopyProgram, EngineRefused, ReplicaKey
 from raftyard.actors.runtimes.processes.owners import local_owners, renumbered

@@ -6,7 +6,7 @@ from control_loop import ControlLoop
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.parsing.specs import merge, read_spec
 from raftyard.actors.state.machine import ClusterState
-from raftyard.actors.state.services.simulated_usage import usage_of_one
+from raftyard.actors.state.simulation.usage import usage_of_one
 from raftyard.actors.state.specs.service import DemandStep, ServiceSpec, Simulated, is_same_template
 from raftyard.actors.state.values import commands as c
 

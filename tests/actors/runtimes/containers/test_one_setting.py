@@ -6,7 +6,7 @@ import pytest
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.problems.deployments import notes_on
-from raftyard.actors.runtimes.containers.access_policy import Policy, permitted
+from raftyard.actors.runtimes.containers.access.policy import Policy, permitted
 from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.server.settings import load
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from fake_engine import FakeEngine, wanted
 
-from raftyard.actors.runtimes.containers.access_policy import Policy
+from raftyard.actors.runtimes.containers.access.policy import Policy
 from raftyard.actors.runtimes.interface import EngineConflict, EngineRefused
 from raftyard.actors.state.specs.containers import EngineOptions, Mount
 

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from wanted_replicas import wanted
 
-from raftyard.actors.runtimes.containers.access_policy import Policy, permitted
+from raftyard.actors.runtimes.containers.access.policy import Policy, permitted
 from raftyard.actors.runtimes.containers.client.address import usual_engine
 from raftyard.actors.runtimes.containers.container_files import archive_of, file_volumes
 from raftyard.actors.runtimes.containers.endpoints import endpoints

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 
-from ...errors import command_line
-from ...state.specs.containers import TIME, Mount
-from ..permissions import Permission, Policy
+from ....errors import command_line
+from ....state.specs.containers import TIME, Mount
+from ...permissions import Permission, Policy
 
 SOCKETS = ("/run/docker.sock", "/run/podman/podman.sock", "/run/containerd/containerd.sock")
 

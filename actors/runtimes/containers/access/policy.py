@@ -12,13 +12,13 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from ...causes.kinds import Allowance
-from ...causes.stored import encode
-from ...problems.allowing import not_allowed
-from ...state.specs.privileges import privileges_of
-from ...state.specs.service import ServiceSpec
-from ..interface import EngineRefused
-from ..permissions import Permission, Policy as Policy
+from ....causes.kinds import Allowance
+from ....causes.stored import encode
+from ....problems.allowing import not_allowed
+from ....state.specs.privileges import privileges_of
+from ....state.specs.service import ServiceSpec
+from ...interface import EngineRefused
+from ...permissions import Permission, Policy as Policy
 from .mount_rules import engine_sockets, explain_new_link, hides_socket, is_mount_allowed
 
 MOST_NAMED = 8

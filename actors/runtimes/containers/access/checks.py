@@ -9,14 +9,14 @@ from pathlib import Path
 
 import msgspec
 
-from ...errors import command_line
-from ...state.specs.service import ServiceSpec
-from ..interface import EngineRefused
-from ..mirror_program import SOURCE, directory_command
-from ..permissions import HostAccess, Permission, Policy, UnreadablePermissions, read_permissions
-from .access_policy import permitted, refuse_local_paths
-from .client.api import EngineApi, refusing
-from .helper_containers import HelperContainers, machine_program
+from ....errors import command_line
+from ....state.specs.service import ServiceSpec
+from ...interface import EngineRefused
+from ...mirror_program import SOURCE, directory_command
+from ...permissions import HostAccess, Permission, Policy, UnreadablePermissions, read_permissions
+from ..client.api import EngineApi, refusing
+from ..helper_containers import HelperContainers, machine_program
+from .policy import permitted, refuse_local_paths
 
 _LABEL = "raftyard.links"
 

@@ -1,0 +1,1 @@
+"""Rules that only concern simulated services."""
