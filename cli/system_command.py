@@ -9,6 +9,9 @@ from typing import Any
 
 from .errors import Failed
 
+SEARCHED = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"
+"""Where a service finds programs. The PATH of whoever installs it does not count."""
+
 
 def run(*words: str | Path, **options: Any) -> str:
     """What a program prints. Raises Failed with its error."""

@@ -23,8 +23,8 @@ from raftyard.actors.projects.docker_compose import (
 )
 
 from ..errors import Failed
-from ..system_command import run
-from .dependencies import SEARCHED, install_packages, offered_version
+from ..system_command import SEARCHED, run
+from .dependencies import install_packages, offered_version
 
 PACKAGES = ("docker-compose-plugin", "docker-compose-v2", "docker-compose")
 """Its names at Docker, in Ubuntu, and in Debian and Fedora."""

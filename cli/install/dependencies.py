@@ -16,11 +16,9 @@ from raftyard.actors.projects.docker_compose import parse_version
 from raftyard.server.settings import Settings
 
 from ..errors import Failed
-from ..system_command import run, succeeds
+from ..system_command import SEARCHED, run, succeeds
 from .scripts import APT_WAIT_S, script_path
 
-SEARCHED = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"
-"""Where a service finds programs. The PATH of whoever installs it does not count."""
 SNAP_COMMAND = Path("/snap/bin/docker")
 Consent = Literal["yes", "ask", "no"]
 """Whether missing programs are installed."""

@@ -13,8 +13,7 @@ from raftyard.api.security import is_loopback
 from raftyard.server.settings import Settings, peer_port, published_at
 
 from ..errors import Failed
-from ..system_command import run, succeeds
-from .dependencies import SEARCHED
+from ..system_command import SEARCHED, run, succeeds
 from .first_start import accepts_hosts
 
 Firewall = Literal["ufw", "firewalld", "iptables"]

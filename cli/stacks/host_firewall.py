@@ -20,8 +20,7 @@ from raftyard.actors.state.specs.service import HostPort, ServiceSpec, has_docke
 from raftyard.api.client import Client
 
 from ..errors import Failed
-from ..install.dependencies import SEARCHED
-from ..system_command import run
+from ..system_command import SEARCHED, run
 from .firewall_rules import is_blocked_by_ufw, is_guarded_in_docker
 
 if TYPE_CHECKING:
