@@ -63,6 +63,7 @@ def test_services_are_created_scaled_rolled_back_and_deleted(cluster: Client) ->
     assert cluster.services() == []
 
 
+@pytest.mark.slow
 def test_a_stack_is_deployed_and_removed(cluster: Client) -> None:
     document = {"stack": "shop", "services": {"db": {"image": "db"}}}
     assert cluster.deploy(document, within=30)["services"][0]["name"] == "shop_db"

@@ -130,6 +130,7 @@ def test_nodes_are_counted_by_state(server: Server) -> None:
     assert found["raft_has_leader cluster=0 node=node_3"] == 0
 
 
+@pytest.mark.slow
 def test_each_voter_shows_its_role_and_its_log(server: Server) -> None:
     found = server.metrics()
 

@@ -74,6 +74,7 @@ def test_no_file_contains_what_the_log_and_snapshots_contain(tmp_path: Path, key
     assert restored.snapshot.data == SECRET * 20_000
 
 
+@pytest.mark.slow
 def test_existing_data_is_encrypted_at_the_next_start_and_again_with_a_new_key(
     tmp_path: Path, key_file: Path
 ) -> None:
@@ -150,6 +151,7 @@ def test_the_identity_of_a_host_is_encrypted_too(tmp_path: Path, key_file: Path)
         hosts_file.read(tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_https_only", [True, False])
 def test_a_restored_server_accepts_plain_http_only_if_the_former_one_did(tmp_path: Path, is_https_only: bool) -> None:
     data, file, new = tmp_path / "data", tmp_path / "monday.raftyard", tmp_path / "new"
@@ -163,6 +165,7 @@ def test_a_restored_server_accepts_plain_http_only_if_the_former_one_did(tmp_pat
     assert plain_http(None, DataFolder(new)).is_accepted is not is_https_only
 
 
+@pytest.mark.slow
 def test_a_backup_needs_the_key_with_which_it_was_made(tmp_path: Path, key_file: Path) -> None:
     data, file = tmp_path / "data", tmp_path / "monday.raftyard"
     fill(data, key_file)

@@ -100,6 +100,7 @@ def test_a_backup_from_any_host_founds_the_clusters_again_beside_the_former_host
                 assert [one["id"] for one in listed] == [identity(member) for member in members]
 
 
+@pytest.mark.slow
 def test_a_backup_of_several_hosts_needs_a_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with ClusterHosts(2, tmp_path) as hosts:
         table = hosts.hosts["a"].table

@@ -143,6 +143,7 @@ def test_what_happened_before_the_deployment_is_no_failure_of_it():
     assert follow(Answers(3, problems=[refused]), DEPLOYED, 20) == 0
 
 
+@pytest.mark.slow
 def test_an_update_does_not_fail_because_the_replicas_that_it_replaces_do_not_listen():
     closed = EXAMPLES["Nothing listens on port 81 of web."] | {"service": "shop_web"}
 

@@ -102,6 +102,7 @@ def test_files_with_dots_in_their_names_are_shrunk_to_a_file_each(tmp_path, monk
     }  # fmt: skip
 
 
+@pytest.mark.slow
 def test_a_failure_that_cannot_be_reproduced_is_reported_and_written_unchanged(
     files, tmp_path, monkeypatch: pytest.MonkeyPatch
 ):

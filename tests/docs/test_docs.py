@@ -26,6 +26,7 @@ BLOCKS = [
 PATHS = re.compile(r"`((?:actors|api|cli|tests|docs|examples|benchmarks|\.ci)/[\w./-]*)`")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("page", "block"), BLOCKS, ids=[f"{page.name}" for page, _ in BLOCKS])
 def test_python_in_the_documentation_runs(page: Path, block: str) -> None:
     # A relative import shows a file of a package: it is compiled, not run. Neither is an application for FastAPI.

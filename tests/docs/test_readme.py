@@ -57,6 +57,7 @@ def test_the_requests_of_the_original_program_are_tried_on_a_running_server_in_t
     assert len(set(curl_lines(README)) & set(LINES)) == len(curl_lines(README)) == 3
 
 
+@pytest.mark.slow
 def test_the_embedding_snippet_prints_what_stands_below_it() -> None:
     found = re.search(r"```python\n(.*?)```\n\n```text\n(.*?)```", EMBEDDING, re.DOTALL)
     assert found

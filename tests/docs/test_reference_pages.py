@@ -23,6 +23,7 @@ def test_the_tables_of_fields_and_requests_are_up_to_date(pages: dict[Path, str]
     assert not outdated, "regenerate the tables with: .venv/bin/python docs/generate.py"
 
 
+@pytest.mark.slow
 def test_every_field_of_a_spec_has_a_meaning(pages: dict[Path, str]) -> None:
     meanings = generate.meanings_in(pages[generate.FOLDER / "services.md"])
     assert "healthcheck.retries" in meanings

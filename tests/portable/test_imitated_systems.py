@@ -23,6 +23,7 @@ main(["scenario", "run", "isolated-leader", "--seed", "7"])
 """
 
 
+@pytest.mark.slow
 def test_commands_load_and_a_cluster_runs_with_the_names_of_windows(tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     ran = subprocess.run([sys.executable, IMITATE, "windows", "-c", EVERYTHING], capture_output=True, text=True)

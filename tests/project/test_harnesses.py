@@ -3,6 +3,7 @@
 import re
 from collections import Counter
 
+import pytest
 from project_paths import ROOT
 
 TESTS = ROOT / "tests"
@@ -22,6 +23,7 @@ def test_the_folders_of_the_tests_of_actors_mirror_the_sources() -> None:
         assert (ROOT / folder).is_dir() or (ROOT / "actors" / f"{folder.parts[1]}.py").exists(), folder
 
 
+@pytest.mark.slow
 def test_harnesses_are_only_imported_from_their_own_folder_or_from_support() -> None:
     homes = {file.stem: file.parent for file in HARNESSES}
     for file in FILES:

@@ -22,6 +22,7 @@ def test_setup_cfg_lists_every_folder_with_code_once_and_sorted() -> None:
     assert listed() == folders()
 
 
+@pytest.mark.slow
 def test_no_folder_of_the_source_has_more_than_thirty_files() -> None:
     paths = [path for top in TOPS for path in (ROOT / top).rglob("*")]
     counts = Counter(path.parent for path in paths if path.is_file() and path.parent.name != "__pycache__")

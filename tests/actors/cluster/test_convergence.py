@@ -26,6 +26,7 @@ def put(yard: Yard, name: str, **spec: Any) -> None:
     yard.settle()
 
 
+@pytest.mark.slow
 def test_the_check_finds_pending_replicas_that_a_node_could_run(small: Yard, monkeypatch: pytest.MonkeyPatch):
     put(small, "web", replicas=14)
     assert why_not_converged(small.state(), small.running()) is None

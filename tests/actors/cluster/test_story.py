@@ -10,14 +10,14 @@ from functools import cache
 import pytest
 from project_paths import HARNESSES
 from story import play
-from tiers import few_quick
 
 SEED = int(os.environ.get("RAFTYARD_SEED", "0"))
 CAMPAIGN = 1500 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 20
 SLICES = 20
 
 
-@pytest.mark.parametrize("seed", few_quick(range(SEED, SEED + 4), 2))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(SEED, SEED + 4))
 def test_a_random_story_ends_with_every_call_executed_once_and_every_replica_running_or_waiting_with_reason(seed):
     play(seed)
 

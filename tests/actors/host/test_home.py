@@ -32,6 +32,7 @@ def started(home: Home) -> int:
     return incarnation
 
 
+@pytest.mark.slow
 def test_a_node_that_comes_again_counts_on_though_the_clock_was_set_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,5 +1,6 @@
 """A controller that the control loop knows nothing about takes part like any other."""
 
+import pytest
 from engine_yard import EngineYard
 
 from raftyard.actors.leader.controller import NOW, Controller
@@ -33,6 +34,7 @@ class Janitor(Controller):
         return [RemoveService(name="web")] if self.has_answer and self.leader.state.service("web") else []
 
 
+@pytest.mark.slow
 def test_a_new_controller_sends_a_job_proposes_a_command_and_prevents_rest():
     with EngineYard(nodes=1) as yard:
         yard.serve()

@@ -199,6 +199,7 @@ def test_variables_of_a_named_file_replace_those_of_dotenv(tmp_path):
     assert spec_of(file, env_files=(other,)).image == "shop:3"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_us", [False, True])
 def test_variables_are_read_as_powershell_saves_them(tmp_path, monkeypatch, by_us):
     if by_us:
@@ -552,11 +553,13 @@ def test_named_profiles_replace_those_of_the_environment(tmp_path, monkeypatch, 
     assert set(load(Sources(files=(file,), profiles=("test",)), "shop").document["services"]) == {"test"}
 
 
+@pytest.mark.slow
 def test_the_document_names_the_services_of_other_profiles(tmp_path, either):
     file = write(tmp_path, "services: {web: {image: a}, debug: {image: b, profiles: [debug], env_file: missing.env}}")
     assert load(Sources(files=(file,)), "shop").document["x-raftyard-inactive"] == ["debug"]
 
 
+@pytest.mark.slow
 def test_paths_may_end_with_a_slash(tmp_path, either):
     file = write(
         tmp_path,

@@ -20,6 +20,7 @@ def run(seed: int) -> Chaos:
     return chaos
 
 
+@pytest.mark.slow
 def test_every_invariant_holds_and_peace_comes_whatever_happened() -> None:
     for seed in range(BASE, BASE + 20):
         run(seed)

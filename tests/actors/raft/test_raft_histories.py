@@ -16,6 +16,7 @@ def run(seed: int) -> ServedChaos:
     return chaos
 
 
+@pytest.mark.slow
 def test_histories_of_clients_are_linearizable() -> None:
     for seed in range(BASE, BASE + 10):
         run(seed)

@@ -6,13 +6,13 @@ import os
 
 import pytest
 from replicated_story import check_seed
-from tiers import few_quick
 
 FIRST = int(os.environ.get("RAFTYARD_SEED", "0"))
 CAMPAIGN = 1000 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 15
 
 
-@pytest.mark.parametrize("seed", few_quick(range(6), 2))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(6))
 def test_every_history_has_an_order(seed: int) -> None:
     check_seed(seed)
 

@@ -16,6 +16,7 @@ def told(yard: EngineYard, events: list[object]) -> str:
     return str((yard.ask(DescribeService(service="web")), yard.ask(DescribeHealth()), events))
 
 
+@pytest.mark.slow
 def test_the_last_output_of_a_crashed_replica_is_shown_without_its_secrets() -> None:
     with EngineYard() as yard:
         events: list[object] = []
@@ -28,6 +29,7 @@ def test_the_last_output_of_a_crashed_replica_is_shown_without_its_secrets() -> 
         assert "correct-horse" not in told(yard, events)
 
 
+@pytest.mark.slow
 def test_the_output_of_a_failed_check_is_shown_without_them(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(SimulatedEngine, "_test", lambda *_: f"the check ended with 1: {PRINTED}")
     with EngineYard() as yard:

@@ -1,10 +1,13 @@
 """Tasks say how long their replicas needed to become ready."""
 
+import pytest
+
 from raftyard.actors.requests import DescribeTasks
 from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape, EngineShape
 
 
+@pytest.mark.slow
 def test_a_task_has_a_start_time_only_if_its_readiness_can_be_observed() -> None:
     slow = {"image": "web", "simulate": {"start_s": 1.2}}
     with Simulation(cluster=ClusterShape(nodes=1, engine=EngineShape()), always=()) as sim:

@@ -32,6 +32,7 @@ def test_a_long_line_is_returned_whole_with_the_lines_before_it(tmp_path: Path) 
     assert [line.text for line in ProcessLog(tmp_path, Logging()).lines(tail=1_000)] == lines
 
 
+@pytest.mark.slow
 def test_a_line_that_is_too_long_says_that_it_is_cut(tmp_path: Path) -> None:
     (tmp_path / "log").write_text("x" * 9_000_000 + "\nlast\n")
 

@@ -34,6 +34,7 @@ def test_recording_messages_changes_no_event(outcome: Outcome):
     assert outcome.digest == play(read_scenario(ISOLATION)).digest
 
 
+@pytest.mark.slow
 def test_messages_arrive_after_they_were_sent_and_not_through_what_is_cut(outcome: Outcome):
     assert all(sent.sent_ns <= sent.received_ns for sent in outcome.messages)
     cuts = [

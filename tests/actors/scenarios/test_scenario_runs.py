@@ -154,6 +154,7 @@ def test_a_never_that_could_not_be_told_once_has_watched_nothing_and_fails(modif
     assert played(f"- never: leader < 'a'{modifier}\n- wait: 5s").passed
 
 
+@pytest.mark.slow
 def test_a_condition_among_always_must_hold_from_the_start():
     assert played("- wait: 3s", "always: [count(n.role == 'leader' for n in nodes) <= 1]").passed
     failure = played("- wait: 3s", "always: [count(n.role == 'leader' for n in nodes) == 0]").failure

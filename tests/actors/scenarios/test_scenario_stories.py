@@ -38,6 +38,7 @@ def editor() -> jsonschema.Draft202012Validator:
     return jsonschema.Draft202012Validator(json_schema())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.release("long-tests")] * (name in LONG)) for name in NAMES]
 )

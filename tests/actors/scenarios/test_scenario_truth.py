@@ -18,6 +18,7 @@ def read_failure(outcome: Outcome) -> str:
     return outcome.failure.reason
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "check",
     ["{scale: {web: 2}, within: 2s}", "expect: {replicas: {web: 1}}", "{eventually: {replicas: {web: 1}}, within: 2s}"],

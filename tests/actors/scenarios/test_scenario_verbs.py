@@ -352,6 +352,7 @@ def test_faults_of_the_engine_last_as_long_as_they_should(containers: Simulation
     assert engine.faults == engine.good
 
 
+@pytest.mark.slow
 def test_engine_faults_need_an_engine_and_something_that_happens(sim: Simulation, containers: Simulation):
     with pytest.raises(StepFailed, match="start the cluster with a simulated engine"):
         sim.engine(away=True)

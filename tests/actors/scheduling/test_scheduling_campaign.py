@@ -10,7 +10,6 @@ from scheduling_storm import (
     assert_converged,
     in_peace,
 )
-from tiers import few_quick
 
 
 @pytest.fixture(autouse=True)
@@ -27,7 +26,8 @@ def run(seed):
     assert storm.state.digest() == storm.other.digest()
 
 
-@pytest.mark.parametrize("seed", few_quick(range(SEED, SEED + 10), 3))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(SEED, SEED + 10))
 def test_left_alone_a_cluster_reaches_what_is_desired_or_says_why_not(seed):
     run(seed)
 

@@ -83,6 +83,7 @@ def test_containers_are_spread_over_hosts_first_and_by_load_second(spec, spread)
     assert hosts.spread() == spread
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["start-first", "stop-first"])
 def test_updates_and_scaling_keep_them_spread(order):
     hosts = Hosts()
@@ -92,6 +93,7 @@ def test_updates_and_scaling_keep_them_spread(order):
         assert hosts.spread() == [replicas // 3] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("replicas", [3, 6])
 def test_they_are_spread_again_without_a_gap_and_then_stay(replicas):
     hosts = after_a_drain(replicas=replicas)
@@ -104,6 +106,7 @@ def test_they_are_spread_again_without_a_gap_and_then_stay(replicas):
     assert hosts.tasks() == spread
 
 
+@pytest.mark.slow
 def test_a_move_is_in_progress_until_the_old_replica_has_stopped():
     hosts = after_a_drain()
     hosts.run(30, ready=("n2",))
@@ -113,6 +116,7 @@ def test_a_move_is_in_progress_until_the_old_replica_has_stopped():
     assert hosts.spreader.in_progress(hosts.state) == []
 
 
+@pytest.mark.slow
 def test_nothing_moves_to_a_host_that_is_silent_now_and_then():
     hosts = after_a_drain()
     for _ in range(3):
@@ -121,6 +125,7 @@ def test_nothing_moves_to_a_host_that_is_silent_now_and_then():
     assert hosts.spread()[2] == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "spec",
     [
@@ -140,6 +145,7 @@ def test_replicas_that_are_bound_or_placed_as_requested_stay(spec):
     assert before and hosts.tasks() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("condition", ["any", "none"])
 def test_a_move_that_fails_leaves_no_trace_and_is_repeated_much_later(condition):
     hosts = after_a_drain(restart={"condition": condition})
@@ -154,6 +160,7 @@ def test_a_move_that_fails_leaves_no_trace_and_is_repeated_much_later(condition)
     assert hosts.spread() == [1, 1, 1]
 
 
+@pytest.mark.slow
 def test_a_move_that_a_drain_has_ended_is_repeated_when_the_host_is_active_again():
     hosts = after_a_drain()
     hosts.run(16, ready=NODES[:2])
@@ -165,6 +172,7 @@ def test_a_move_that_a_drain_has_ended_is_repeated_when_the_host_is_active_again
     assert hosts.spread() == [1, 1, 1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["time", "election"])
 def test_a_move_that_is_given_up_stops_the_replica_that_is_not_ready(ending):
     hosts = after_a_drain()

@@ -104,6 +104,7 @@ def test_a_late_plan_does_what_it_would_do_service_by_service(change, monkeypatc
     assert one.state.digest() == other.state.digest()
 
 
+@pytest.mark.slow
 def test_reports_of_many_nodes_say_what_each_alone_would() -> None:
     one, other = a_cluster(), a_cluster()
     told = {

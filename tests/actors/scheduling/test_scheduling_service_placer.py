@@ -294,6 +294,7 @@ def test_placement_does_not_depend_on_the_size_of_a_plan(profile, monkeypatch):
     assert found[0] == found[1] == found[2] != []
 
 
+@pytest.mark.slow
 def test_a_plan_scores_a_limited_number_of_replicas_and_the_next_one_continues():
     loop = machines((64_000, 64_000), (64_000, 64_000))
     loop.put(replicas=400, reservations={"cpu_milli": 100}, placement={"profile": "cosine"})

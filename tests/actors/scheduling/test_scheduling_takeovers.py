@@ -154,6 +154,7 @@ def test_they_outlast_the_removal_of_the_stack(returns_by):
     assert (shop.modes(), shop.networks()) == (["host", "host"], {True})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rollback", "mode"), [(c.RollBackStack(name="shop"), "host"), (c.RollBackService(name="shop_web"), "ingress")]
 )
@@ -167,6 +168,7 @@ def test_a_rollback_returns_ports_to_docker_if_it_also_undoes_the_scaling(rollba
     assert shop.state.running_count("shop_web") == shop.spec().replicas
 
 
+@pytest.mark.slow
 def test_replicas_stay_on_their_host_and_through_its_drain():
     shop = Shop()
     shop.deploy(app={"scale": 3})
@@ -182,6 +184,7 @@ def test_replicas_stay_on_their_host_and_through_its_drain():
     assert (shop.state.service("shop_app").update.state, shop.nodes("app")) == ("completed", {"n0"})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("inactive", [(), ("shop_web",)])
 def test_growing_restarts_everything_once_and_moves_no_port(inactive):
     shop = Shop()

@@ -169,6 +169,7 @@ def test_a_snapshot_of_rules_16_keeps_them():
     assert (shop.deploy({"image": "nginx:2"}), shop.settings) == ([], KEPT)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("host", [1, 2, 3])
 def test_a_new_volume_is_made_where_the_tied_service_that_shares_it_can_run(host):
     placement = {"tied_to": [f"node_{host - 1}"]}

@@ -478,6 +478,7 @@ def test_replicas_without_a_place_hold_up_no_update():
     assert loop.of("b") == 3
 
 
+@pytest.mark.slow
 def test_an_update_to_fewer_replicas_a_node_replaces_all_that_still_have_a_place():
     loop = Loop(nodes=3, replicas=6, update={"parallelism": 1, "monitor_s": 1})
     loop.update(placement={"max_replicas_per_node": 1})

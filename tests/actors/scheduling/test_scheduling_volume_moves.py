@@ -104,6 +104,7 @@ def test_if_the_new_copy_is_deleted_the_old_one_counts_again():
     assert loop.state.volume_table().engines_with("files") == ("a",)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("steps", range(3))
 @pytest.mark.parametrize("problem", ["", "the disk of n1 is full"])
 def test_a_move_that_ends_early_changes_nothing(loop, steps, problem):
@@ -143,6 +144,7 @@ def test_the_volume_of_one_replica_moves_alone():
     assert {slot: node for slot, (node, _) in loop.tasks("shop_db").items()} == before | {1: "n2"}
 
 
+@pytest.mark.slow
 def test_a_service_that_gets_another_volume_meanwhile_stays(loop):
     found(loop, "n0", "shop_data", "shop_more")
     document = {"services": {"db": DB}, "volumes": {"data": None, "more": None}}

@@ -70,6 +70,7 @@ def test_a_service_that_lends_its_network_stops_first():
     assert "another service runs in its network" in plan_release(deployed({}, SIDECAR), {}, SIDECAR).interruption
 
 
+@pytest.mark.slow
 def test_without_room_it_stops_first_unless_the_file_says_otherwise():
     planned = plan_release(deployed({}, capacity=1), {})
     assert (planned.replaces, planned.interruption) == (1, "there is no room for an additional replica")

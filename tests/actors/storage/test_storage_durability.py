@@ -45,6 +45,7 @@ def test_each_new_folder_is_synced_into_the_one_above(
     assert synced == [tmp_path, tmp_path / "new"]
 
 
+@pytest.mark.slow
 def test_a_backup_and_its_folder_are_synced_before_it_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

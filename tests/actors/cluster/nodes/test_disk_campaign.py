@@ -9,7 +9,6 @@ import random
 
 import pytest
 from disk_yard import GOOD, NODES, DiskYard
-from tiers import few_quick
 from yard import History
 
 from raftyard.actors.member.disk import Decay, LosePower, SetDiskFaults
@@ -85,7 +84,8 @@ def seeds(count: int) -> range:
     return range(base, base + count)
 
 
-@pytest.mark.parametrize("seed", few_quick(seeds(6), 2))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", seeds(6))
 def test_no_promise_breaks_on_bad_disks(seed: int) -> None:
     story(seed, steps=20)
 

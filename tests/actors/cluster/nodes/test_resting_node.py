@@ -47,6 +47,7 @@ def test_after_news_the_ticks_continue_as_if_none_had_been_left_out() -> None:
     assert seen == [(100 * count, count) for count in counts]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "spec", "max_ticks"),
     [(1, {}, 4), (2, {}, 13), (1, {"mode": "cron", "schedule": "0 0 1 1 *"}, 4)],

@@ -10,7 +10,6 @@ from typing import Any
 
 import pytest
 from engine_yard import EngineYard
-from tiers import few_quick
 
 from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
 from raftyard.actors.ingress.ports.serving_replicas import ServingReplicas
@@ -199,7 +198,8 @@ def seeds(count: int) -> range:
     return range(base, base + count)
 
 
-@pytest.mark.parametrize("seed", few_quick(seeds(6), 2))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", seeds(6))
 def test_no_task_runs_twice_whatever_happens_to_the_engine(seed: int) -> None:
     Story(seed).tell(steps=15)
 

@@ -156,6 +156,7 @@ def test_a_service_that_left_the_document_is_removed_with_the_same_entry(yard: Y
         deploy(yard, version=first["version"])
 
 
+@pytest.mark.slow
 def test_a_stack_that_is_refused_changes_nothing(yard: Yard):
     yard.ask(ChangeService(service="shop_db", body={"replicas": 1}))
     with pytest.raises(Conflict, match="a separate service"):

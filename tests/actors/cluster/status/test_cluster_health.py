@@ -132,6 +132,7 @@ def test_every_host_gives_the_same_answer(host: str) -> None:
         assert health["headline"] == "2 replicas of db cannot be placed: no node is suitable."
 
 
+@pytest.mark.slow
 def test_without_a_leader_the_answer_says_so() -> None:
     with Yard(nodes=3) as yard:
         yard.run(2)

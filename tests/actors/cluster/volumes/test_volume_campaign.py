@@ -10,11 +10,11 @@ from __future__ import annotations
 import os
 
 import pytest
-from tiers import few_quick
 from volume_story import VolumeStory, seeds
 
 
-@pytest.mark.parametrize("seed", few_quick(seeds(2)))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", seeds(2))
 def test_replicas_never_start_without_the_newest_data(seed: int) -> None:
     VolumeStory(seed).tell(steps=20)
 

@@ -77,6 +77,7 @@ def test_the_dashboard_is_served_without_any_service_and_its_problems_are_report
     assert (problem["kind"], problem["reason"]) == ("dashboard-closed", "Create its record.")
 
 
+@pytest.mark.slow
 def test_no_deployment_or_plan_can_name_the_domain(host: Host) -> None:
     domains = ADMIN.upper(), f"{ADMIN}/page:81", {"name": ADMIN, "redirect": "other.example.com"}
     label = {"traefik.enable": "true", "traefik.http.routers.web.rule": f"Host(`{ADMIN}`) && PathPrefix(`/a`)"}
