@@ -15,9 +15,7 @@ A marker on a test or parameter can postpone what the file says. Of two stages o
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -42,11 +40,6 @@ def stage_of(item: pytest.Item) -> str:
     if "engines" in names:
         return "engines"
     return "slow" if names & {"slow", "browser"} else "quick"
-
-
-def few_quick(cases: Iterable[object], count: int = 1) -> list[Any]:
-    """Return parameters for a test of which only the first cases are quick."""
-    return [pytest.param(case, marks=[pytest.mark.slow] * (place >= count)) for place, case in enumerate(cases)]
 
 
 def is_quick_run(config: pytest.Config) -> bool:
