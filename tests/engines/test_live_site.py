@@ -33,6 +33,9 @@ STAND_INS = {
 """All differences between the pages and what is typed. rented_servers.py lists what stands in for the internet."""
 ASKS = re.compile(r"curl |raftyard (status|host list|volume backups \w+$|exec .*\"SELECT)")
 """Repeated until they print what the page shows, because a reader is slower than this test."""
+EDITS = re.compile(
+    r"(?:add these lines to `(?P<added>\S+)`|In `(?P<changed>\S+)`, replace the line `(?P<line>.+)` with):\s*$"
+)
 CHECKOUT = "/srv/checkout"
 VISIT = "curl --fail --silent --show-error --max-time 5 --cacert /srv/authorities.pem"
 REFUSED = 7
@@ -98,6 +101,9 @@ class Newcomer:
             self.token = ran.stdout.strip()
 
     def _save(self, block: Block) -> None:
+        if edit := EDITS.search(block.prose):
+            self._edit(edit["added"] or edit["changed"], edit["line"], here(block.text))
+            return
         found = re.search(r"[Ss]ave [^`]*`([^`]+)`[^\n]*:\s*$", block.prose)
         assert found, f"{block.place}: under which name is this saved?"
         if "in the repository" in found[0]:
@@ -108,6 +114,16 @@ class Newcomer:
         file.write_text(here(block.text))
         if "workflows" in found[1]:
             self._push(block.text)
+
+    def _edit(self, name: str, line: str | None, text: str) -> None:
+        """Replace a line of a file on the first server with the text. Without a line, append the text."""
+        file = self._rented.machines["server1"].path(f"/home/root/{name}")
+        lines = file.read_text().splitlines(keepends=True)
+        if line is None:
+            lines.append(text)
+        else:
+            lines[[written.strip() for written in lines].index(line)] = text
+        file.write_text("".join(lines))
 
     def _push(self, workflow: str) -> None:
         """Run the steps as GitHub would, with the secrets that the page has its reader add."""
@@ -164,14 +180,39 @@ def wait_for_a_clean_status(rented: Rented) -> None:
     pytest.fail(ran.stdout)
 
 
-def test_five_commands_lead_to_a_trusted_site_a_trusted_dashboard_and_a_backup(rented: Rented) -> None:
+def split_first_page() -> tuple[list[Block], list[Block]]:
+    """Return the blocks before the section on the domain, and the others."""
+    blocks = blocks_of(ONE_SERVER)
+    domain = next(number for number, block in enumerate(blocks) if "Add a domain" in block.prose)
+    return blocks[:domain], blocks[domain:]
+
+
+def crash_the_web_server(rented: Rented, url: str) -> None:
+    """Kill its process, and wait until another one answers visitors."""
+    look = "docker inspect --format '{{.State.Pid}}' $(docker ps --quiet --filter label=raftyard.service=shop_web)"
+    crashed = typed(rented, "server1", look).strip()
+    typed(rented, "server1", f"kill -KILL {int(crashed)}")
+    until(lambda: (ran := rented.type("server1", look)).returncode == 0 and ran.stdout.strip() != crashed, PATIENCE_S)
+    until(lambda: "Hostname: " in rented.outside.run(f"{VISIT} {url}").stdout, PATIENCE_S)
+
+
+def test_a_server_alone_is_enough_for_a_site_that_survives_a_crash(rented: Rented) -> None:
     assert all(any(written in block.text for page in PAGES for block in blocks_of(page)) for written in STAND_INS)
-    blocks, newcomer = blocks_of(ONE_SERVER), Newcomer(rented)
-    assert sum(len(commands_of(block)) for block in blocks) <= 5
-    for block in blocks:
+    newcomer, url = Newcomer(rented), f"http://{SERVERS['server1']}:8080"
+    for block in split_first_page()[0]:
+        newcomer.follow(block)
+    assert "Hostname: " in rented.outside.shell(f"{VISIT} {url}")
+    crash_the_web_server(rented, url)
+
+
+def test_the_site_gets_a_trusted_domain_a_trusted_dashboard_and_a_backup(rented: Rented) -> None:
+    newcomer = Newcomer(rented)
+    for block in split_first_page()[1]:
         newcomer.follow(block)
     assert "Hostname: " in rented.outside.shell(f"{VISIT} https://shop.example.com")
     assert "<title>" in rented.outside.shell(f"{VISIT} -H 'Accept: text/html' https://admin.example.com")
+    assert rented.outside.run(f"{VISIT} http://{SERVERS['server1']}:8080").returncode == REFUSED
+    crash_the_web_server(rented, "https://shop.example.com")
     backups = "https://admin.example.com/clusters/0/volumes/shop_data/backups"
     assert "401" in rented.outside.run(f"{VISIT} {backups}").stderr
     assert rented.outside.run(f"curl --insecure https://{SERVERS['server1']}:8000").returncode == REFUSED
