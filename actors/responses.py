@@ -529,7 +529,7 @@ class TaskView(TypedDict):
     start_s: NotRequired[float | None]
     """How long it needed to pass its health check and open its ports, if it has either, and its server saw it start."""
     usage: NotRequired[dict[str, float] | None]
-    """The last measured `cpu_milli` and `memory_mib`."""
+    """The last measured `cpu_milli`, and `memory_mib` if the host can measure it."""
     exit_code: NotRequired[int | None]
 
 

@@ -38,8 +38,9 @@ def _cpu(task: TaskView) -> str:
 
 
 def _memory(task: TaskView) -> str:
-    usage = task.get("usage")
-    return f"{usage['memory_mib']:.0f} MiB" if usage else ""
+    """Format the memory, which a kernel without that controller does not measure."""
+    used = (task.get("usage") or {}).get("memory_mib")
+    return "" if used is None else f"{used:.0f} MiB"
 
 
 def _total_cpu(service: ServiceLoad) -> str:
