@@ -24,7 +24,7 @@ from .actor import Actor
 from .errors import BLOCKING, ActorCrashed, Interrupted, NoSuchActor
 from .messages import Restart
 from .promise import Promise
-from .pykka_bridge import FromPykka, Reply
+from .pykka_bridge import FromPykka, Reply, log_failure, pykka_logger
 from .stack import interruptible
 from .standard_waits import find_simulation, list_own_systems, wait_for_notification
 from .waits import Awaited
@@ -91,16 +91,32 @@ class PlainHost(Actor):
     def on_stop(self) -> None:
         self._disconnect()
         if self._has_started:
+            pykka_logger.debug("Stopped %s", self._pykka_actor)
             with starting_in(self.context.system), interruptible():
                 self._pykka_actor.on_stop()
 
     def on_failure(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self._disconnect()
-        if self._has_started:  # Pykka does not call it after a failure of on_start.
+        try:
             with starting_in(self.context.system), suppress(Interrupted), interruptible():
-                self._pykka_actor.on_failure(kind, error, trace)
+                if not self._has_started:  # Pykka calls no hook after a failure of on_start.
+                    self._disconnect()
+                elif isinstance(error, Exception) or isinstance(self, _SpawnedHost):
+                    self._disconnect()
+                    self._pykka_actor.on_failure(kind, error, trace)
+                else:
+                    self._stop_all(error)
+        except Exception as failure:
+            log_failure(self._pykka_actor, failure)
+
+    def _stop_all(self, error: BaseException | None) -> None:
+        """Do what Pykka does after `sys.exit()` in a handler."""
+        pykka_logger.debug("%r in %s. Stopping all actors.", error, self._pykka_actor)
+        try:
+            self.on_stop()
+        finally:
+            pykka.ActorRegistry.stop_all()
 
     def _disconnect(self) -> None:
         self.connect()  # Otherwise, the thread that spawns it could register it after its end.

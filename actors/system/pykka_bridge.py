@@ -16,11 +16,14 @@ from .promise import Promise
 if TYPE_CHECKING:
     from pykka._envelope import Envelope
 
+    from .actor import Actor
     from .cell import Cell
     from .context import Context
     from .system import System
 
 _logger = logging.getLogger("raftyard")
+pykka_logger = logging.getLogger("pykka")
+"""For ordinary Pykka actors, with Pykka's messages: programs configure this logger, and their tests read it."""
 
 
 @dataclass(frozen=True)
@@ -35,7 +38,7 @@ class FromPykka:
         """Whether `ActorRef.stop` has sent it."""
         return isinstance(self.message, pykka.messages._ActorStop)
 
-    def handle(self, name: str, actor: pykka.Actor) -> Any:
+    def handle(self, name: str, actor: Actor) -> Any:
         """Do what a proxy asks for, or call `on_receive`. As in Pykka, an exception goes to the caller, and only
         crashes the actor if nobody waits for the answer."""
         try:
@@ -43,20 +46,27 @@ class FromPykka:
         except Exception as error:
             if not self.has_caller:
                 raise
-            return error_for_caller(name, error)
+            return error_for_caller(name, actor, error)
 
 
-def error_for_caller(name: str, error: Exception) -> Promise:
+def error_for_caller(name: str, actor: Actor, error: Exception) -> Promise:
     """Make the answer to a request whose handler has raised an exception."""
     if type(error) is AskInHandler:
         # The same code works in Pykka, so its author has no reason to look at the future.
         _logger.error("a handler cannot wait name=%s", name, exc_info=error)
         record_crash(name, error)
+    elif actor._pykka_actor is not None:
+        pykka_logger.info("Exception returned from %s to caller:", actor._pykka_actor, exc_info=error)
     else:
         _logger.info("exception returned to the caller name=%s", name, exc_info=error)
     failed = Promise()
     failed.fail(error)
     return failed
+
+
+def log_failure(plain: pykka.Actor, error: BaseException) -> None:
+    """Log an exception of an ordinary Pykka actor that no caller receives."""
+    pykka_logger.error("Unhandled exception in %s:", plain, exc_info=error)
 
 
 class Reply(pykka.ThreadingFuture[Any]):

@@ -14,6 +14,7 @@ from .context import Timer
 from .errors import ActorCrashed, ActorError, NoSuchActor, OnPurpose
 from .messages import Terminated
 from .promise import Promise
+from .pykka_bridge import log_failure
 
 _logger = logging.getLogger("raftyard")
 
@@ -90,6 +91,9 @@ class Supervision(ABC):
     def _log_crash(self, cell: Cell, error: BaseException, *, with_trace: bool) -> None:
         if with_trace:
             record_crash(cell.name, error)
+            if cell.actor._pykka_actor is not None:
+                log_failure(cell.actor._pykka_actor, error)
+                return
         _logger.log(
             logging.INFO if isinstance(error, OnPurpose) else logging.ERROR,
             "actor crashed name=%s class=%s incarnation=%d error=%s: %s",

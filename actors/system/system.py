@@ -644,7 +644,7 @@ class System(Supervision):
             result = self._result(cell, message)
         except BaseException as error:
             if isinstance(cell.actor, PlainHost) and isinstance(error, Exception) and type(message) is not FromPykka:
-                promise.follow(error_for_caller(cell.name, error))
+                promise.follow(error_for_caller(cell.name, cell.actor, error))
                 return
             try:
                 self._crashed(cell, error)

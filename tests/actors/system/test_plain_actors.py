@@ -1,7 +1,9 @@
 """Ordinary Pykka classes run unchanged. What Pykka's documentation shows is also run by Pykka, as the reference."""
 
 import asyncio
+import logging
 import queue
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -411,3 +413,26 @@ def race(shuffle_seed):
 def test_seeds_decide_races_reproducibly():
     assert race(1) == race(1)
     assert len({race(seed)[0] for seed in range(5)}) > 1
+
+
+@pytest.mark.expect_crash(raises=SystemExit)
+def test_an_exit_in_a_handler_stops_all_actors(runtime):
+    notes = []
+    bystander = Diary.start()
+    Diary.start(notes).tell(lambda _: sys.exit())
+    assert bystander.actor_stopped.wait(10)
+    assert notes == ["start", "stop"]
+
+
+@pytest.mark.expect_crash(raises=ZeroDivisionError)
+def test_exceptions_are_logged_as_by_pykka(runtime, caplog):
+    caplog.set_level(logging.INFO)
+    diary = Diary.start()
+    with pytest.raises(ZeroDivisionError):
+        diary.ask(lambda _: 1 / 0)
+    diary.tell(lambda _: 1 / 0)
+    assert diary.actor_stopped.wait(10)
+    assert [(record.name, record.getMessage()) for record in caplog.records] == [
+        ("pykka", f"Exception returned from {diary} to caller:"),
+        ("pykka", f"Unhandled exception in {diary}:"),
+    ]
