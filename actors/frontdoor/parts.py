@@ -28,6 +28,7 @@ from .nodes.changes import HostRemoval, NodeChanges
 from .nodes.drains import Drains
 from .nodes.drills import DrillLeases, HostOutages
 from .nodes.first_nodes import NodeOnNewHost
+from .nodes.host_lists import HostLists
 from .nodes.hosts_without_nodes import HostsWithoutNodes
 from .nodes.introductions import Introductions
 from .nodes.leadership_transfers import LeadershipTransfers
@@ -126,6 +127,8 @@ class Parts:
             self.all += [admission, HostRemoval(shared, admission, removal_checks), Introductions(shared)]
             self.all += [Peers(shared), without_nodes, ClusterBackupSchedule(shared), dns]
             self.all += [Tokens(shared, settings.tokens or TokenTable()), ClusterRegistry(shared, home)]
+        else:
+            self.all.append(HostLists(shared))
         self.all += [self.links, Sites(shared, offer.cluster, certificates)]
         if certificates is not None:
             self.all += [certificates, Notifications(shared, health), RegistryLogins(shared)]

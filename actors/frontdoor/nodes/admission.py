@@ -14,15 +14,15 @@ from msgspec.structs import asdict, replace
 from ...errors import Conflict, RaftyardError, Unavailable
 from ...messages import HOST, NOBODY, Author, HostMoved, LeaderView, Message, NodeSpec, cluster_actor
 from ...requests import DescribeHosts, DescribeJoining, RemoveHost, RemoveNodeRequest, UpdateNodeRequest
-from ...responses import HostList, HostView, JoinCommand
+from ...responses import HostList, JoinCommand
 from ...state.nodes.hosts import HostRecord
-from ...state.rules import Rules
 from ...state.values import commands
 from ...system import Promise
 from ...transport.host_table import HostsAgreed
 from ..base.machine_names import resolve_host
 from ..base.part import Part, PartContext, handles
 from ..base.refusals import conflict
+from .host_lists import list_hosts
 
 ANNOUNCE_S = 0.5
 COPY_S = 10.0
@@ -114,24 +114,7 @@ class Admission(Part):
 
     @handles(DescribeHosts)
     def describe(self, _: DescribeHosts) -> HostList:
-        """All hosts, each with its nodes of this cluster."""
-        hosts = [
-            HostView(
-                id=host.id,
-                hostname=self._directory.hostname_of(host.id),
-                address=host.address,
-                reached_at=self._table.routes.detours.get(host.address, ""),
-                api=host.api,
-                version=host.version,
-                role="worker" if host.is_worker else "voter",
-                nodes=[spec.name for spec in self._nodes_of(host.id)],
-                is_here=host.id == self._table.me,
-                problem=self._problem(host),
-                announces_restarts=self._table.hosts.rules >= Rules.RESTARTS_ARE_ANNOUNCED,
-            )
-            for host in self._table.hosts.all
-        ]
-        return HostList(metadata={"count": len(hosts)}, results=hosts)
+        return list_hosts(self._directory, self._problem)
 
     def _problem(self, host: HostRecord) -> str:
         now = self._door.context.now()

@@ -8,7 +8,7 @@ import pytest
 from cluster_hosts import ClusterHosts, identity
 from msgspec.structs import replace
 
-from raftyard.actors.errors import Conflict, PortInUse
+from raftyard.actors.errors import Conflict, InvalidRequest, PortInUse
 from raftyard.actors.messages import ORCHESTRATOR
 from raftyard.actors.requests import (
     AddNodeRequest,
@@ -152,6 +152,10 @@ def test_a_host_can_be_removed_that_has_nodes_of_further_clusters() -> None:
         hosts.until(lambda: len(hosts.ask("b", DescribeHosts())["results"]) == 2)
         assert places(hosts, "b") == {"a": ["node_1"], "b": ["node_2"]}
         assert services(hosts, "b") == ["web"]
+        listed = hosts.ask("b", DescribeHosts(), "extra")["results"]
+        assert {host["id"][-1]: host["nodes"] for host in listed} == places(hosts, "b")
+        with pytest.raises(InvalidRequest, match="through cluster 0"):
+            hosts.ask("b", RemoveHost(host=identity("a")), "extra")
 
 
 def test_a_host_with_the_last_node_of_a_cluster_is_not_removed() -> None:
