@@ -126,8 +126,7 @@ class Node(Member):
 
     def on_became_leader(self, term: int) -> None:
         """Claim leadership at the front door, and start the control loop."""
-        extra = {"leads_cluster": self.cluster}
-        self.context.log.info("became leader term=%d node=%s cluster=%s", term, self.node, self.cluster, extra=extra)
+        self.context.log.debug("became leader term=%d node=%s cluster=%s", term, self.node, self.cluster)
         self.context.emit("leader-elected", cluster=self.cluster, node=self.node, term=term)
         self._tell_reliably(LeaderClaim(node=self.node, term=term))
         self._events.reported_index = self._looked_index = 0
@@ -136,7 +135,7 @@ class Node(Member):
 
     def on_stepped_down(self, term: int, reason: str) -> None:
         """Drop everything that only a leader needs. The next leader determines it again."""
-        self.context.log.info("stepped down term=%d node=%s reason=%r", term, self.node, reason)
+        self.context.log.debug("stepped down term=%d node=%s reason=%r", term, self.node, reason)
         self.context.emit("leader-stepped-down", cluster=self.cluster, node=self.node, term=term, reason=reason)
         self._tell_reliably(LeaderResigned(node=self.node, term=term, reason=reason))
         self.loop = None

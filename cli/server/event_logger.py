@@ -32,10 +32,11 @@ _log = logging.getLogger("raftyard.events")
 
 
 class EventLogger:
-    """Follows an event log after the event `since`."""
+    """Follows an event log after the event `since`, and omits the one that was already `printed`."""
 
-    def __init__(self, events: EventLog, since: int = 0) -> None:
+    def __init__(self, events: EventLog, since: int = 0, printed: int | None = None) -> None:
         self._events = events
+        self._printed = printed
         self._seq = since
         self._replicas: dict[str, dict[str, int]] = {}
         self._counts: Counter[object] = Counter()
@@ -56,7 +57,7 @@ class EventLogger:
         self._seq = events[-1].seq
         by_cluster: dict[str, list[Event]] = {}
         for event in events:
-            if has_sentence(event.kind):
+            if has_sentence(event.kind) and event.seq != self._printed:
                 by_cluster.setdefault(event.cluster or "0", []).append(event)
         for cluster, own in by_cluster.items():
             decoded = [msgspec.json.decode(event.line()) for event in own]
@@ -83,12 +84,12 @@ class EventLogger:
 
 
 @contextmanager
-def logging_events(events: EventLog, since: int = 0) -> Iterator[None]:
+def logging_events(events: EventLog, since: int = 0, printed: int | None = None) -> Iterator[None]:
     """Log events in a thread of their own, which sleeps while nothing happens."""
     if not _log.isEnabledFor(logging.INFO):
         yield
         return
-    logger, has_news, is_over = EventLogger(events, since), Flag(), Flag()
+    logger, has_news, is_over = EventLogger(events, since, printed), Flag(), Flag()
 
     def follow() -> None:
         while True:

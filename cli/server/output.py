@@ -2,26 +2,11 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import sys
 
 TO_JOIN = "to add a host, run there: "
 """The beginning of a line for which `node_processes.py` waits."""
-
-
-class WithoutFirstElection(logging.Filter):
-    """Omits the first leader of cluster 0 from the log of a terminal, where it is also printed."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self._is_over = False
-
-    def filter(self, record: logging.LogRecord) -> bool:
-        """Whether the record is logged."""
-        is_first = not self._is_over and getattr(record, "leads_cluster", None) == "0"
-        self._is_over |= is_first
-        return not is_first
 
 
 def prints_to_journal() -> bool:

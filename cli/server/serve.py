@@ -30,7 +30,7 @@ from ..stop_signals import StopRequest
 from . import memory
 from .event_logger import logging_events
 from .installed_service import is_installed_service, is_python_gone
-from .output import TO_JOIN, WithoutFirstElection, print_line, prints_to_journal
+from .output import TO_JOIN, print_line, prints_to_journal
 
 if TYPE_CHECKING:
     from raftyard.server.host_process import HostProcess
@@ -54,10 +54,6 @@ def serve(settings: Settings, order: Found | Join | None = None) -> None:
     logging.basicConfig(
         level=settings.log_level, format="%(asctime)s %(levelname)s %(message)s", stream=sys.stderr
     )
-    is_terminal = sys.stdout.isatty() and sys.stderr.isatty()
-    if is_terminal:
-        for handler in logging.getLogger().handlers:
-            handler.addFilter(WithoutFirstElection())
     raise_open_file_limit()
     if settings.clock == "virtual":
         if order is not None:
@@ -69,13 +65,14 @@ def serve(settings: Settings, order: Found | Join | None = None) -> None:
     with _ServedYard(settings, order) as yard:
         server = yard.assembly
         _announce(server.nodes, server.settings, _curl_options(server), describe(server.runtimes))
-        _announce_leader(server.system.events)
+        election = _announce_leader(server.system.events)
         if server.host is not None:
             _announce_host(server.host, stop)
         # Everything that was loaded is permanent, so the garbage collector can skip it.
         gc.freeze()
         # A terminal has already shown how the server started.
-        with logging_events(server.system.events, server.system.events.last_seq if is_terminal else 0):
+        since = server.system.events.last_seq if sys.stdout.isatty() and sys.stderr.isatty() else 0
+        with logging_events(server.system.events, since, printed=election):
             while not stop.wait(memory.RELEASE_S):
                 if is_installed_service(settings) and is_python_gone():
                     print_line("this server's Python was removed; restarting with the current one")
@@ -106,22 +103,27 @@ def _program() -> str:
     return "python run.py" if sys.argv[0].endswith("run.py") else "raftyard serve"
 
 
-def _announce_leader(events: EventLog) -> None:
-    """Print the first leader of cluster 0. An election takes less than a second."""
-    headlines: SimpleQueue[str] = SimpleQueue()
+def _announce_leader(events: EventLog) -> int | None:
+    """Print the first leader of cluster 0, and return the number of that event. An election takes less than a
+    second."""
+    elections: SimpleQueue[Any] = SimpleQueue()
 
     def note_leader(event: Any) -> None:
         if event.kind == "leader-elected" and event.cluster == "0":
-            headlines.put(f"{event.node} leads cluster 0 in term {event.term}")
+            elections.put(event)
 
     unsubscribe = events.subscribe(note_leader)
     for event in events.since(0):
         note_leader(event)
     try:
-        print_line(headlines.get(timeout=ELECTION_S))
+        election = elections.get(timeout=ELECTION_S)
     except Empty:
         print_line("no leader yet; GET /clusters/0/stats shows who leads once there is one")
-    unsubscribe()
+        return None
+    finally:
+        unsubscribe()
+    print_line(f"{election.node} leads cluster 0 in term {election.term}")
+    return int(election.seq)
 
 
 def _ranges(ports: Iterable[int]) -> str:

@@ -557,3 +557,15 @@ def test_settings_come_from_a_file_and_the_environment_overrides_them(tmp_path: 
         assert [node["stats"]["capacity"] for node in nodes] == [7]
     finally:
         assert yard.stop()[0] == 0
+
+
+@pytest.mark.slow
+def test_each_election_is_printed_once(tmp_path: Path) -> None:
+    running = YardProcess(tmp_path)
+    try:
+        running.wait_for_line("leads cluster 0")
+        OwnCluster(running, 1)
+    finally:
+        log = running.stop()[1]
+    lines = [line for line in (*running.lines, *log.splitlines()) if re.search(r"lead.* term.1\b", line)]
+    assert ["cluster=1" in line for line in lines] == [False, True], lines

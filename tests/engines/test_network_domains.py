@@ -62,13 +62,19 @@ def yard(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[tuple[list[
             authority.close()
 
 
+def is_leading(host: NetworkHost) -> bool:
+    own = next(one["nodes"] for one in host.call("GET", "/clusters/0/hosts")["results"] if one["is_here"])
+    nodes = host.call("GET", "/clusters/0/stats")["nodes"]
+    return any(node["id"] in own and node["stats"].get("state") == "LEADER" for node in nodes)
+
+
 def test_every_host_serves_a_domain_with_the_same_certificate(
     yard: tuple[list[NetworkHost], Authority],
 ) -> None:
     hosts, authority = yard
     outside = authority.host
     start_cluster(hosts)
-    leader = next(host for host in hosts if "became leader" in host.log())
+    leader = next(host for host in hosts if is_leading(host))
     others = [host for host in hosts if host is not leader]
     authority.ask(others[0])
     replica = hosts[0].folder / "replica.py"
