@@ -13,10 +13,7 @@ EVERYDAY: Sections = {
     "Run the Compose project in this directory": {
         "up": ("stacks.commands.up", "Deploy the project, and wait until it runs."),
         "rollback": ("stacks.commands.rollback", "Undo the last deployment of the project or a service."),
-        "restart": ("stacks.lifecycle", "Restart the project, or some of its services."),
         "down": ("stacks.commands.down", "Stop and remove the project, and keep its data."),
-    },
-    "See what is running": {
         "status": ("commands.status", "Show whether all is well, and how to fix what is not."),
         "ps": ("commands.replica_tables", "List the replicas of services."),
         "logs": ("stacks.commands.logs", "Print the logs of services."),
@@ -24,10 +21,13 @@ EVERYDAY: Sections = {
     },
     "Set up hosts and protect your data": {
         "install": ("install.commands", "Install Raftyard on this host, or add another host."),
-        "upgrade": ("install.commands", "Upgrade all hosts to this version of Raftyard."),
         "volume": ("commands.volumes", "List, back up, restore, move and delete volumes."),
         "backup": ("backups.commands", "Back up the cluster's stacks, secrets and certificates."),
         "restore": ("backups.commands", "Restore a cluster from its backup."),
+    },
+    "Try it without Docker": {
+        "serve": ("server.commands", "Start a cluster and its dashboard in the foreground."),
+        "scenario": ("commands.scenarios", "Run scripted outages with reproducible results."),
     },
 }
 """What `raftyard --help` lists. It has to fit on one screen."""
@@ -36,11 +36,11 @@ OTHERS: Sections = {
     "Manage services and stacks": {
         "stop": ("stacks.lifecycle", "Stop services without removing them."),
         "start": ("stacks.lifecycle", "Start stopped services."),
+        "restart": ("stacks.lifecycle", "Restart the project, or some of its services."),
         "scale": ("commands.services", "Set the number of replicas of services."),
         "service": ("commands.services", "Create, inspect, update and remove single services."),
         "stack": ("commands.stacks", "Deploy, list, roll back and remove stacks by name."),
         "plan": ("commands.plans", "Preview a change or an outage."),
-        "rehearse": ("rehearsal.command", "Simulate failures and releases of a Compose project."),
     },
     "Work with replicas": {
         "run": ("commands.run", "Run a one-off command in a new replica."),
@@ -65,18 +65,18 @@ OTHERS: Sections = {
         "host": ("commands.hosts", "List and remove hosts, or print the join command."),
         "node": ("commands.nodes", "Drain, label and inspect the cluster's nodes."),
         "cluster": ("commands.clusters", "Configure, rebalance, create and remove clusters."),
+        "upgrade": ("install.commands", "Upgrade all hosts to this version of Raftyard."),
         "leave": ("commands.hosts", "Remove this host from its cluster."),
         "recover": ("backups.commands", "Continue on this host after most hosts are lost."),
         "uninstall": ("install.commands", "Uninstall the server and remove its replicas."),
     },
     "Run a server without installing it": {
-        "serve": ("server.commands", "Start a server in the foreground."),
         "init": ("server.commands", "Start the first host of a new cluster."),
         "join": ("server.commands", "Join a cluster as a new host."),
         "replicas": ("commands.replicas", "List and remove replicas that a server left behind."),
     },
     "Test with faults": {
-        "scenario": ("commands.scenarios", "Run scripted outages with reproducible results."),
+        "rehearse": ("rehearsal.command", "Simulate failures and releases of a Compose project."),
         "link": ("commands.links", "Cut, slow down and restore connections between nodes."),
     },
     "Get help": {

@@ -28,6 +28,7 @@ def test_the_help_fits_on_a_screen_and_begins_with_up():
     assert len(page.splitlines()) < 24
     assert max(map(len, page.splitlines())) < 80
     assert next(iter(listed_in(page))) == "up"
+    assert {"serve", "scenario"} <= set(listed_in(page))
     assert "--data" not in page
     assert run("help") == run("-h") == page
 
