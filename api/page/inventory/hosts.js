@@ -34,9 +34,11 @@ export class Hosts {
 
   get items() { return this.listings[0].items; }
 
-  filters = [['All', () => true], ['Needs attention', machine => ['bad', 'warn'].includes(stateOf(machine).level)]];
+  filters = [['All', () => true], ['Needs attention', machine => ['bad', 'warn'].includes(this.#state(machine).level)]];
 
-  words(machine) { return [nameOf(machine, this.items), machine.address, machine.host, ...machine.nodes, machine.version, stateOf(machine).word]; }
+  words(machine) { return [nameOf(machine, this.items), machine.address, machine.host, ...machine.nodes, machine.version, this.#state(machine).word]; }
+
+  #state(machine) { return stateOf(machine, machine.nodes.filter(name => this.#app.now.nodes.get(name)?.status === 'down')); }
 
   summary() {
     const sum = of => this.items.reduce((total, machine) => total + (of(machine) ?? 0), 0), cores = sum(({usage}) => usage?.cores);
@@ -46,7 +48,7 @@ export class Hosts {
   table(shown) { return sheet('hosts', COLUMNS, shown.map(machine => this.#row(machine))); }
 
   #row(machine) {
-    const {address, engine, host, hostname, nodes, replicas, role, usage = {}, version} = machine, name = nameOf(machine, this.items), state = stateOf(machine);
+    const {address, engine, host, hostname, nodes, replicas, role, usage = {}, version} = machine, name = nameOf(machine, this.items), state = this.#state(machine);
     const facts = [name === hostname && address, nodes.length > 2 ? plural(nodes.length, 'node') : nodes.join(', '), version && `v${version}`];
     return row(`${host} ${engine}`, state.level,
       heading(name, facts.filter(Boolean).join(' · '), ' · ', historyLink(this.#app, 'host', name === hostname ? name : nodes.length > 1 ? host || address : nodes[0])),
@@ -85,9 +87,10 @@ function meter(title, share, text) {
     h('progress', {max: 1, value: share.toFixed(2), 'aria-hidden': 'true'}));
 }
 
-function stateOf({availability, conditions = {}, drains, health, is_reachable: isReachable, usage = {}}) {
+function stateOf({availability, conditions = {}, drains, health, is_reachable: isReachable, nodes, usage = {}}, down) {
   if (health === 'broken' || (health && isReachable)) return {word: health, level: health === 'broken' ? 'bad' : 'warn', note: Object.keys(conditions).join(', ')};
   if (!isReachable) return {word: 'unreachable', level: 'bad', note: availability === 'drain' ? 'drained' : ''};
+  if (down.length && nodes.length > 1) return {word: `${plural(down.length, 'node')} unreachable`, level: 'warn', note: down.slice(0, NAMED).join(', ')};
   if (availability === 'drain') return stateOfDrains(drains);
   if (diskShare(usage) >= FULL) return {word: 'disk nearly full', level: 'warn'};
   if (memoryShare(usage) >= FULL) return {word: 'low on memory', level: 'warn'};

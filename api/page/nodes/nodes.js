@@ -18,7 +18,7 @@ import {scaleOf} from '../services/standbys.js';
 const MANY = 50; // nodes
 const ANYWHERE = {}; // no node has a reason against more replicas
 const LABELS = {yard: 'nodes and links', time: 'time line'}; // of what has no title
-const KEYS = [['1 … 9', 'select a node'], ['Shift 1 … 9', 'cut or restore the link from the selected node to that one'], ['i', 'isolate the selected node, or reconnect it'],
+const KEYS = [['0 … 9', 'select node_0 … node_9'], ['Shift 0 … 9', 'cut or restore the link from the selected node to that one'], ['i', 'isolate the selected node, or reconnect it'],
   ['r', 'restore all links'], ['d', 'drain the selected node, or activate it'], ['l', 'make the selected node the leader'], ['/', 'find a node or service, in large clusters'],
   ['n', 'deploy a new service'], ['s', 'scale the selected service'], ['v', 'to the services'],
   ['← →', 'to the previous or next event'], ['Space', 'in the past: play event by event'], ['p .', 'simulated time: pause or run; to the next event'], ['+ −', 'zoom the timeline'],
@@ -88,7 +88,8 @@ export class NodesView {
 
   press(event) {
     if ([' ', 'Enter'].includes(event.key) && event.target.closest('button, a, [role=button]')) return false; // these are its own
-    const {now, ui} = this.#app, digit = /^Digit([1-9])$/.exec(event.code)?.[1], node = digit && votersOf(now)[digit - 1];
+    const {now, ui} = this.#app, digit = /^Digit(\d)$/.exec(event.code)?.[1];
+    const node = digit && votersOf(now).find(name => name.split('.')[0] === `node_${digit}`); // nested nodes are called node_1.27
     if (node && event.shiftKey) { if (ui.node && ui.node !== node) this.#act.toggle(ui.node, node); }
     else if (node) this.#act.pick({node});
     else if (this.#keys[event.key]) this.#keys[event.key]();

@@ -104,7 +104,7 @@ function beats(model, {boxes, voters}, leader, count) {
   });
 }
 
-function box(name, i, model, {boxes, held}, leader, picked, whyNot, act) {
+function box(name, model, {boxes, held}, leader, picked, whyNot, act) {
   const node = model.nodes.get(name), at = boxes.get(name);
   const claim = model.claims.find(one => one.node === name);
   const what = role(node, claim, leader);
@@ -118,8 +118,7 @@ function box(name, i, model, {boxes, held}, leader, picked, whyNot, act) {
     h('rect', {class: 'frame', width: at.width, height: at.height, rx: at.width > 40 ? 5 : 1}),
     at.votes && [
       h('path', {class: 'head', d: `M0 22V5q0 -5 5 -5H${at.width - 5}q5 0 5 5V22z`}),
-      h('text', {class: 'name', x: 8, y: 15.5}, fitted(name, at.width - (at.width > 128 ? 32 : 12), 12)),
-      at.width > 128 && i < 9 && [h('rect', {class: 'cap', x: at.width - 21, y: 4.5, width: 14, height: 14, rx: 3}), h('text', {class: 'key', x: at.width - 14, y: 15.5}, i + 1)],
+      h('text', {class: 'name', x: 8, y: 15.5}, fitted(name, at.width - 12, 12)),
       why ? h('foreignObject', {class: 'why', x: 8, y: 26, width: at.width - 16, height: at.top - 30}, h('div', null, why)) : h('text', {class: 'role', x: 8, y: 37}, what),
       !why && h('text', {class: 'fact', x: at.width - 8, y: 37}, at.width > 128 || what.length < 8 ? `term ${claim?.term ?? node.term ?? '?'}` : ''),
     ],
@@ -129,7 +128,7 @@ function box(name, i, model, {boxes, held}, leader, picked, whyNot, act) {
 }
 
 const nodeBoxes = memo((_, model, all, leader, picked, why, act) =>
-  [...all.voters, ...(all.hasCells ? [] : all.workers)].map((name, i) => box(name, i, model, all, leader, picked, why, act)));
+  [...all.voters, ...(all.hasCells ? [] : all.workers)].map(name => box(name, model, all, leader, picked, why, act)));
 
 /** How full a node is. */
 function gauge({width, height, votes}, share) {

@@ -1,4 +1,4 @@
-// The view of services: all of them, what needs attention, one of them, the logs of a stack, or a Compose file to deploy.
+// The view of services: all of them, the cluster's problems, one of them, the logs of a stack, or a Compose file to deploy.
 
 import {deployView} from './deploy.js';
 import {h} from '../base/draw.js';
@@ -13,7 +13,7 @@ import {bytes, cores, number, plural} from '../base/words.js';
 
 const KEYS = [
   ['/', 'find a service, or search the logs'], ['↑ ↓', 'to the previous or next service'], ['Enter', 'open it'],
-  ['a', 'what needs attention, or all services'], ['n', 'deploy a Compose file'], ['s', 'scale the service'],
+  ['a', 'all problems, or all services'], ['n', 'deploy a Compose file'], ['s', 'scale the service'],
   ['v', 'to nodes and Raft'], ['c', 'copy the curl command'], ['Esc', 'back to all services'],
 ];
 
@@ -100,7 +100,7 @@ export class ServicesView {
     return [
       h('div', {key: 'tools', class: 'tools'},
         h('div', {class: 'choice', role: 'group', 'aria-label': 'what to show'},
-          choose(false, 'All services', now.services.size), choose(true, 'Needs attention', found.length)),
+          choose(false, 'All services', now.services.size), choose(true, 'Problems', found.length)),
         !ui.onlyProblems && h('input', {key: 'find', id: 'find', type: 'search', autocomplete: 'off', onmake: node => { node.value = ui.find; }, ...find}),
         h('span', {class: 'soft total'}, totals([...now.services.values()]))),
       ui.onlyProblems ? this.#problems(found) : serviceList(this.#app, problems),
