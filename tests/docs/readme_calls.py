@@ -1,4 +1,4 @@
-"""The README's calls, and the lines that `run.py` prints."""
+"""The requests of the original program, as docs/original.md lists them."""
 
 from __future__ import annotations
 

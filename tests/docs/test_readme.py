@@ -54,7 +54,6 @@ def test_the_readme_contains_the_two_commands_and_run_py_suggests_the_first() ->
 
 def test_the_requests_of_the_original_program_are_tried_on_a_running_server_in_the_same_order() -> None:
     assert curl_lines(ORIGINAL) == [*LINES]
-    assert len(set(curl_lines(README)) & set(LINES)) == len(curl_lines(README)) == 3
 
 
 @pytest.mark.slow
