@@ -26,6 +26,8 @@ class Listeners(TypedDict):
     sockets: NotRequired[list[tuple[str, int]]]
     """The addresses and ports on which it listens, if that is known."""
     has_domain: NotRequired[bool]
+    is_taken_over: NotRequired[bool]
+    """Whether Docker has published it since a takeover. Compose does not mind if such a port is never used."""
 
 
 class FailingRequests(TypedDict):
@@ -72,7 +74,7 @@ def _closed_port(service: str, ports: dict[int, list[tuple[str, Listeners]]]) ->
     reason = say_where_it_listens(port, sockets, ports) or _guess_cause(kind, port)
     serving, failing = sum(one["open"] for _, one in ports[port]), sum(one["closed"] for _, one in ports[port])
     has_other = any(one["open"] for number, reports in ports.items() if number != port for _, one in reports)
-    if has_other and not (serving or is_local or worst.get("has_domain")):
+    if (has_other or worst.get("is_taken_over")) and not (serving or is_local or worst.get("has_domain")):
         return problem("port-unused", service=service, port=port)
     which = f"{failing:,} of {counted(serving + failing, 'replica')} of {service}" if serving else service
     is_elsewhere = is_local or any(number not in ports for _, number in sockets)

@@ -779,7 +779,7 @@ KINDS: Mapping[str, Kind] = {
     ),
     "port-unused": Kind(
         severity="warning",
-        sentence="{service} publishes port {port}, but only listens on other ports.",
+        sentence="{service} publishes port {port}, but does not listen on it.",
         reason="Remove the port, or let the program listen on it.",
         command=INSPECT,
     ),

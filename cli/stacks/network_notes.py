@@ -105,7 +105,7 @@ def describe_trusted_ranges(specs: Specs, *, reads_files: bool) -> Iterator[str]
     given = [IPv4Network(one, strict=False) for spec in specs.values() for one in _list_subnets(spec) if ":" not in one]
     for name, spec in specs.items():
         is_outside = spec.networks and all(network.external or network.subnets for network in spec.networks.values())
-        if has_docker_networks(spec) or spec.network_mode in ("host", "none") or is_outside:
+        if has_docker_networks(spec) or spec.network_mode in ("host", "none", "bridge") or is_outside:
             continue
         for place, text in _list_settings(spec, reads_files=reads_files):
             ranges = [IPv4Network(found, strict=False) for found in _DOCKER_RANGE.findall(text)]

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Any
 
 from raftyard.actors.parsing.compose.like_compose import read_docker_networks
+from raftyard.actors.parsing.compose.network import read_ports
+from raftyard.actors.parsing.errors import InvalidCall
+from raftyard.actors.projects.binds import listed
 from raftyard.actors.projects.host_ties import add_fields
 from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.projects.services import read_specs
 from raftyard.actors.state.specs.taken_over import why_needs_our_networks
 from raftyard.api.client import Client
 
-from .server_facts import deployed_services, describe_host
+from .server_facts import describe_host
 
 
 def leave_to_docker(host: ServerHost, stack: str, document: dict[str, Any]) -> str:
@@ -24,19 +28,47 @@ def leave_to_docker(host: ServerHost, stack: str, document: dict[str, Any]) -> s
         service = document["services"][name]
         has_ports = bool(service.get("ports")) and spec.direct_ports is not False
         add_fields(service, {}, taken_over={"nodes": [*host.nodes], "ports": has_ports, "networks": not why})
+        _keep_bridge(document, name)
     return why
 
 
-def extend_networks(client: Client, stack: str, document: dict[str, Any]) -> None:
+def repeat_takeover(document: dict[str, Any], deployed: Mapping[str, Any]) -> None:
+    """Mark the services whose files the server would otherwise read as those of a new stack: it would replace Docker's
+    default bridge, and merge the IPv4 and IPv6 addresses of a port."""
+    for name, service in document["services"].items():
+        if name not in deployed or not isinstance(service, dict):
+            continue
+        if deployed[name]["spec"].get("network_mode") == "bridge":
+            _keep_bridge(document, name)
+        ours, ports = service.get("x-raftyard") or {}, listed(service, "ports")
+        if _read_taken_over(deployed[name]).get("ports") and isinstance(ours, Mapping):
+            with suppress(InvalidCall):  # The server reports it, with its place in the file.
+                if ours.get("direct_ports") is not False and read_ports(ports, is_kept=True) != read_ports(ports):
+                    add_fields(service, {}, taken_over={"ports": True})
+
+
+def _keep_bridge(document: dict[str, Any], name: str) -> None:
+    """Let a service stay in Docker's default bridge, unless it needs names, which that only has through links."""
+    services = document["services"]
+    linked = [str(link).partition(":")[0] for other in services.values() for link in listed(other, "links")]
+    if services[name].get("network_mode") == "bridge" and not services[name].get("links") and name not in linked:
+        add_fields(services[name], {"network_mode": "bridge"})
+
+
+def extend_networks(client: Client, document: dict[str, Any], deployed: Mapping[str, Any]) -> None:
     """Let a stack leave Docker's networks once the cluster has other hosts, unless its files say otherwise. Only
     administrators learn of these, so a token for the stack never causes that restart."""
     ours = document.get("x-raftyard") or {}
     if not isinstance(ours, Mapping) or ours.get("docker_networks") is not None:
         return
-    if uses_docker_networks(deployed_services(client, stack).values()) and not describe_host(client).is_alone:
+    if uses_docker_networks(deployed.values()) and not describe_host(client).is_alone:
         document["x-raftyard"] = {**ours, "docker_networks": False}
 
 
 def uses_docker_networks(services: Iterable[Mapping[str, Any]]) -> bool:
     """Check whether these services, as the server describes them, have Docker's networks."""
-    return any(service["spec"].get("placement", {}).get("taken_over", {}).get("networks") for service in services)
+    return any(_read_taken_over(service).get("networks") for service in services)
+
+
+def _read_taken_over(service: Mapping[str, Any]) -> Mapping[str, Any]:
+    return service["spec"].get("placement", {}).get("taken_over") or {}

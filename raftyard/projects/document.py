@@ -13,7 +13,7 @@ from raftyard.api.client import Client
 
 from .build import prepare_images
 from .direct_ports import publish_directly
-from .docker_networks import extend_networks
+from .docker_networks import extend_networks, repeat_takeover
 from .host_access import prepare_access
 from .images.delivery import DeliveryOptions
 from .options import AccessOptions
@@ -51,7 +51,9 @@ def compose_document(
     free_server_port(client, loaded.document, access)
     if access.is_up:
         publish_directly(client, name, loaded.document)
+    deployed = deployed_services(client, name)
+    repeat_takeover(loaded.document, deployed)
     if access.is_up and not choice.names:
-        extend_networks(client, name, loaded.document)
-    adapt_to_server(client, name, loaded.document, deployed_services(client, name))
+        extend_networks(client, loaded.document, deployed)
+    adapt_to_server(client, name, loaded.document, deployed)
     return loaded.document, imports

@@ -17,6 +17,7 @@ from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
 
 import pytest
+from docker_facts import list_surprises, read_facts
 from twin_project import (
     PATIENCE_S,
     TwinProject,
@@ -98,8 +99,9 @@ class User(TwinProject):
 def takeover(user: User) -> object:
     user.run("docker compose up -d")
     user.look()
+    before = read_facts(user)
     user.up()
-    seen = user.look()
+    seen = user.look(), list_surprises(before, read_facts(user))
     user.run(f"docker exec {user.db} sh -c 'echo secret >/etc/key'")
     return seen
 

@@ -225,7 +225,7 @@ EXAMPLES = {
     "web is not listening on port 80 yet.": engine(listeners=[listening(closed_s=1)]),
     "Nothing listens on port 80 of web.": engine(listeners=[listening()]),
     "Nothing listens on port 81 of web.": engine(listeners=[listening(port=81, sockets=[("127.0.0.1", 81)])]),
-    "web publishes port 443, but only listens on other ports.": engine(
+    "web publishes port 443, but does not listen on it.": engine(
         listeners=[listening(open=1, closed=0), listening(port=443)]
     ),
     "Most requests to web fail.": engine(

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ..errors import InvalidCall
+from .extensions import OURS
 from .mounts import Shared
 from .notes import Draft, Notes
 from .values import is_off, items, kind_of, pairs, plain, port_range, text, texts
@@ -34,7 +35,8 @@ def read_network(
     if service.get("container_name"):
         draft.put("container_name", "container_name", text(service["container_name"], f"{path}.container_name"))
     if service.get("ports"):
-        draft.put("ports", "ports", list(_ports(service["ports"], f"{path}.ports", draft, notes)))
+        is_kept = _find_ours(service, "placement", "taken_over", "ports") is True
+        draft.put("ports", "ports", list(_ports(service["ports"], f"{path}.ports", draft, notes, is_kept=is_kept)))
     if service.get("extra_hosts"):
         draft.put("extra_hosts", "extra_hosts", _hosts(service["extra_hosts"], f"{path}.extra_hosts"))
     if service.get("dns"):
@@ -53,12 +55,22 @@ def read_network(
         message = f"the network of {mode[:100]} cannot be used: it is not in this file"
         raise InvalidCall(f"{path}.network_mode", message, hint)
     if mode == "bridge":
+        if _find_ours(service, "network_mode") == mode:
+            return
         notes.ignore(f"{path}.network_mode", "the service joins the network of its stack, not the engine's bridge")
     if service.get("container_name"):
         aliases = (text(service["container_name"], f"{path}.container_name"), *aliases)
     networks = dict(_networks(service.get("networks"), f"{path}.networks", notes, shared, aliases))
     if networks != {"default": {}}:
         draft.put("networks", "networks", networks)
+
+
+def _find_ours(service: Mapping[str, Any], *keys: str) -> object:
+    """Return a value below the service's `x-raftyard`, or None."""
+    value = service.get(OURS)
+    for key in keys:
+        value = value.get(key) if isinstance(value, Mapping) else None
+    return value
 
 
 def _networks(
@@ -134,14 +146,14 @@ def _hosts(given: object, path: str) -> list[str]:
     return found
 
 
-def read_ports(given: object) -> list[dict[str, Any]]:
+def read_ports(given: object, *, is_kept: bool = False) -> list[dict[str, Any]]:
     """Read the `ports` of a service with one replica, in either syntax. Raises InvalidCall."""
-    return list(_ports(given, "ports", Draft("", "", ""), Notes()))
+    return list(_ports(given, "ports", Draft("", "", ""), Notes(), is_kept=is_kept))
 
 
-def _ports(given: object, path: str, draft: Draft, notes: Notes) -> Iterator[dict[str, Any]]:
+def _ports(given: object, path: str, draft: Draft, notes: Notes, *, is_kept: bool) -> Iterator[dict[str, Any]]:
     """All ports without duplicates. Ports that only differ in the address are duplicates if one of them listens on
-    all addresses."""
+    all addresses. `is_kept`: Docker publishes them, whose addresses stand for either IPv4 or IPv6, unlike ours."""
     found: dict[tuple[str, int, int], list[dict[str, Any]]] = {}
     for i, port in enumerate(items(given, path)):
         at = f"{path}[{i}]"
@@ -155,6 +167,9 @@ def _ports(given: object, path: str, draft: Draft, notes: Notes) -> Iterator[dic
             found.setdefault((one["protocol"], one["published"], one["target"]), []).append(one)
     for same in found.values():
         by_address = {one.get("host_ip", ""): one for one in same}
+        if is_kept and "" not in by_address:
+            yield from by_address.values()
+            continue
         everywhere = [one for address, one in by_address.items() if address in _EVERYWHERE]
         if "127.0.0.1" in by_address:
             by_address.pop("::1", None)  # The proxy listens on both.

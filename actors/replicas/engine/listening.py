@@ -185,6 +185,8 @@ class ListeningReplicas:
                     listeners["closed_s"] = closed_s
                     listeners["sockets"] = list(watched.last_check.sockets[:_MAX_SOCKETS])
                     listeners["has_domain"] = _gets_visitors(wanted, seen, port)
+                    if wanted.has_docker_networks and all(own.mode == "host" for own in wanted.spec.ports):
+                        listeners["is_taken_over"] = True
         return list(by_port.values())
 
     def _gets_clients(self, wanted: DesiredReplica) -> bool:

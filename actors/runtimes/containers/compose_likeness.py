@@ -31,7 +31,7 @@ def needs_lasting_hostname(wanted: DesiredReplica) -> bool:
     """Check whether a replica, with the volumes of its slot, has data that it may store under its host name. Programs
     that talk to the engine find their own container by Docker's default."""
     spec = wanted.spec
-    has_own = spec.hostname or spec.engine_options.uts or spec.network_mode not in ("", "none")
+    has_own = spec.hostname or spec.engine_options.uts or spec.network_mode not in ("", "none", "bridge")
     knows_engine = "DOCKER_HOST" in spec.env or any(mount.source.endswith("docker.sock") for mount in spec.volumes)
     return wanted.is_kept and bool(written_mounts(spec)) and not (has_own or knows_engine)
 

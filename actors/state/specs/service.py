@@ -352,8 +352,8 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     networks: dict[str, Network] = {}
     """By name. Empty: the default network of the service's stack, or that of the engine."""
     network_mode: str = ""
-    """`none`, `host`, `service:NAME` for the network of another service of the same stack, or empty to use
-    `networks`."""
+    """`none`, `host`, `bridge` for the engine's default network, `service:NAME` for the network of another service of
+    the same stack, or empty to use `networks`."""
     pid: Literal["", "host"] = ""
     """`host`: the replica can see all processes of its machine."""
     ipc: Literal["", "host", "shareable", "private"] = ""

@@ -56,7 +56,7 @@ def why_runs_once(spec: ServiceSpec, owner: Owner) -> str:
         if mount is None:
             return "it writes to a volume that its image declares"
         return f"it writes to the {'directory' if mount.type == 'bind' else 'volume'} {mount.source or mount.target}"
-    if spec.network_mode not in ("", "none"):
+    if spec.network_mode not in ("", "none", "bridge"):
         return f"it uses the network of {'its host' if spec.network_mode == 'host' else 'another container'}"
     if port := next((port for port in spec.ports if port.mode == "host" and port.published), None):
         return f"it has port {port.published} of its host"

@@ -63,7 +63,7 @@ def test_every_field_is_read_and_comes_back_as_it_was():
         ({"configs": [{"target": "/a", "content": "x" * 500_001}]}, "$.configs[0].content", "at most 500000"),
         ({"configs": [{"target": "/a", "mode": 7_777}]}, "$.configs[0].mode", "use 0 to 4095"),
         ({"networks": {"a b": {}}}, "$.networks.a b", "letters"),
-        ({"network_mode": "bridge"}, "$.network_mode", "use none, host"),
+        ({"network_mode": "overlay"}, "$.network_mode", "use none, host"),
         ({"network_mode": "host", "networks": {"a": {}}}, "$.network_mode", "omit one of them"),
         ({"extra_hosts": ["db:10.0.0.5"]}, "$.extra_hosts[0]", "db=10.0.0.5"),
         ({"dns": ["resolver"]}, "$.dns[0]", "10.0.0.53"),

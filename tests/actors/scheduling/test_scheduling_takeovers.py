@@ -1,16 +1,20 @@
 """What a takeover has left to Docker stays there until the user gives it up, and keeps its services on their host."""
 
+import msgspec
 import pytest
 from control_loop import ControlLoop
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.specs import merge
+from raftyard.actors.problems.clients import client_problems
 from raftyard.actors.problems.dangers import list_dangers
+from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.scheduling.preview.plan_requests import StackPlanRequest
 from raftyard.actors.state.specs.domains import sites_of
 from raftyard.actors.state.specs.service import has_docker_networks, has_docker_ports
 from raftyard.actors.state.specs.update_defaults import has_canary
 from raftyard.actors.state.values import commands as c
+from raftyard.projects.docker_networks import leave_to_docker, repeat_takeover
 
 SERVICES = {
     "web": {"image": "web", "restart": "always", "ports": ["8080:3000", "127.0.0.1:9090:90"], "depends_on": ["app"]},
@@ -226,3 +230,50 @@ def test_a_restart_replaces_a_proxy_after_the_backend_whose_name_it_resolves():
     assert shop.tasks("shop_web") == before
     shop.run()
     assert shop.tasks("shop_web") != before
+
+
+def test_later_deployments_keep_dockers_bridge_and_both_addresses_of_a_port():
+    def read_file():
+        app = {"app": {"image": "app"}}
+        web = {"image": "web", "ports": ["127.0.0.1:80:80", "[::1]:80:80"], "network_mode": "bridge"}
+        return {"services": {"web": web, "old": {"image": "old", "network_mode": "bridge", "links": ["app"]}} | app}
+
+    def deploy(document):
+        assert shop.do(c.PutStack(name="shop", services=read_stack("shop", document).services, like_compose=True)).ok
+        return shop.state.service("shop_web").spec
+
+    shop, first, later = ControlLoop(1), read_file(), read_file()
+    leave_to_docker(ServerHost(nodes=("n0",)), "shop", first)
+    kept = deploy(first)
+    assert (kept.network_mode, [port.host_ip for port in kept.ports]) == ("bridge", ["127.0.0.1", "::1"])
+    assert shop.state.service("shop_old").spec.network_mode == "", "links need names"
+    repeat_takeover(later, {"web": {"spec": msgspec.to_builtins(kept)}})
+    assert deploy(later) == kept
+
+
+def test_a_deploy_token_keeps_a_low_port_with_docker_and_cannot_move_it():
+    def deploy_as_token(**keys):
+        read = read_stack("shop", {"services": SERVICES | {"web": SERVICES["web"] | {"ports": ["80:80"]} | keys}})
+        command = c.PutStack(name="shop", services=read.services, like_compose=True)
+        return shop.do(c.Authored(author="ci", command=command, stacks=("shop",)))
+
+    shop = Shop()
+    shop.deploy(web={"ports": ["80:80"]})
+    assert deploy_as_token(image="web:2").ok
+    assert not deploy_as_token(**PROXIED).ok
+    assert (shop.spec().image, shop.modes()) == ("web:2", ["host"])
+
+
+@pytest.mark.parametrize(
+    ("facts", "kind"),
+    [
+        ({}, "port-unused"),
+        ({"sockets": [("0.0.0.0", 3000)]}, "port-unused"),
+        ({"sockets": [("127.0.0.1", 80)]}, "listens-elsewhere"),
+        ({"has_domain": True}, "not-listening"),
+    ],
+)
+def test_a_kept_port_that_is_never_used_is_only_a_warning(facts, kind):
+    closed = {"service": "web", "port": 80, "open": 0, "closed": 1, "closed_s": 60.0, "is_taken_over": True}
+    [problem] = client_problems([{"kind": "container", "listeners": [closed | facts]}])
+    assert problem["kind"] == kind

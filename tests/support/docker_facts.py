@@ -5,8 +5,10 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
-from moving_project import MovingProject
+if TYPE_CHECKING:
+    from moving_project import MovingProject
 
 INCIDENTAL = re.compile(
     r"(Id|ID|Created|CreatedAt|Path|SandboxKey|MacAddress|Hostname|\.IPAddress)$"
@@ -53,6 +55,6 @@ def _flatten(value: object, path: str) -> Iterator[tuple[str, object]]:
                 name = inner.get("Destination") or inner.get("Target") or inner.get("HostIp") or ""
                 yield from _flatten(inner, f"{path}[{name}]")
             elif not re.fullmatch("[0-9a-f]{12}", str(inner)):  # The ID of a container is one of its names.
-                yield f"{path}[{inner}]", True
+                yield f"{path}[{str(inner).removeprefix('CAP_')}]", True  # Capabilities have two spellings.
     elif value:
         yield path, value
