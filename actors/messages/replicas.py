@@ -149,6 +149,8 @@ class Report(Message, frozen=True, kw_only=True, gc=False):
     """Those of versions without tasks on the node, and those that may be in no registry."""
     jobs: tuple[VolumeJobStatus, ...] = ()
     outage: EngineOutage | None = None
+    visits: tuple[tuple[str, int], ...] = ()
+    """See `AgentReport`."""
 
 
 class ReportAcknowledged(Message, frozen=True, kw_only=True, gc=False):
@@ -232,6 +234,8 @@ class AgentReport(Message, frozen=True, kw_only=True, gc=False):
     """Whether versions that will run on the node soon have their images there."""
     jobs: tuple[VolumeJobStatus, ...] = ()
     outage: EngineOutage | None = None
+    visits: tuple[tuple[str, int], ...] = ()
+    """By service: roughly how many requests its replicas on the node's host got in the last minute."""
 
 
 class DescribeReplicas(Message, frozen=True, kw_only=True, gc=False):
@@ -254,13 +258,15 @@ class DescribeReplicas(Message, frozen=True, kw_only=True, gc=False):
 
 class AskAnswerCounts(Message, frozen=True, kw_only=True, gc=False):
     """To a PortPublisher: how these versions, each the number of a service and a template, have answered clients. The
-    answer is a `NodeAnswer` of `host`, with a list of samples for each (rollouts/error_rates.py)."""
+    answer is a `NodeAnswer` of `host`, with a list of samples for each (rollouts/request_failures.py)."""
 
     ref: int
     reply_to: str
     host: str
     cluster: str
     versions: tuple[tuple[int, int], ...]
+    with_paths: bool = False
+    """Earlier versions cannot read samples that have them."""
 
 
 class RemoveEngineVolume(Message, frozen=True, kw_only=True, gc=False):

@@ -131,6 +131,7 @@ class AgentRelay:
                 images=message.images,
                 jobs=message.jobs,
                 outage=message.outage,
+                visits=message.visits,
             )
             self._node.send_to_node(leader, report)
 

@@ -128,10 +128,14 @@ def _failing(engines: Sequence[ClientFacts]) -> Iterator[ProblemView]:
             "no answer": sum(one["unanswered"] for _, one in reports),
             "no replica": sum(one["unserved"] for _, one in reports),
         }
-        yield problem(
+        failure = problem(
             "requests-fail",
             service=service,
             where="" if len(hosts) == len(everywhere) else f" on {some(hosts, 'host')}",
             requests=counted(sum(one["requests"] for _, one in reports), "request"),
             outcomes=some([f"{count:,} got {what}" for what, count in counts.items() if count]),
         )
+        if 2 * sum(one["errors"] for _, one in reports) < sum(one["requests"] for _, one in reports):
+            # Only the comparison of two versions tells a release that hangs from long polling.
+            del failure["fails_after_s"]
+        yield failure

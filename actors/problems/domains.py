@@ -70,6 +70,8 @@ class DomainReport(TypedDict):
     refused: NotRequired[list[RefusedCertificate]]
     guards: NotRequired[dict[str, str]]
     """The digests of the guards that it enforces, by service."""
+    open: NotRequired[list[str]]
+    """The domains, with their paths, that it serves with a certificate."""
     dashboard: NotRequired[DashboardReport]
 
 

@@ -775,6 +775,7 @@ KINDS: Mapping[str, Kind] = {
         sentence="Most requests to {service} fail{where}.",
         reason="Of the last {requests}, {outcomes}.",
         command=LOGS,
+        fails_after_s=25,
         stops_clients=True,
     ),
     "port-unused": Kind(

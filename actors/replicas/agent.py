@@ -229,6 +229,7 @@ class Agent(Actor):
                 images=self._on_engines.images(),
                 jobs=self._on_engines.job_statuses(),
                 outage=self._on_engines.outage(),
+                visits=self._on_engines.visits(),
             ),
         )
 

@@ -9,7 +9,7 @@ import msgspec
 from ..messages import EngineOutage, ImageStatus, Message, ServiceUsage, VolumeJob, VolumeJobStatus
 from ..runtimes.interface import DesiredReplica, Kind, PullProgress
 from ..standbys.driver import MemberOrder
-from ..state.specs.service import ServiceSpec
+from ..state.specs.service import HostPort, ServiceSpec
 from ..state.values.commands import Ended, Notice
 from ..state.values.like_compose import KeptSlot
 from ..state.values.records import ImageLookup
@@ -53,6 +53,7 @@ class RunReplicas(Message, frozen=True, kw_only=True, gc=False):
     jobs: tuple[VolumeJob, ...] = ()
     kept_slots: tuple[KeptSlot, ...] = ()
     ranks: tuple[tuple[str, str], ...] = ()
+    open_ports: tuple[tuple[str, HostPort], ...] = ()
 
 
 class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
@@ -82,6 +83,8 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     volumes: tuple[str, ...] | None = None
     """The names of all named volumes. None if they are not known yet."""
     jobs: tuple[VolumeJobStatus, ...] = ()
+    visits: tuple[tuple[str, int], ...] = ()
+    """See `AgentReport`."""
 
 
 class MeasureReplicas(Message, frozen=True, kw_only=True, gc=False):

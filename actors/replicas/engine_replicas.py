@@ -59,6 +59,7 @@ class EngineReplicas:
                 kept_images=assignments.kept_images,
                 kept_slots=assignments.kept_slots if kind == "container" else (),
                 ranks=assignments.ranks,
+                open_ports=assignments.open_ports,
             )
 
     def _have_run(self, kind: Kind, by_log: tuple[int, ...]) -> tuple[int, ...]:
@@ -133,6 +134,10 @@ class EngineReplicas:
     def images(self) -> tuple[ImageStatus, ...]:
         """List which images are here for versions that will run here soon."""
         return tuple([image for message in self._reports.values() for image in message.images])
+
+    def visits(self) -> tuple[tuple[str, int], ...]:
+        """List how many requests each service gets on this host. All engines report the same."""
+        return next((message.visits for message in self._reports.values() if message.visits), ())
 
     def version(self) -> int:
         """Return the latest version that all engines have received, and for which they know the existing replicas."""

@@ -69,6 +69,8 @@ class ReplicaTable:
         """By task. A node is missing until the first list after its assignments."""
         self.member_ranks: dict[str, str] = {}
         """What the members of databases with standbys have reported, see `Routing.ranks`."""
+        self.visits: tuple[tuple[str, str, int], ...] = ()
+        """See `ClientReport.visits`."""
         self.away = ""
         """Why the engine does not respond. Empty while it does."""
         self.answers: dict[str, bool] = {}
@@ -112,10 +114,14 @@ class ReplicaTable:
         """List one replica of each version that will run here soon."""
         return [replica for assigned in self.assignments.values() for replica in assigned.next]
 
-    def service_ranks(self) -> dict[str, dict[str, str]]:
-        """Return the ranks of services according to the newest assignments, for each cluster that has sent any."""
+    def newest_assignments(self) -> dict[str, RunReplicas]:
+        """Return those that know most about each cluster as a whole, if it has sent any."""
         newest_last = sorted(self.assignments.values(), key=lambda assigned: assigned.version)
-        return {assigned.cluster: dict(assigned.ranks) for assigned in newest_last}
+        return {assigned.cluster: assigned for assigned in newest_last}
+
+    def service_ranks(self) -> dict[str, dict[str, str]]:
+        """Return the ranks of services, by cluster."""
+        return {cluster: dict(assigned.ranks) for cluster, assigned in self.newest_assignments().items()}
 
     def is_here(self, place: Place) -> bool:
         """Check whether the node uses this engine, or may do so."""

@@ -57,7 +57,7 @@ class RolloutFacts(TypedDict):
     guards: NotRequired[str]
     """The digest of its guards, if it has any."""
     engine_hosts: NotRequired[list[str]]
-    """Along with `guards`: the `host_id` of the nodes that run real replicas. Their hosts have a web server."""
+    """If it has domains: the `host_id` of the nodes that run real replicas. Their hosts have a web server."""
     conversion: NotRequired[Conversion]
     delays: NotRequired[Delays]
     monitor_left_s: NotRequired[float]

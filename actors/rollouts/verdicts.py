@@ -24,8 +24,16 @@ _OF_UPDATES = ("update-failed", "rollback-failed", "rolled-back")
 """These problems may be about another version, so they only explain a failure that the facts show."""
 _OF_REPLACED = ("port-closed", "start-command-failed")
 """During an update, these may belong to the replicas that it replaces in order to fix them."""
+_OF_CLIENTS = (*_NOT_LISTENING, "requests-fail")
+"""Until the replicas are ready, these may belong to those that are being replaced."""
 _OF_RUNS = ("failed", "crashing")
 """A change of a cron service does not affect its last run."""
+_AWAITED = dict.fromkeys(_NOT_LISTENING, "not listening yet") | {
+    "guard-pending": "waiting until all hosts have its guards",
+    "certificate-pending": "waiting for its certificate",
+    "requests-fail": "most requests fail",
+}
+"""What the progress says about an obstacle."""
 
 Failure = tuple[str, ProblemView]
 """The cause, and its description."""
@@ -83,10 +91,8 @@ class Rollout:
         if is_ready and not obstacles and failure is None:
             parts += () if own else describe_remarks(facts)
             return {"name": name, "state": "succeeded", "progress": "; ".join(parts)}
-        if obstacles and obstacles[0]["kind"] in _NOT_LISTENING:
-            parts.append("not listening yet")
-        if obstacles and obstacles[0]["kind"] == "guard-pending":
-            parts.append("waiting until all hosts have its guards")
+        if obstacles and obstacles[0]["kind"] in _AWAITED:
+            parts.append(_AWAITED[obstacles[0]["kind"]])
         progress = "; ".join((*parts, *describe_delays(facts)))
         if failure is None:
             verdict = ServiceRollout(name=name, state="in-progress", progress=progress)
@@ -102,11 +108,10 @@ class Rollout:
         return verdict
 
     def _find_obstacles(self, facts: RolloutFacts, problems: list[ProblemView], *, is_ready: bool) -> list[ProblemView]:
-        """Select the problems that prevent success. What happened before the change may no longer be true, and until
-        the replicas are ready, a closed port may belong to those that are being replaced."""
+        """Select the problems that prevent success. What happened before the change may no longer be true."""
         age_s = max(facts["age_s"], self.judged_s - self._began_s)
         is_cron = facts["service"]["mode"] == "cron"
-        ignored = (*_OF_UPDATES, *(() if is_ready else _NOT_LISTENING), *(_OF_RUNS if is_cron else ()))
+        ignored = (*_OF_UPDATES, *(() if is_ready else _OF_CLIENTS), *(_OF_RUNS if is_cron else ()))
         ignored += _OF_REPLACED if update_state(facts["service"]) == "updating" else ()
         return [
             problem

@@ -1,4 +1,4 @@
-"""What a leader knows besides the state, and what its plans therefore leave alone."""
+"""What a leader knows besides the state, and what its plans therefore prefer or leave alone."""
 
 from __future__ import annotations
 
@@ -19,6 +19,8 @@ class Restraint(msgspec.Struct, frozen=True, kw_only=True):
     """Services with an additional replica, which replaces another one as soon as it runs."""
     needed: tuple[tuple[str, int], ...] = ()
     """(service, slot) of the members of databases with standbys that no update replaces now, if they are running."""
+    visits: tuple[tuple[str, str, int], ...] = ()
+    """(service, node, recent requests) for services that are being updated."""
 
 
 NO_RESTRAINT = Restraint()

@@ -7,6 +7,8 @@ continues where the previous one stopped. The first new container or process sta
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 import msgspec
 
 from ..state.machine import ClusterState
@@ -42,15 +44,22 @@ class UpdateStep(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def next_step(
-    state: ClusterState, record: ServiceRecord, replicas: int, tasks: Tasks, alive: Tasks, now_ms: int
+    state: ClusterState,
+    record: ServiceRecord,
+    replicas: int,
+    tasks: Tasks,
+    alive: Tasks,
+    now_ms: int,
+    visits: Mapping[int, int] | None = None,
 ) -> UpdateStep:
-    """tasks: those of the service that should run, by slot. alive: those of them that are neither lost nor leaving."""
+    """tasks: those of the service that should run, by slot. alive: those of them that are neither lost nor leaving.
+    visits: its recent requests, by the number of the node."""
     update = state.active_update(record.name)
     if update is None:
         return UpdateStep(extra=_count_held_canaries(record, alive))
     if state.unmet_for_update(record.name):
         return UpdateStep()
-    old = _in_order(state, record, outdated(state, record, alive))
+    old = _in_order(state, record, outdated(state, record, alive), visits)
     if not old:
         return UpdateStep()
     new = alive.of_version(record.template)
@@ -84,9 +93,11 @@ def _count_held_canaries(record: ServiceRecord, alive: Tasks) -> int:
     return min(len(new), record.spec.update.parallelism or record.replicas) if len(new) < len(alive) else 0
 
 
-def _in_order(state: ClusterState, record: ServiceRecord, old: Tasks) -> Tasks:
+def _in_order(state: ClusterState, record: ServiceRecord, old: Tasks, visits: Mapping[int, int] | None) -> Tasks:
     """Replicas on broken hosts go first, then those that are not running, then the canary of a release that was
-    overtaken, then the lowest slots."""
+    overtaken, then those with the most visitors, then the lowest slots."""
+    if visits:
+        old = old.by_node_weight(visits)
     if has_canary(record):
         old = old[(-old.versions).argsort(kind="stable")]
     old, table = old.running_last(), state.node_table()

@@ -105,7 +105,7 @@ class Rules(IntEnum):
     """A service can be a database with standbys (`services/standbys.py`)."""
 
     ERRORS_FAIL_UPDATES = 11
-    """An update fails if its replicas answer most requests with errors (`rollouts/error_rates.py`)."""
+    """An update fails if its replicas answer most requests with errors (`rollouts/request_failures.py`)."""
     NESTED_MOUNTS_NEED_ADMIN = 11
     """A token for single stacks cannot change a service that could replace the source of a mount by a link."""
     REMOVALS_CAN_BE_UNDONE = 11
@@ -181,5 +181,9 @@ class Rules(IntEnum):
     """A call that waits for a failed job records the advice to deploy it again (`services/dependencies.py`)."""
     HOST_FAULTS_ARE_EXCUSED = 17
     """An update tries another host before it fails because of one (`services/host_faults.py`)."""
+    DOUBTS_HOLD_UPDATES = 17
+    """An update waits while its visitors may not be served (`rollouts/request_failures.py`)."""
+    PORTS_STAY_OPEN = 17
+    """Hosts are told which proxied ports stay open while they have no replica (`tasks/assignments.py`)."""
     TAKEOVERS_KEEP_DOCKER = 17
     """A takeover can leave published ports and networks to Docker (`specs/taken_over.py`)."""

@@ -17,7 +17,15 @@ from ..client.declaring import Commands, accept_loss, name_of, shown_as, with_cl
 from ..errors import Failed
 from ..output.printing import Answer, Rows
 from ..output.tables import VOLUMES, copies_of, pool_copies
-from ..output.volume_backups import backups_shown, cancel, follow_backup, follow_list, follow_restore
+from ..output.volume_backups import (
+    backups_shown,
+    cancel,
+    count_running,
+    follow_backup,
+    follow_list,
+    follow_restart,
+    follow_restore,
+)
 from ..output.volume_moves import described, follow_move
 
 
@@ -86,14 +94,17 @@ def _backup(client: Client, name: str, is_cancelled: bool) -> None:
 def _restore(client: Client, name: str, backup: str | None, node: str | None, is_cancelled: bool) -> None:
     """Restore a volume from a backup, by default the latest one.
 
-    This replaces the volume's data, which is backed up first. Services that use the volume stop during the restore.
+    This replaces the volume's data, which is backed up first. Services that use the volume stop during the restore,
+    and the command returns once they run again.
     """
     if is_cancelled:
         cancel(client, _path(name), "restore")
         return
     follow_list(client, _path(name))
+    running = count_running(client, _path(name))
     client.ask("POST", f"{_path(name)}/restore", {"snapshot": backup or "", "node": node})
     follow_restore(client, _path(name))
+    follow_restart(client, running)
 
 
 @volume.command("use")
@@ -131,15 +142,19 @@ def _preview_choice(client: Client, known: Any, node: str) -> tuple[str, list[An
 @volume.command("move")
 @name_of("volumes")
 @name_of("nodes", "node", required=False)
+@click.option("--to", metavar="NODE", help="The same as NODE.")
 @click.option("--cancel", "is_cancelled", is_flag=True, help="Cancel the move. Services stay on their current node.")
 @click.option("-d", "--detach", "--no-wait", "is_detached", is_flag=True, help="Return immediately.")
 @click.option("--wait", is_flag=True, expose_value=False, hidden=True)
 @with_client
-def _move(client: Client, name: str, node: str | None, is_cancelled: bool, is_detached: bool) -> None:
+def _move(client: Client, name: str, node: str | None, to: str | None, is_cancelled: bool, is_detached: bool) -> None:
     """Move a volume and the services that use it to another node.
 
     The services keep running while the data is copied, and stop only while the final changes are copied.
     """
+    if node is not None and to is not None:
+        raise click.UsageError("Name the node once: either as an argument, or with --to.")
+    node = to if node is None else node
     if is_cancelled == (node is not None):
         raise click.UsageError("Name the node to which the volume moves, or add --cancel.")
     if node is None:

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 
 import click
 
-from raftyard.actors.problems.words import span
+from raftyard.actors.problems.words import some, span
+from raftyard.actors.responses import ServiceSummary
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 
@@ -15,6 +16,8 @@ from ..errors import Failed
 from .printing import Answer, Rows
 from .screen import interruptible
 from .tables import BACKUPS
+
+RESTART_S = 300.0
 
 
 def backups_shown(shown: Answer) -> list[str | Rows]:
@@ -59,6 +62,36 @@ def follow_restore(client: Client, path: str) -> None:
     if shown["restore_problem"]:
         raise Failed(f"{shown['name']} was not restored: {shown['restore_problem']}")
     click.echo(f"{shown['name']} restored; {shown['service']} continues with it")
+
+
+def count_running(client: Client, path: str) -> dict[str, int]:
+    """Count the replicas that a restore of this volume may stop, by service. With copies, that is its whole stack."""
+    volume = client.ask("GET", path)
+    stacks = [volume["pool"]["stack"]] if "pool" in volume else []
+    return {
+        service["name"]: service["running"]
+        for service in client.services()
+        if service["name"] in volume["services"] or service.get("stack") in stacks
+        if service["running"] and service["mode"] in ("replicated", "global")
+    }
+
+
+@interruptible("no longer waiting; the services are still starting")
+def follow_restart(client: Client, running: dict[str, int]) -> None:
+    """Wait until services have as many running replicas as before. Raises Failed if they do not come back."""
+    late = list(running)
+    for services in poll(client.services, RESTART_S, max_pause_s=0.5) if late else ():
+        awaited = [service for service in services if service["name"] in late and _lacks_replicas(service, running)]
+        late = [service["name"] for service in awaited]
+        if all(service["given_up"] for service in awaited):
+            break
+    if late:
+        advice = f"`raftyard service inspect {late[0]}` says why"
+        raise Failed(f"the data was restored, but {some(late, 'service')} did not start again; {advice}")
+
+
+def _lacks_replicas(service: ServiceSummary, before: dict[str, int]) -> bool:
+    return service["running"] < min(before[service["name"]], service["replicas"] - service["completed"])
 
 
 def _restoring(shown: Answer) -> str:

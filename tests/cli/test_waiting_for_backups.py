@@ -1,5 +1,7 @@
 """`raftyard volume backup` and `restore` wait for the end, and say what has happened."""
 
+from types import SimpleNamespace
+
 import pytest
 from answering_server import AnsweringServer
 
@@ -7,7 +9,7 @@ from raftyard.actors import NoLeader
 from raftyard.api.calling import polling
 from raftyard.cli.errors import Failed
 from raftyard.cli.output.printing import Rows
-from raftyard.cli.output.volume_backups import backups_shown, follow_backup, follow_restore
+from raftyard.cli.output.volume_backups import backups_shown, follow_backup, follow_restart, follow_restore
 
 NEWEST = {"id": "4bba301e", "time": "2026-12-24T03:30:00+00:00", "node": "node_1", "size_mib": 812}
 
@@ -46,6 +48,18 @@ def test_a_restore_says_which_backup_it_takes_and_how_old_that_is(capsys):
         "restoring shop_data from backup 4bba301e, which is 18 minutes old (2026-12-24T03:30:00+00:00)",
         "shop_data restored; shop_db continues with it",
     ]
+
+
+def test_a_restore_waits_for_the_replicas_that_it_has_stopped():
+    def db(running, given_up=0):
+        return [{"name": "shop_db", "replicas": 2, "running": running, "completed": 0, "given_up": given_up}]
+
+    answers = [db(0), db(1), db(2), db(0, given_up=2)]
+    server = SimpleNamespace(services=lambda: answers.pop(0))
+    follow_restart(server, {"shop_db": 2})
+    assert len(answers) == 1
+    with pytest.raises(Failed, match="the data was restored, but shop_db did not start again"):
+        follow_restart(server, {"shop_db": 2})
 
 
 def test_a_backup_says_once_what_it_waits_for(capsys):

@@ -7,9 +7,9 @@ STORIES = Simulation("stories of failing applications", lambda seed: ClientStory
 
 CLIENTS: dict[str, Mutant] = {
     "takes server errors for answers": (
-        "_counts_of", 'answers.get("5xx", 0)', "0", STORIES,
+        "_record_replicas", "errors[version] += error_count", "good[version] += error_count", STORIES,
     ),
     "overlooks requests that get no answer": (
-        "add", "if now_s < self._slow_until_s:", "if True:", STORIES,
+        "_record_replicas", 'view.pop("paths", ())', "()", STORIES,
     ),
 }  # fmt: skip

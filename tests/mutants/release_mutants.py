@@ -10,7 +10,16 @@ RELEASES: dict[str, Mutant] = {
     "calls a release that was rolled back a success": (
         "_find_failure", 'if facts["fate"] == "rolled-back":', "if False:", STORIES,
     ),
-    "lets a release pass that answers with errors": ("_judge_release", "if reason:", "if False:", STORIES),
+    "lets a release pass that fails its visitors": ("_steer_release", "if judgement.failure:", "if False:", STORIES),
+    "does not wait for requests that may hang": ("judge_release", " or _keeps_visitors_waiting(new)", "", STORIES),
+    "takes long polling for a release that hangs": (
+        "_drop_usual_waits", "return _keep_paths(samples, ", "return samples or _keep_paths(samples, ", STORIES,
+    ),
+    "keeps the failures of a version that has left": ("_judge_port", "if version in serving]", "]", STORIES),
+    # check_only_canary_started
+    "starts the canary where no visitor arrives": ("_only_beside", "-visits.get(node, 0)", "0", STORIES),
+    # check_visitors_are_relieved_first
+    "rolls back the visited host last": ("_in_order", "if visits:", "if False:", STORIES),
     # check_outcomes
     "does not say that a service is broken": ("describe_outcome", "if has_failed and (", "if False and (", STORIES),
     # check_only_served_return

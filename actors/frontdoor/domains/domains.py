@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from typing import Any
 
 from ...errors import Conflict
 from ...messages import DOMAIN_PUBLISHER, DescribeDomains
@@ -15,6 +16,7 @@ from ...problems.domains import (
     refusal_problems,
 )
 from ...problems.kinds import problem
+from ...problems.words import some
 from ...replicas.desired_replicas import RuntimeOffer
 from ...responses import DomainView, ProblemView, ServiceDetail, ServiceList, ServiceSummary
 from ...rollouts.facts import RolloutFacts
@@ -25,6 +27,8 @@ from ..base.part import Part, PartContext, kept
 from ..base.questions import Answers
 
 ANSWER_S = 0.5
+BUSY_S = 10.0
+"""For this long after a change, a host that does not answer may be starting its web server."""
 
 
 class Domains(Part):
@@ -111,23 +115,25 @@ class Domains(Part):
         hosts = [host for host in self._serving_hosts() if host in answers]
         return [answers[host].value.get("dashboard", none) | self._directory.machine_of(host) for host in hosts]
 
-    def guard_problems(self, services: Mapping[str, RolloutFacts | None]) -> Promise[list[ProblemView]]:
-        """List the services whose guards a reachable host has not confirmed."""
-        guarded = {name: facts for name, facts in services.items() if facts is not None and "guards" in facts}
-        if not guarded or not self._offer.https_port:
+    def list_pending(self, services: Mapping[str, RolloutFacts | None]) -> Promise[list[ProblemView]]:
+        """List the guards and certificates of these services that a reachable host has not confirmed."""
+        with_domains = [facts for facts in services.values() if facts is not None and "engine_hosts" in facts]
+        if not with_domains or not self._offer.https_port:
             return kept([])
         hosts, founder = self._serving_hosts(), self._directory.hosts.hosts.founder
 
-        def lacks_guards(host: str, service: str, answers: Answers) -> bool:
-            facts = guarded[service]
-            if host not in answers:
-                return host in [other or founder for other in facts["engine_hosts"]]
-            enforced = answers[host].value.get("guards")  # Earlier versions do not say.
-            return enforced is not None and enforced.get(service) != facts["guards"]
-
         def compare(answers: Answers) -> list[ProblemView]:
-            late = {service: [host for host in hosts if lacks_guards(host, service, answers)] for service in guarded}
-            return [problem("guard-pending", service=name, where=self._where(on)) for name, on in late.items() if on]
+            reports: dict[str, DomainReport] = {host: answer.value for host, answer in answers.items()}
+            problems = []
+            for facts in with_domains:
+                name, engine_hosts = facts["service"]["name"], [host or founder for host in facts["engine_hosts"]]
+                silent = [host for host in hosts if host not in reports and host in engine_hosts]
+                late = [host for host in hosts if host in silent or _lacks_guards(reports.get(host), facts)]
+                if late and "guards" in facts:
+                    problems.append(problem("guard-pending", service=name, where=self._where(late)))
+                elif names := _list_unopened(list(reports.values()), facts, has_silent=bool(silent)):
+                    problems.append(problem("certificate-pending", service=name, domains=some(names, "domain")))
+            return problems
 
         return self._ask_publishers(hosts).then(compare)
 
@@ -150,5 +156,19 @@ class Domains(Part):
         return self._questions.ask_actors(actors, message, ANSWER_S)
 
 
-def _names(service: ServiceSummary) -> list[str]:
+def _lacks_guards(report: DomainReport | None, facts: RolloutFacts) -> bool:
+    enforced = None if report is None else report.get("guards")  # Earlier versions do not say.
+    return enforced is not None and enforced.get(facts["service"]["name"]) != facts.get("guards")
+
+
+def _list_unopened(reports: list[DomainReport], facts: RolloutFacts, *, has_silent: bool) -> list[str]:
+    """List the domains of a service that some host does not serve yet, unless the status already says why."""
+    explained = {closed["domain"] for report in reports for closed in report["closed"]}
+    names = [name for name in _names(facts["service"]) if name not in explained]
+    if has_silent and 0 < facts["age_s"] < BUSY_S:
+        return names
+    return [name for name in names if any(name not in report.get("open", names) for report in reports)]
+
+
+def _names(service: Mapping[str, Any]) -> list[str]:
     return [f"{domain['name']}{domain.get('path', '')}" for domain in service["spec"].get("domains", ())]

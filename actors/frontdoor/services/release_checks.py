@@ -1,12 +1,12 @@
-"""Fails an update whose replicas answer most requests with errors, whether or not anybody is waiting for it."""
+"""Fails an update that does not serve its visitors, and holds it while that is in doubt, even if nobody is waiting."""
 
 from __future__ import annotations
 
-from ...leader.answers.rollouts import RELEASES
+from ...leader.answers.rollouts import RELEASES, Release
 from ...messages import NOBODY, PORT_PUBLISHER, AskAnswerCounts, LeaderView
-from ...rollouts.error_rates import Release, Sample, why_release_fails
+from ...rollouts.request_failures import Sample, judge_release, read_sample
 from ...state.rules import Rules
-from ...state.values.commands import FailUpdate
+from ...state.values.commands import FailUpdate, HoldUpdate
 from ...state.values.records import StateEvent
 from ...system import Promise
 from ..base.part import Part, PartContext
@@ -14,10 +14,13 @@ from ..base.questions import Answers
 
 CHECK_S = 0.25
 ANSWER_S = 0.5
+HOLD_MS, RENEW_MS = 3_000, 2_000
+"""A hold ends by itself, so that no update depends on this part. It is renewed when less than the second time is
+left."""
 
 
 class ReleaseChecks(Part):
-    """Compares error rates on the host of the leader, and only during updates. `cluster` is the name that the
+    """Compares the versions on the host of the leader, and only during updates. `cluster` is the name that the
     proxies know."""
 
     def __init__(self, shared: PartContext, cluster: str) -> None:
@@ -60,29 +63,36 @@ class ReleaseChecks(Part):
         if not releases:
             return None
         self._may_have_releases = True
-        versions = [
-            (release["number"], template) for release in releases for template in (release["new"], release["old"])
-        ]
+        versions = tuple(
+            [(release["number"], template) for release in releases for template in (release["new"], release["old"])]
+        )
         publishers = {host: f"{PORT_PUBLISHER}@{host}" for host in self._directory.hosts.connected}
 
         def message(ref: int, host: str) -> AskAnswerCounts:
-            me = self._door.context.name
-            return AskAnswerCounts(ref=ref, reply_to=me, host=host, cluster=self._cluster, versions=tuple(versions))
+            me, cluster = self._door.context.name, self._cluster
+            return AskAnswerCounts(ref=ref, reply_to=me, host=host, cluster=cluster, versions=versions, with_paths=True)
 
         def compare(answers: Answers) -> None:
             samples = {
-                version: [Sample(*fields) for answer in answers.values() for fields in answer.value[place]]
+                version: [read_sample(fields) for answer in answers.values() for fields in answer.value[place]]
                 for place, version in enumerate(versions)
             }
             for release in releases:
-                number = release["number"]
-                self._judge_release(release, samples[number, release["new"]], samples[number, release["old"]])
+                new, old = samples[release["number"], release["new"]], samples[release["number"], release["old"]]
+                self._steer_release(release, new, old, is_complete=len(answers) > len(publishers))
 
         return self._questions.ask_actors(publishers | {"": PORT_PUBLISHER}, message, ANSWER_S).then(compare)
 
-    def _judge_release(self, release: Release, new: list[Sample], old: list[Sample]) -> None:
-        new = [sample for sample in new if sample.age_s < release["age_s"]]
-        reason = why_release_fails(new, old, has_canary=release.get("has_canary", False))
-        if reason:
-            failure = FailUpdate(name=release["service"], template=release["new"], reason=reason, may_continue=True)
+    def _steer_release(self, release: Release, new: list[Sample], old: list[Sample], *, is_complete: bool) -> None:
+        """Fail, hold or release an update. `is_complete`: whether all hosts have sent their samples."""
+        judgement = judge_release([sample for sample in new if sample.age_s < release["age_s"]], old)
+        name, template, held_ms = release["service"], release["new"], release["held_until_ms"] - release["now_ms"]
+        if judgement.failure:
+            failure = FailUpdate(name=name, template=template, reason=judgement.failure, may_continue=True)
             self._sender.change(failure, NOBODY)
+        elif judgement.is_in_doubt:
+            if held_ms < RENEW_MS and self._sender.has_rules(Rules.DOUBTS_HOLD_UPDATES):
+                hold = HoldUpdate(name=name, template=template, until_ms=release["now_ms"] + HOLD_MS)
+                self._sender.change(hold, NOBODY)
+        elif held_ms > 0 and is_complete:
+            self._sender.change(HoldUpdate(name=name, template=template, until_ms=0), NOBODY)

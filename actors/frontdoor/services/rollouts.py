@@ -77,9 +77,9 @@ class Rollouts(Part):
         return self._questions.ask_leader(REMOVAL(stack or None, names=(service,) if service else ())).then(judge)
 
     def _find_problems(self, by: Author, facts: Facts) -> Promise[list[ProblemView]]:
-        """List the problems of the status, and then the guards that are not in effect yet."""
-        problems, guards = self._health.own_problems(by), self._domains.guard_problems(facts)
-        return problems.then(lambda first: guards.then(lambda last: [*first, *last]))
+        """List the problems of the status, and then the guards and certificates that are not in effect yet."""
+        problems, pending = self._health.own_problems(by), self._domains.list_pending(facts)
+        return problems.then(lambda first: pending.then(lambda last: [*first, *last]))
 
     def _follow_change(self, key: tuple[str, ...]) -> Rollout:
         now_s = self._door.context.now()

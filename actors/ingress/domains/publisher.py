@@ -141,6 +141,8 @@ class DomainPublisher(Actor):
         self._records_due_s: dict[str, float] = {}
         self._served: tuple[Route, ...] = ()
         self._served_sites: dict[str, tuple[Site, ...]] = {}
+        self._certified: frozenset[str] = frozenset()
+        """The domains whose certificates the web server has."""
         self._tried: tuple[Route, ...] = ()
         self._outdated: tuple[str, ...] | None = None
         """The domains that are not served as they should be, if the reason is that the disk takes no writes."""
@@ -387,6 +389,7 @@ class DomainPublisher(Actor):
             selected = self._selection.select(domains, known, self.context.wall_ns() // NS_PER_MS)
             refused = self._server.serve(routes, {domain: one.pem for domain, one in selected.items()})
             if not refused:
+                self._certified = frozenset(selected)
                 return
             self._selection.refuse(selected, refused)
 
@@ -442,6 +445,9 @@ class DomainPublisher(Actor):
         report: DomainReport = {"closed": self._closed(cluster), "expiring": [one for one in found if one is not None]}
         # A web server that has never run lets nobody in.
         report["guards"] = guard_digests((self._served_sites if self._served else self._sites).get(cluster, ()))
+        if self._certificates is not None:
+            served = self._served_sites.get(cluster, ())
+            report["open"] = [f"{site.domain}{site.path}" for site in served if site.domain in self._certified]
         if has_dashboard:
             report["dashboard"] = {"domain": self._dashboard, "problem": self._dashboard_problem}
         if refused := list(self._selection.refused(domains, known)):

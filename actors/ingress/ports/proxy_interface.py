@@ -126,7 +126,8 @@ class Proxy(Protocol):
 
     def traffic(self) -> Mapping[PortKey, dict[str, Any]]:
         """What has passed through each TCP port, as `Traffic.view` in `programs/proxy/traffic.py`. `replicas` lists
-        the host, port, good answers and errors of each replica since the last call. Raises ProxyAway."""
+        the host, port, good answers and errors of each replica since the last call, and `paths` the host, the port and
+        the fields of each `PathCounts` (`rollouts/request_failures.py`). Raises ProxyAway."""
         ...
 
     def close(self) -> None:
@@ -187,7 +188,11 @@ class SimulatedProxy(SimulatedDaemon):
     def traffic(self) -> Mapping[PortKey, dict[str, Any]]:
         if self.is_frozen:
             self._reach()
-        return {key: deepcopy(counts) for key, counts in self.counted.items() if key in self.served}
+        traffic = {key: deepcopy(counts) for key, counts in self.counted.items() if key in self.served}
+        for counts in self.counted.values():
+            counts.pop("replicas", None)
+            counts.pop("paths", None)
+        return traffic
 
     def close(self) -> None:
         """See Proxy.close."""

@@ -28,7 +28,7 @@ from typing import Any
 import msgspec
 
 from ...messages import Gate
-from ...programs.proxy.agreed import ENCRYPTS, UNDERSTOOD
+from ...programs.proxy.agreed import ENCRYPTS, REVISION, UNDERSTOOD
 from ...runtimes.supervision import ControlSocket, Unresponsive
 from ...runtimes.updated_code import UpdateWatch
 from ...storage.durable_files import replace_file
@@ -118,7 +118,7 @@ class ProxyProcess:
         if not self._reach(may_start=bool(ports)):
             self._statuses = ()
             return ProxyState()
-        if is_complete and ports and self._admitted and not self._encrypts():
+        if is_complete and ports and self._is_outdated():
             self._replace(ports)
         self._ports, self._is_complete = ports, is_complete
         answer = self._serve(ports, is_complete)
@@ -311,6 +311,10 @@ class ProxyProcess:
     def _encrypts(self) -> bool:
         return self._control is not None and self._control.version >= ENCRYPTS
 
+    def _is_outdated(self) -> bool:
+        is_earlier = self._control is not None and self._control.revision < REVISION
+        return is_earlier or bool(self._admitted and not self._encrypts())
+
     def _renew(self) -> str:
         """Replace a proxy whose Python or libraries were updated. Returns why it has to stay. Raises ProxyAway."""
         try:
@@ -411,6 +415,7 @@ class _Control:
             connection.close()
             raise
         self.version: int = hello["version"]
+        self.revision: int = hello.get("revision", 0)
         self.pid: int = hello["pid"]
 
     def ask(self, question: dict[str, Any], sockets: list[socket.socket] | None = None) -> dict[str, Any]:

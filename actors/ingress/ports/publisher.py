@@ -36,7 +36,6 @@ from ...transport.host_table import HostTable
 from ...transport.interface import split
 from ...units import ns_from_s
 from ..fault_reporter import FaultReporter
-from .failing_ports import ClientReport, FailingPorts
 from .ports_elsewhere import PortsElsewhere, offer_of
 from .proxy_interface import (
     Backend,
@@ -50,7 +49,7 @@ from .proxy_interface import (
     gate_port,
     port_key,
 )
-from .version_answers import VersionAnswers
+from .request_samples import ClientReport, RequestSamples
 
 __all__ = [
     "PORT_PUBLISHER",
@@ -64,6 +63,8 @@ __all__ = [
 
 _LEAVING_S = 0.05
 _CHECK_S = 1.0
+_SAMPLE_S, _RELEASE_SAMPLE_S = 0.9, 0.4
+"""How often the proxy's counts are read: with each poll, and more often while the leader asks about a release."""
 _RETRY_S = 2.0
 _OFFER_S, _RESTING_OFFER_S = 1.0, 2.0
 """How often an offer is repeated: soon after any change, and at rest. Other hosts must hear it within SILENT_S."""
@@ -160,12 +161,12 @@ class PortPublisher(Actor):
         """What the proxy was last told."""
         self._state = ProxyState()
         self._knows_at_ns = 0
-        self._failing = FailingPorts()
-        self._sampled: Mapping[PortKey, dict[str, Any]] = {}
+        self._requests = RequestSamples()
+        self._clients = ClientReport()
+        self._sampled_s = self._judged_s = -_SAMPLE_S
         self._rests_until_ns = 0
         self._changed_s = 0.0
         """When the proxy was last told something, or another host was not connected."""
-        self._answers = VersionAnswers()
         self._own_before: tuple[PublishedPort, ...] = ()
         """The ports of this host before a restart."""
         self._untouched_until_ns = 0
@@ -220,9 +221,8 @@ class PortPublisher(Actor):
                 self._outdated_until_s[message.cluster] = self.context.now() + _OUTDATED_S
             case _Offer():
                 self._offer()
-            case AskAnswerCounts(cluster=cluster):
-                samples = [self._answers.list_samples((cluster, *key), self.context.now()) for key in message.versions]
-                self.context.send(message.reply_to, NodeAnswer(ref=message.ref, node=message.host, value=samples))
+            case AskAnswerCounts():
+                self._send_samples(message)
             case AskMetrics():
                 answer = NodeAnswer(ref=message.ref, node=self.context.name, value=self._traffic(message.cluster))
                 self.context.send(message.reply_to, answer)
@@ -243,9 +243,11 @@ class PortPublisher(Actor):
         self._is_queued, self._changed_s = False, self.context.now()
         self._served = ports, is_complete, others = self._wanted()
         own = self._own()
-        if self._answers.reuses_address(own):
+        if self._requests.reuses_address(own):
             self._read_traffic()
-        self._answers.set_replicas(own, self.context.now())
+        self._requests.set_replicas(own, self.context.now())
+        if self._clients.failing:
+            self._judged_s = -_SAMPLE_S  # The version that has failed may have left.
         if self._hosts is not None:
             self._proxy.routes = _routes(self._hosts)
         try:
@@ -335,21 +337,33 @@ class PortPublisher(Actor):
             if key[0] == cluster and numbers.get(key)
         ]
 
-    def _sample(self) -> None:
+    def _send_samples(self, question: AskAnswerCounts) -> None:
+        now_s = self.context.now()
+        if now_s >= self._sampled_s + _RELEASE_SAMPLE_S and self._state.ports and not self._has_problem:
+            self._read_traffic()
+        fields = slice(4 if question.with_paths else 3)
+        versions = [self._requests.list_samples(question.cluster, version, now_s) for version in question.versions]
+        samples = [[sample[fields] for sample in of_version] for of_version in versions]
+        self.context.send(question.reply_to, NodeAnswer(ref=question.ref, node=question.host, value=samples))
+
+    def _judge_ports(self) -> None:
         """Find out what clients have got. Without ports, there is no further poll."""
-        if self._failing.is_due(self.context.now()) or not self._state.ports:
-            before, self._sampled = self._sampled, self._read_traffic()
-            self._failing.sample(self._sampled, self.context.now())
-            is_quiet = before and before == self._sampled and self._failing.report == ClientReport()
-            if is_quiet and not self._state.leaving:
-                self._rests_until_ns = self.context.now_ns() + ns_from_s(_RESTS_S)
+        now_s = self.context.now()
+        if now_s < self._judged_s + _SAMPLE_S and self._state.ports:
+            return
+        is_quiet = self._read_traffic() and not self._requests.has_news
+        has_others = self._hosts is not None and bool(self._hosts.others)
+        self._judged_s, self._clients = now_s, self._requests.report(now_s, with_visits=has_others)
+        if is_quiet and not (self._clients.failing or self._state.leaving):
+            self._rests_until_ns = self.context.now_ns() + ns_from_s(_RESTS_S)
 
     def _read_traffic(self) -> Mapping[PortKey, dict[str, Any]]:
         try:
             traffic = self._proxy.traffic()
         except ProxyAway:
             traffic = {}  # The next poll restarts it.
-        self._answers.take_counts(traffic, self.context.now())
+        self._sampled_s = self.context.now()
+        self._requests.record(traffic, self._sampled_s)
         return traffic
 
     def _poll(self) -> None:
@@ -360,7 +374,7 @@ class PortPublisher(Actor):
         if self._has_problem:
             self._tell()
             return
-        if self.context.now_ns() < self._rests_until_ns and self._read_traffic() == self._sampled:
+        if self.context.now_ns() < self._rests_until_ns and self._read_traffic() and not self._requests.has_news:
             self._timer = self.context.after_aligned(_RESTING_CHECK_S, _Poll())
             return
         try:
@@ -373,7 +387,7 @@ class PortPublisher(Actor):
         """Each engine is told about its own ports. The first one also reports which ports of other hosts cannot be
         opened here."""
         self._state, self._rests_until_ns = state, 0
-        self._sample()
+        self._judge_ports()
         own = {port_key(port): port.backends for port in self._own()}
         if self.context.is_alive(DOMAIN_PUBLISHER):
             here = tuple([port.number for port in state.ports if own.get(port_key(port))])
@@ -383,7 +397,7 @@ class PortPublisher(Actor):
             named = {port_key(port) for port in sender.said.ports} | failed
             failed = set()
             ports = tuple(port for port in state.ports if port_key(port) in named)
-            served = PortsServed(ref=sender.said.ref, ports=ports, leaving=state.leaving, clients=self._failing.report)
+            served = PortsServed(ref=sender.said.ref, ports=ports, leaving=state.leaving, clients=self._clients)
             if served != sender.answered:
                 sender.answered = served
                 self.context.send(name, served)

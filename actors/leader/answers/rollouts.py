@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import cache
 from itertools import pairwise
-from typing import cast
+from typing import TypedDict, cast
 
 from msgspec.structs import replace
 
@@ -13,7 +13,6 @@ from ...causes.delays import SlowStart
 from ...errors import command_line
 from ...messages import Question
 from ...responses import ChangedService, ServiceDetail
-from ...rollouts.error_rates import Release
 from ...rollouts.facts import Delays, Fate, RolloutFacts, Versions
 from ...rollouts.guards import guard_digests
 from ...state.services.updates import monitored_ms
@@ -26,6 +25,18 @@ from .copies import describe_conversion
 from .kinds import QuestionKind, Source
 from .removals import count_ending
 from .services import add_ages, add_progress, delay_of_update, summarize_service
+
+
+class Release(TypedDict):
+    """An update from the template `old` to `new`, which began `age_s` ago. Other times are on the cluster clock."""
+
+    service: str
+    number: int
+    new: int
+    old: int
+    age_s: float
+    now_ms: int
+    held_until_ms: int
 
 
 def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
@@ -90,8 +101,9 @@ def _gather_facts(
     if conversion := describe_conversion(state, source.loop, record):
         facts["conversion"] = conversion
     if guards := guard_digests(sites_of([(name, record.spec)])).get(name):
-        nodes = state.node_table()
         facts["guards"] = guards
+    if record.spec.domains:
+        nodes = state.node_table()
         facts["engine_hosts"] = sorted({node.host_id for node in nodes.among(nodes.is_present & nodes.is_real)})
     return facts
 
@@ -113,7 +125,8 @@ def _time_to_completion_ms(source: Source, record: ServiceRecord) -> float:
         return 0
     if source.state.runtime_of(record) == "simulated":
         return 0
-    return max(0, replicas.last_change_ms(update.started_ms) + monitored_ms(record.spec.update) - source.now_ms)
+    until_ms = replicas.last_change_ms(update.started_ms) + monitored_ms(record.spec.update)
+    return max(0, max(until_ms, update.held_until_ms) - source.now_ms)
 
 
 def _describe_delays(view: ServiceDetail, record: ServiceRecord, source: Source) -> Delays:
@@ -184,7 +197,8 @@ def _list_releases(source: Source, _: Question) -> list[Release]:
             "new": service.template,
             "old": service.previous[0],
             "age_s": 0.0 if update.monitors_again else (source.now_ms - update.started_ms) / 1_000,
-            "has_canary": has_canary(service),
+            "now_ms": source.now_ms,
+            "held_until_ms": update.held_until_ms,
         }
         for service in source.state.service_table().unsettled()
         if (update := service.update) is not None and service.previous is not None

@@ -46,6 +46,8 @@ class Planner(Controller):
         """Repairs wait for the next tick, because the last one would be proposed again."""
         self._restraint = NO_RESTRAINT
         """The restraint of the last plan."""
+        self._visits: dict[str, tuple[tuple[str, int], ...]] = {}
+        """By node, see `Report.visits`."""
         self.is_placing = False
         """Whether the last proposal placed replicas. If so, more may follow immediately."""
 
@@ -63,6 +65,10 @@ class Planner(Controller):
         return NOW if self._images.is_waiting or state.node_table().has_draining or state.has_deadlines() else None
 
     def on_report(self, report: Report) -> None:
+        if report.visits:
+            self._visits[report.node] = report.visits
+        else:
+            self._visits.pop(report.node, None)
         if self._images.record_images(report.node, report.images):
             self._repairs = RepairQueue()
             self.leader.look_again()
@@ -75,6 +81,7 @@ class Planner(Controller):
             awaited=self._nodes.awaited,
             moving=self._spreader.moving,
             needed=self._standbys.needed_members(),
+            visits=self._list_visits() if self._visits else (),
         )
         if restraint != self._restraint:
             self._restraint, self._repairs = restraint, RepairQueue()
@@ -82,6 +89,17 @@ class Planner(Controller):
         command = self._plan_repairs() if call is None else self._plan_call(call)
         self.is_placing = command is not None
         return () if command is None else (command,)
+
+    def _list_visits(self) -> tuple[tuple[str, str, int], ...]:
+        state = self.leader.state
+        return tuple(
+            [
+                (service, node, requests)
+                for node, visits in self._visits.items()
+                for service, requests in visits
+                if state.active_update(service) is not None and state.node(node) is not None
+            ]
+        )
 
     def _plan_repairs(self) -> commands.Command | None:
         state, restraint, now_ms = self.leader.state, self._restraint, self.term.clock_ms()

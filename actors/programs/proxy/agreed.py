@@ -6,6 +6,13 @@ UNDERSTOOD = (3, 4, VERSION)
 meanwhile. Since version 4, web programs learn the client's address."""
 ENCRYPTS = 5
 """The first version that encrypts what it forwards to other hosts."""
+REVISION = 1
+"""Rises when the proxy learns something that the server relies on. An earlier one is replaced while its ports stay
+open. Since revision 1, it counts requests by path."""
 SOURCES = "127.82.89."
 """What the addresses of the groups in `sticky.py` begin with. On Linux, every program can use them."""
 GROUPS = 128
+SLOW_S = 0.5
+"""An HTTP request whose answer has not begun after this time counts as waiting."""
+OVERDUE_S = 10.0
+"""After this time, it counts as unanswered."""

@@ -11,9 +11,10 @@ import os
 import socket
 import struct
 
+from .agreed import OVERDUE_S, SLOW_S
 from .budget import Budget
 from .forwarding import Forwarded
-from .http_answers import END_BYTES, END_OF_HEADERS, HEAD_BYTES, HTTP, is_unfinished
+from .http_answers import END_BYTES, END_OF_HEADERS, HEAD_BYTES, HTTP, UPGRADED, is_unfinished
 from .loop import IN, OUT, Loop
 from .next_replica import Replica
 from .probes import Probes
@@ -35,7 +36,7 @@ _SPARE_TUNNELS = 4096
 _SET_PIPE_SIZE = 1031  # F_SETPIPE_SZ, which the module fcntl does not define on all systems
 _REQUESTS = (b"GET /", b"HEAD /", b"POST /", b"PUT /", b"PATCH /", b"DELETE /", b"OPTIONS ")
 _REPEATABLE = (b"GET /", b"HEAD /")
-_UPGRADED = b"HTTP/1.1 101"
+_REQUEST_BYTES = 128
 _PAUSE_S = 0.1
 """If a replica has sent nothing for this long, its answer is considered complete."""
 
@@ -101,7 +102,6 @@ class Side:
         "head",
         "heard_at",
         "is_forwarded",
-        "is_http",
         "loop",
         "may_move",
         "other",
@@ -110,6 +110,7 @@ class Side:
         "piped",
         "pipelines",
         "question",
+        "request",
         "socket",
         "streak",
         "unsent",
@@ -147,8 +148,8 @@ class Side:
         """For a client: the header with its address. None: not determined yet."""
         self.is_forwarded = isinstance(socket, Forwarded)
         """For a client: it comes from another host, which adds its address and counts its answers."""
-        self.is_http = False
-        """For a client: it has sent an HTTP request."""
+        self.request: bytes | bytearray = b""
+        """For a client: the beginning of its last HTTP request."""
         self.may_move = False
         """For a client: its replica will be stopped, so its next request should go to another one."""
 
@@ -191,8 +192,10 @@ class Side:
             self._end()
             return
         if self.head is None:
-            if not self.is_forwarded and self.heard_at < other.heard_at and _BUFFER.startswith(_REQUESTS):
-                size = self._introduce(size)
+            if self.heard_at < other.heard_at and _BUFFER.startswith(_REQUESTS):
+                self.request = _BUFFER[: size if size < _REQUEST_BYTES else _REQUEST_BYTES]
+                if not self.is_forwarded:
+                    size = self._introduce(size)
             if self.heard_at < other.heard_at and _BUFFER.startswith(_REPEATABLE):
                 self.question = question = bytes(_VIEW[:size])
                 if -1 < question.find(END_OF_HEADERS) < size - 4:
@@ -209,10 +212,10 @@ class Side:
             if size > HEAD_BYTES:
                 self.end = _BUFFER[size - END_BYTES : size]
             if self.head.startswith(HTTP):
-                replica = self.connection.replica
-                replica.traffic.count_for_replica(replica.address, self.head)
+                replica, took_s = self.connection.replica, self.loop.now - other.heard_at
+                replica.traffic.count_for_replica(replica.address, other.request, self.head, took_s)
                 if not other.is_forwarded:
-                    replica.traffic.answered(self.head, self.loop.now - other.heard_at)
+                    replica.traffic.answered(self.head, took_s)
             elif before.startswith(HTTP):
                 other.pipelines = True  # This is the rest of an earlier answer.
         self.streak += size
@@ -233,7 +236,6 @@ class Side:
 
     def _introduce(self, size: int) -> int:
         """Add the client's address to its request. Returns the new size."""
-        self.is_http = True
         if self.visitor is None:
             assert isinstance(self.socket, socket.socket)
             self.visitor = header_for(self.socket)
@@ -346,8 +348,8 @@ class Side:
     def _end(self) -> None:
         """No more data will arrive from here. All of it was forwarded, because otherwise this side would not have
         been read."""
-        if self.other.is_http and not self.passed and not self.other.has_ended:
-            self.connection.replica.traffic.count_hang_up(self.connection.replica.address, self.loop.now)
+        if self.other.request and not self.passed and not self.other.has_ended:
+            self.connection.count_hang_up()
         if self.other.question and self.connection.ask_again():
             return
         self.has_ended = True
@@ -390,7 +392,7 @@ class Connection:
         replica.sessions[self] = None
         self.is_repeated = bool(question)
         if question:
-            self.client.heard_at, self.client.is_http = shared.loop.now, True
+            self.client.heard_at, self.client.request = shared.loop.now, question[:_REQUEST_BYTES]
         self.server.unsent = greeting + question
         self.server.events = IN | OUT if self.server.unsent else IN
         shared.loop.pass_on(server.fileno(), self.server.events, self.server)
@@ -432,15 +434,34 @@ class Connection:
         self.replica.connect(self.client.socket, self.client.question)
         return True
 
+    def count_if_waiting(self) -> None:
+        """Count the HTTP request that waits for its answer at this moment, if there is one."""
+        if (waited_s := self._waited_s()) >= SLOW_S:
+            counts = self.replica.traffic.counts_for(self.replica.address, self.client.request)
+            counts.waiting += 1
+            counts.overdue += waited_s > OVERDUE_S
+
     def count_if_unanswered(self) -> None:
-        """Count the HTTP request that waits for its answer, if there is one, and only once. After an upgrade, as to a
-        WebSocket, nothing needs an answer."""
+        """Count such a request as unanswered, but only once."""
+        if self._waited_s() >= SLOW_S and self.client.heard_at > self.counted_at:
+            self.counted_at = self.client.heard_at
+            self.replica.traffic.counts_for(self.replica.address, self.client.request).unanswered += 1
+
+    def count_hang_up(self) -> None:
+        """Count that the replica has closed a new connection instead of answering its request."""
+        if self.client.heard_at > self.counted_at:
+            self.counted_at = self.client.heard_at
+            self.replica.traffic.count_hang_up(self.replica.address, self.client.request, self.shared.loop.now)
+
+    def _waited_s(self) -> float:
+        """Return for how long an HTTP request has waited for its answer, or 0. After an upgrade, as to a WebSocket,
+        nothing needs an answer, and neither does a request whose headers are incomplete."""
         client, server = self.client, self.server
-        is_waiting = client.is_http and (not server.passed or client.heard_at > server.heard_at)
-        is_upgraded = server.head and (server.head.startswith(_UPGRADED) or not server.head.startswith(HTTP))
-        if is_waiting and not is_upgraded and client.heard_at > self.counted_at:
-            self.counted_at = client.heard_at
-            self.replica.traffic.unanswered += 1
+        if not client.request or server.has_ended or (server.passed and client.heard_at <= server.heard_at):
+            return 0.0
+        is_upgraded = server.head and (server.head.startswith(UPGRADED) or not server.head.startswith(HTTP))
+        is_incomplete = client.question and END_OF_HEADERS not in client.question
+        return 0.0 if is_upgraded or is_incomplete else self.shared.loop.now - client.heard_at
 
     def abort(self) -> None:
         """The replica is gone. A reset tells the client that what it has received may be incomplete."""

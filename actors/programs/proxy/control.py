@@ -30,7 +30,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from .agreed import VERSION
+from .agreed import REVISION, VERSION
 from .connections import Shared
 from .datagrams import DatagramPort
 from .gate import HostGate, Keys, PortsHere
@@ -134,8 +134,9 @@ class OpenPorts:
                 traffic.refused += self._here[name].replicas.traffic.refused
         views = {name: traffic.view() for name, traffic in found.items()}
         for name, port in (*[(port.replicas.name, port) for port in self._open.values()], *self._here.items()):
-            if port.replicas.traffic.by_replica and name in views:
-                views[name].setdefault("replicas", []).extend(port.replicas.traffic.take_replica_counts())
+            if isinstance(port, StreamPort) and name in views:
+                for kind, rows in port.take_replica_counts().items():
+                    views[name].setdefault(kind, []).extend(rows)
         return views
 
     def _all(self) -> list[StreamPort | DatagramPort]:
@@ -264,7 +265,7 @@ class Talk:
         # The answer is short, and the program waits for it. Without a timeout, a program that hangs would block all
         # ports.
         connection.settimeout(1.0)
-        self._send({"version": VERSION, "pid": os.getpid()})
+        self._send({"version": VERSION, "revision": REVISION, "pid": os.getpid()})
         self._loop.add(connection.fileno(), IN, self)
 
     def ready(self, events: int) -> None:

@@ -8,6 +8,7 @@ import socket
 from collections.abc import Callable
 from functools import cache
 
+from .agreed import OVERDUE_S
 from .connections import Shared
 from .dialing import Dialer
 from .loop import IN, last_error
@@ -21,8 +22,6 @@ HALF_CLOSED_S = 600.0
 """A connection whose client has finished sending is closed after this time without data."""
 ANSWERED_S = 60.0
 """A connection whose replica has finished its answer is closed after this time without data."""
-OVERDUE_S = 10.0
-"""An HTTP request whose answer has not begun after this time counts as unanswered."""
 UNANSWERED_S = 5.0
 """Clients that wait for an answer are disconnected once their replica's host has been unreachable for this long."""
 GONE_S = 15.0
@@ -216,6 +215,12 @@ class StreamPort:
             total.received += connection.client.passed
             total.sent += connection.server.passed
         return total
+
+    def take_replica_counts(self) -> dict[str, list[tuple[object, ...]]]:
+        """Return what the replicas have answered since the last call, and which requests they keep waiting."""
+        for connection in self.replicas.sessions():
+            connection.count_if_waiting()
+        return self.replicas.traffic.take_replica_counts()
 
     def sweep(self) -> None:
         """Close connections that exceed a time limit."""

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left
 from collections import defaultdict
 from itertools import accumulate
 from typing import Any
+from zlib import crc32
+
+from .agreed import SLOW_S
+from .http_answers import UPGRADED
 
 _BOUNDS_S = (0.005, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0)
 _CLASS = 9
@@ -13,14 +18,38 @@ _CLASS = 9
 _SERVER_ERROR = ord("5")
 _RETRIES_S = 0.3
 """Web servers repeat a request after a hang-up, so all hang-ups within this time count as one."""
+_NOT_FOUND = b"404"
+MAX_PATHS = 64
+"""Further paths are counted together."""
+MAX_QUICK_ANSWERS = 5
+"""Of the quick answers of a replica, only the first have their paths recorded, which keeps the others cheap."""
+_METHOD_AND_PATH = re.compile(rb"[A-Z]* ?[^ ?\r]*")
+_DIGIT = re.compile(rb"\d")
+
+
+class PathCounts:
+    """What has become of a replica's requests for similar paths. `rollouts/request_failures.py` explains the fields."""
+
+    __slots__ = ("answer_s", "overdue", "unanswered", "waiting")
+
+    def __init__(self) -> None:
+        self.unanswered = self.waiting = self.overdue = 0
+        self.answer_s = 0.0
+
+
+def hash_path(request: bytes | bytearray) -> int:
+    """Identify the method and path of a request, without its query and the parts that look like IDs."""
+    match = _METHOD_AND_PATH.match(request)
+    assert match is not None, "it can be empty"
+    return crc32(b"/".join([b"" if _DIGIT.search(part) else part for part in match[0].split(b"/")]))
 
 
 class Traffic:
     """The counts of one port since it was opened for its service."""
 
     __slots__ = (
-        *("answers", "by_replica", "connections", "hung_up_at", "received", "refused"),
-        *("sent", "took_s", "unanswered", "unserved"),
+        *("answers", "by_path", "by_replica", "connections", "hung_up_at", "received", "refused"),
+        *("sent", "took_s", "unserved"),
     )
 
     def __init__(self) -> None:
@@ -29,8 +58,6 @@ class Traffic:
         """Clients that got no replica."""
         self.refused = 0
         """Attempts to connect to a replica that have failed."""
-        self.unanswered = 0
-        """HTTP requests whose answer is overdue, or whose connection has ended without one."""
         self.received = self.sent = 0
         """Bytes from clients, and to them, on connections that have ended."""
         self.answers = {kind: [0] * (len(_BOUNDS_S) + 1) for kind in b"2345"}
@@ -38,25 +65,50 @@ class Traffic:
         self.took_s = 0.0
         self.by_replica: defaultdict[tuple[str, int], list[int]] = defaultdict(lambda: [0, 0])
         """The good answers and the errors of each address, since they were last taken."""
+        self.by_path: defaultdict[tuple[str, int, int], PathCounts] = defaultdict(PathCounts)
+        """By address and `hash_path`, for the same time."""
         self.hung_up_at: dict[tuple[str, int], float] = {}
 
-    def count_for_replica(self, address: tuple[str, int], head: bytearray) -> None:
+    def count_for_replica(
+        self, address: tuple[str, int], request: bytes | bytearray, head: bytearray, took_s: float
+    ) -> None:
         """Count an answer of a replica, also to a client of another host."""
-        if len(head) > _CLASS and head[_CLASS] in self.answers:
-            self.by_replica[address][head[_CLASS] == _SERVER_ERROR] += 1
+        if len(head) <= _CLASS or not (head[_CLASS] in self.answers or head.startswith(UPGRADED)):
+            return
+        counts = self.by_replica[address]
+        if head[_CLASS] == _SERVER_ERROR:
+            counts[1] += 1
+            return
+        counts[0] += 1
+        if (counts[0] <= MAX_QUICK_ANSWERS or took_s >= SLOW_S) and not head.startswith(_NOT_FOUND, _CLASS):
+            of_path = self.counts_for(address, request)
+            of_path.answer_s = max(of_path.answer_s, round(took_s, 3), 0.001)
 
-    def count_hang_up(self, address: tuple[str, int], now: float) -> None:
-        """Count as an error that a replica has closed a new connection instead of answering its request."""
+    def count_hang_up(self, address: tuple[str, int], request: bytes | bytearray, now: float) -> None:
+        """Count a request as unanswered because its replica has closed the connection."""
         if address not in self.hung_up_at or now - self.hung_up_at[address] >= _RETRIES_S:
             self.hung_up_at[address] = now
-            self.by_replica[address][1] += 1
+            self.counts_for(address, request).unanswered += 1
 
-    def take_replica_counts(self) -> list[tuple[str, int, int, int]]:
-        """Return the host, port, good answers and errors of each replica, and count from 0 again."""
-        counts = [(*address, good, errors) for address, (good, errors) in self.by_replica.items()]
+    def counts_for(self, address: tuple[str, int], request: bytes | bytearray) -> PathCounts:
+        """Return the counts to which a request to this replica belongs."""
+        key = (*address, hash_path(request))
+        return self.by_path[key if key in self.by_path or len(self.by_path) < MAX_PATHS else (*address, 0)]
+
+    def take_replica_counts(self) -> dict[str, list[tuple[object, ...]]]:
+        """Return the rows that `Proxy.traffic` describes, and count from 0 again."""
+        rows: dict[str, list[tuple[object, ...]]] = {}
+        if self.by_replica:
+            rows["replicas"] = [(*address, good, errors) for address, (good, errors) in self.by_replica.items()]
+        if self.by_path:
+            rows["paths"] = [
+                (*key, counts.unanswered, counts.waiting, counts.overdue, counts.answer_s)
+                for key, counts in self.by_path.items()
+            ]
         self.by_replica.clear()
+        self.by_path.clear()
         self.hung_up_at.clear()
-        return counts
+        return rows
 
     def answered(self, head: bytearray, took_s: float) -> None:
         """An answer with this beginning has begun, so long after the end of the request."""
@@ -67,7 +119,7 @@ class Traffic:
 
     def add(self, other: Traffic) -> None:
         """The same port, on another address."""
-        for name in ("connections", "unserved", "refused", "unanswered", "received", "sent", "took_s"):
+        for name in ("connections", "unserved", "refused", "received", "sent", "took_s"):
             setattr(self, name, getattr(self, name) + getattr(other, name))
         for kind, counts in other.answers.items():
             self.answers[kind] = [mine + its for mine, its in zip(self.answers[kind], counts, strict=True)]
@@ -79,7 +131,6 @@ class Traffic:
             "connections": self.connections,
             "unserved": self.unserved,
             "refused": self.refused,
-            "unanswered": self.unanswered,
             "received": self.received,
             "sent": self.sent,
             "answers": {f"{kind:c}xx": sum(counts) for kind, counts in self.answers.items()},

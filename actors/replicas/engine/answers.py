@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable, Mapping
 from operator import itemgetter
 from typing import Any
 
-from ...ingress.ports.failing_ports import FailingPort
 from ...ingress.ports.proxy_interface import PortStatus
+from ...ingress.ports.request_samples import FailingPort
 from ...messages import ReadOutput
 from ...problems.clients import FailingRequests
 from ...problems.engines import ClosedPort, DiskHealth, EngineHealth, UnhealthyReplicas

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ...ingress.ports.failing_ports import FailingPort
+from ...ingress.ports.proxy_interface import PortKey, PublishedPort, ServiceRanks, port_key
 from ...ingress.ports.publisher import PORT_PUBLISHER, PortsServed, PortStatus, ServePorts
+from ...ingress.ports.request_samples import FailingPort
 from ...ingress.ports.serving_replicas import ServingReplicas, published_ports
 from ...runtimes.interface import DesiredReplica, ObservedReplica
 from ...system import Context
@@ -38,6 +39,8 @@ class EnginePorts:
         self._refresh = refresh
         self._serving = ServingReplicas(context.now_ns())
         self._waits_until_ns = context.now_ns() + ns_from_s(FIRST_KNOWN_S)
+        self._opened: tuple[PortKey, ...] = ()
+        """The ports of the last report."""
         self.statuses: tuple[PortStatus, ...] = ()
         self.failing: tuple[FailingPort, ...] = ()
         self.listening = listening
@@ -65,7 +68,8 @@ class EnginePorts:
         of_rivals = self._habits.list_rival_ports(wanted, ranks)
         wanted = [replica for replica in wanted if not self._habits.yields_ports(replica)]
         servers = [(replica, self._find_server(replica)) for replica in wanted]
-        ports = published_ports(servers, self._table.member_ranks, ranks)
+        ports = published_ports(servers, self._table.member_ranks, ranks) + self._list_kept_ports(ranks)
+        self._opened = tuple(map(port_key, ports))
         ports += of_rivals
         # Nothing is known until the first cluster has reported which of its nodes run here.
         is_complete = bool(self._table.here) and not unknown
@@ -86,8 +90,21 @@ class EnginePorts:
             if port not in self.statuses:
                 self._emit(port)
         self.statuses, self.failing = message.ports, message.clients.failing
+        self._table.visits = message.clients.visits
         self.listening.doubt(message.clients.refusing)
         self._refresh()
+
+    def _list_kept_ports(self, ranks: ServiceRanks) -> tuple[PublishedPort, ...]:
+        """List the ports whose last replica here has left, but whose service is meant to run. Their clients wait for
+        its successor instead of being refused."""
+        present = {(replica.key.cluster, replica.service) for replica in self._table.wanted.values()}
+        left = [key for key in self._opened if key[:2] not in present]
+        assigned = self._table.newest_assignments()
+        return tuple(
+            PublishedPort(cluster=cluster, service=service, port=port, rank=ranks.get(cluster, {}).get(service, ""))
+            for cluster, service, port in left
+            if cluster in assigned and (service, port) in assigned[cluster].open_ports
+        )
 
     def _find_server(self, wanted: DesiredReplica) -> ObservedReplica | None:
         """Return the replica of this task, if it is ready for clients."""

@@ -89,6 +89,7 @@ class AgentReports:
             volumes=self._volumes.storage.volumes_of(assigned.cluster),
             jobs=self._volumes.statuses(assigned),
             with_volumes=self._images.with_volumes(assigned.cluster),
+            visits=tuple([(name, count) for cluster, name, count in table.visits if cluster == assigned.cluster]),
         )
         if even_unchanged or message != self._sent.get(place):
             self._sent[place] = message

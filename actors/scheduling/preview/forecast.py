@@ -220,5 +220,6 @@ def next_moment(state: ClusterState, now_ms: int) -> int | None:
             if resting:
                 moments.append(resting.first_change_ms() + delay_ms)
             moments.append(tasks.last_change_ms(record.update.started_ms) + math.ceil(monitored_ms(policy)))
+            moments.append(record.update.held_until_ms)
     later = [moment for moment in moments if moment > now_ms]
     return min(later) if later else None

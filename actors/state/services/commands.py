@@ -309,6 +309,14 @@ def fail_update(tables: ClusterTables, change: Change, command: c.FailUpdate) ->
     return Outcome(services=True, version=service.version)
 
 
+def hold_update(tables: ClusterTables, change: Change, command: c.HoldUpdate) -> Outcome:
+    service = tables.services.known(command.name)
+    if service.template != command.template or service.update is None or service.update.state != "updating":
+        return Outcome(duplicate=True, version=service.version)
+    service.update = msgspec.structs.replace(service.update, held_until_ms=command.until_ms)
+    return Outcome(version=service.version)
+
+
 def resume_update(tables: ClusterTables, change: Change, command: c.ResumeUpdate) -> Outcome:
     return _steer(tables, change, command, goes_on=True)
 
@@ -445,5 +453,6 @@ HANDLERS: Handlers = {
     c.StartService: stop_or_start_service,
     c.PauseUpdate: pause_update,
     c.FailUpdate: fail_update,
+    c.HoldUpdate: hold_update,
     c.ResumeUpdate: resume_update,
 }

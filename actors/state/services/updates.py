@@ -244,7 +244,7 @@ def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
     nodes, monitor_ms = tables.nodes, monitored_ms(policy_of(service))
     # If a canary has failed, the replicas that remain have run for long enough.
     since_ms = 0 if service.update.state == "rollback_started" and has_canary(service) else service.update.started_ms
-    if now_ms < since_ms + monitor_ms:
+    if now_ms < max(since_ms + monitor_ms, service.update.held_until_ms):
         return False
     placed = tables.replicas_of(service).on(nodes.ready)
     if service.spec.is_global:

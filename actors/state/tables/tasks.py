@@ -190,6 +190,10 @@ class Tasks:
     def by_slot(self) -> Tasks:
         return self[self._table.slot[self.rows].argsort(kind="stable")] if self.rows.size > 1 else self
 
+    def by_node_weight(self, weights: Mapping[int, int]) -> Tasks:
+        """Put those on the nodes with the highest weights first. Nodes without one come last."""
+        return self[np.argsort([-weights.get(node, 0) for node in self.nodes.tolist()], kind="stable")]
+
     def running_last(self) -> Tasks:
         return self[(self._table.state[self.rows] == RUNNING).argsort(kind="stable")]
 

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import msgspec
 
+from ..rules import Rules
 from ..services.earlier_images import may_be_local_image
 from ..services.image_lookups import lookups_of
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
 from ..services.updates import need_to_listen
 from ..services.volume_sharing import VolumeSharing
-from ..specs.domains import domain_ports
-from ..specs.service import ServiceSpec, Simulated, has_docker_networks, runtime_of, wanted_runtime
+from ..specs.domains import address_of, domain_ports
+from ..specs.service import HostPort, ServiceSpec, Simulated, has_docker_networks, runtime_of, wanted_runtime
 from ..tables import gpus
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
@@ -58,7 +59,38 @@ def assignments(tables: ClusterTables, node: str) -> Assignments:
         kept_images=_kept_images(record, tables, runs),
         kept_slots=list_kept_slots(tables, record.number) if "container" in record.runtimes else (),
         ranks=list_ranks(tables) if record.runtimes else (),
+        open_ports=list_open_ports(tables) if record.runtimes else (),
     )
+
+
+def list_open_ports(tables: ClusterTables) -> tuple[tuple[str, HostPort], ...]:
+    """List the proxied ports of the services that are meant to run."""
+    return tuple(
+        [
+            (service.name, address_of(port))
+            for service in _list_meant_to_serve(tables)
+            for port in service.spec.ports
+            if port.mode == "ingress"
+        ]
+    )
+
+
+def capture_open_ports(tables: ClusterTables) -> dict[str, tuple[HostPort, ...]]:
+    """Return what `has_closed_ports` needs to know about the present."""
+    return {service.name: service.spec.ports for service in _list_meant_to_serve(tables)}
+
+
+def has_closed_ports(tables: ClusterTables, before: dict[str, tuple[HostPort, ...]]) -> bool:
+    """Check whether a service that was meant to run no longer is, or has other ports."""
+    now = capture_open_ports(tables)
+    return any(now.get(name) != ports for name, ports in before.items())
+
+
+def _list_meant_to_serve(tables: ClusterTables) -> list[Service]:
+    if tables.rules < Rules.PORTS_STAY_OPEN:
+        return []
+    services = tables.services.publishing()
+    return [service for service in services if service.replicas > service.done + len(service.stopped_slots)]
 
 
 def _behaviour(service: Service, version: int) -> Simulated:

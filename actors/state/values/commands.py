@@ -70,6 +70,7 @@ NEWER: dict[str, int] = {
     "FailUpdate": 7,
     "FailUpdate.may_continue": 11,
     "FailUpdate.node": int(Rules.HOST_FAULTS_ARE_EXCUSED),
+    "HoldUpdate": int(Rules.DOUBTS_HOLD_UPDATES),
     "ExecuteCall.until": 7,
     "ClaimAddresses": 8,
     "ReleaseAddresses": 8,
@@ -410,6 +411,14 @@ class FailUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
     """Whether its replicas run, so that `failure_action: continue` applies."""
     node: str = ""
     """The node that cannot get the image. Another one may."""
+
+
+class HoldUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="hold-update"):
+    """The update of a service to this template is monitored at least until this time on the cluster clock."""
+
+    name: str
+    template: int
+    until_ms: int
 
 
 class ResumeUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="resume-update"):
@@ -1060,6 +1069,7 @@ Command = (
     | StartService
     | PauseUpdate
     | FailUpdate
+    | HoldUpdate
     | ResumeUpdate
     | RunNow
     | PutStack

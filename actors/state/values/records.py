@@ -9,7 +9,7 @@ from typing import Any, Literal
 import msgspec
 
 from ..specs.constraints import Machine
-from ..specs.service import ServiceSpec, Simulated
+from ..specs.service import HostPort, ServiceSpec, Simulated
 from ..specs.volumes import Owner, located
 from .commands import Availability, ClusterNode, Notice, ServiceRequest
 from .like_compose import KeptSlot, LikeCompose
@@ -98,6 +98,8 @@ class UpdateStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """If a user has asked for a rollback: the version to which it returns, or 0 if that was not recorded."""
     suspect: SuspectHost | None = None
     """See `state/services/host_faults.py`."""
+    held_until_ms: int = 0
+    """See `HoldUpdate`."""
 
     @property
     def is_active(self) -> bool:
@@ -348,6 +350,8 @@ class Assignments(msgspec.Struct, frozen=True, kw_only=True):
     """Those on the node's engine."""
     ranks: tuple[tuple[str, str], ...] = ()
     """(service, rank) for the whole cluster (`state/volumes/ranks.py`)."""
+    open_ports: tuple[tuple[str, HostPort], ...] = ()
+    """(service, address) of the cluster's proxied ports that stay open while their replicas are replaced."""
 
     @property
     def replicas(self) -> int:

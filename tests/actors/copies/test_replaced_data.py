@@ -248,7 +248,7 @@ def test_requests_that_failed_before_a_takeover_are_not_reported_after_it():
         proxy, errors = shop.sim.hosts.find_host(second).proxy, count(5, 5)
 
         def fail_requests():
-            proxy.counted = {key: {"answers": {"5xx": next(errors)}} for key in proxy.served}
+            proxy.counted = {key: {"unserved": next(errors)} for key in proxy.served}
             shop.sim.wait(0.5)
 
         shop.sim.lose(shop.source)

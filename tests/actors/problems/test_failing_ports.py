@@ -4,7 +4,8 @@ from collections import Counter
 
 import pytest
 
-from raftyard.actors.ingress.ports.failing_ports import FailingPorts
+from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort
+from raftyard.actors.ingress.ports.request_samples import RequestSamples
 from raftyard.actors.state.specs.service import HostPort
 
 PORT = "0", "web", HostPort(published=8080, mode="ingress")
@@ -13,13 +14,22 @@ WELL = [{"2xx": 100}] * 30
 
 def failing(seconds):
     """In which of these seconds, each with what is counted in it, the port is failing."""
-    ports, total, found = FailingPorts(), Counter(), []
-    for second, new in enumerate([{}, *seconds], -1):
+    requests, total, failing_in = RequestSamples(), Counter(), []
+    for second, new in enumerate(map(Counter, [{}, *seconds]), -1):
         total.update(new)
-        answers = {name: count for name, count in total.items() if name.endswith("xx")}
-        ports.sample({PORT: {**total, "answers": answers, "took": {"+Inf": total["late"]}}}, second + 1.0)
-        found += [second] if ports.report.failing else []
-    return found
+        backend = Backend(host="replica", port=total["releases"])
+        versions = ((backend, 1, total["releases"]),)
+        port = PublishedPort(cluster="0", service="web", port=PORT[2], backends=(backend,), versions=versions)
+        requests.set_replicas([port], second + 1.0)
+        view = {
+            "answers": {name: count for name, count in total.items() if name.endswith("xx")},
+            "unserved": total["unserved"],
+            "replicas": [(backend.host, backend.port, new["2xx"] + new["4xx"], new["5xx"])],
+            "paths": [(backend.host, backend.port, 7, new["unanswered"], 0, 0, new["late"] * 25)],
+        }
+        requests.record({PORT: view}, second + 1.0)
+        failing_in += [second] if requests.report(second + 1.0, with_visits=False).failing else []
+    return failing_in
 
 
 @pytest.mark.parametrize(
@@ -62,5 +72,13 @@ def test_a_lack_of_replicas_ends_with_the_first_answer():
     assert failing([{"unserved": 10}] * 30 + [{"2xx": 1}] + [{}] * 30)[-1] == 29
 
 
+def test_requests_that_were_never_answered_get_a_minute_while_others_are_served():
+    assert failing([{"2xx": 1, "unanswered": 3}] * 70)[0] == 60
+
+
+def test_failures_end_with_the_version_that_caused_them():
+    assert failing([{"5xx": 10}] * 30 + [{"releases": 1}] + [{}] * 30)[-1] == 29
+
+
 def test_a_proxy_that_counts_from_zero_again_has_no_negative_requests():
-    assert failing([*WELL, {"2xx": -3_000}, *[{"5xx": 100}] * 5])[-1] == 35
+    assert failing([*[{"unserved": 10}] * 30, {"unserved": -299}])[-1] == 30

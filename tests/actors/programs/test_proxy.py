@@ -8,17 +8,19 @@ import signal
 import socket
 import sys
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from threading import Event, Thread
 
 import msgspec
 import pytest
 from replica import WITHIN_S, AnsweringReplica, Replica, client, published, received
+from waiting import until
 
 from raftyard.actors.ingress.ports import proxy_process
 from raftyard.actors.ingress.ports.proxy_interface import Backend, ProxyAway, PublishedPort
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
+from raftyard.actors.programs.proxy.traffic import hash_path
 from raftyard.actors.programs.proxy.unavailable import say_unavailable
 from raftyard.actors.runtimes import supervision
 
@@ -158,8 +160,39 @@ def test_the_errors_of_each_replica_are_reported_once(proxy: ProxyProcess) -> No
 
     (first,), (second,) = proxy.traffic().values(), proxy.traffic().values()
 
-    assert first["replicas"] == [[replica.backend.host, replica.backend.port, 1, 2]]
-    assert "replicas" not in second
+    assert first["replicas"] == [[replica.backend.host, replica.backend.port, 1, 1]]
+    assert first["paths"] == [[replica.backend.host, replica.backend.port, hash_path(b"POST /"), 1, 0, 0, 0]]
+    assert "replicas" not in second and "paths" not in second
+
+
+def test_only_requests_that_still_need_an_answer_count_as_waiting(proxy: ProxyProcess) -> None:
+    replica = Replica()
+    port = number(proxy, published(replica.backend))
+    conversations = [
+        (b"GET /socket HTTP/1.1\r\n\r\n", b"HTTP/1.1 101 Switching Protocols\r\n\r\n", b"a message"),
+        (b"GET /events HTTP/1.1\r\n\r\n", b"HTTP/1.1 200 OK\r\n\r\n"),
+        (b"SELECT 1", b"1", b"LISTEN"),
+        (b"GET /scanner HTTP/1.1\r\n",),
+        (),
+        (b"GET /items/17?page=2 HTTP/1.1\r\n\r\n",),
+    ]
+    rows = []
+
+    def has_waiting() -> bool:
+        (traffic,) = proxy.traffic().values()
+        rows.extend(traffic.get("paths", ()))
+        return any(row[4] for row in rows)
+
+    with ExitStack() as stack:
+        for messages in conversations:
+            ends = stack.enter_context(client(port)), stack.enter_context(replica.accept())
+            for turn, message in enumerate(messages):
+                ends[turn % 2].sendall(message)
+                ends[1 - turn % 2].recv(1000)
+        until(has_waiting, WITHIN_S)
+
+    assert [row[2:6] for row in rows if row[4]] == [[hash_path(b"GET /items/4"), 0, 1, 0]]
+    assert [row[2] for row in rows if row[6]] == [hash_path(b"GET /socket"), hash_path(b"GET /events")]
 
 
 def test_a_service_that_takes_over_a_port_is_counted_from_its_own_first_client(proxy: ProxyProcess) -> None:
@@ -363,6 +396,25 @@ def test_an_upgrade_keeps_the_proxy_that_clients_use(tmp_path: Path, monkeypatch
     end(second)
 
 
+def test_an_earlier_revision_is_replaced_and_clients_stay(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    replica = Replica()
+    with monkeypatch.context() as released:
+        code = proxy_process._CODE.replace("from", "import proxy.control; proxy.control.REVISION = 0; from", 1)
+        released.setattr(proxy_process, "_CODE", code)
+        released.setattr(proxy_process, "REVISION", 0)
+        first = ProxyProcess(tmp_path)
+        port = number(first, published(replica.backend))
+        first.close()
+    before = (tmp_path / ".proxy/lock").read_text()
+    with client(port) as asking, replica.accept() as accepted:
+        second = ProxyProcess(tmp_path)
+        assert number(second, published(replica.backend)) == port
+        assert (tmp_path / ".proxy/lock").read_text() != before
+        accepted.sendall(b"still here")
+        assert asking.recv(100) == b"still here"
+    end(second)
+
+
 def test_ports_of_an_earlier_run_stay_open_until_all_ports_are_known(tmp_path: Path) -> None:
     first = ProxyProcess(tmp_path)
     port = number(first, published(Replica().backend))
@@ -540,7 +592,7 @@ def test_containers_reach_a_port_at_the_gateway_unless_it_has_an_address_of_its_
     assert number(proxy, fixed) == port
 
 
-def test_refused_connections_and_requests_without_an_answer_are_counted(proxy: ProxyProcess) -> None:
+def test_refused_connections_are_counted_but_not_clients_that_leave_at_once(proxy: ProxyProcess) -> None:
     dead, alive = Replica(), Replica()
     dead.stop()
     port = number(proxy, published(dead.backend, alive.backend))
@@ -560,7 +612,7 @@ def test_refused_connections_and_requests_without_an_answer_are_counted(proxy: P
 
     (traffic,) = proxy.traffic().values()
 
-    assert traffic["unanswered"] == 2
+    assert not any(row[3] for row in traffic["paths"])
     assert traffic["refused"] >= 1
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from failing_hosts import FailingHosts
 
-from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
+from raftyard.actors.ingress.ports.proxy_interface import PortKey, SimulatedProxy
 from raftyard.actors.requests import ChangeService, DescribeHealth
 from raftyard.actors.runtimes.interface import PortCheck
 
@@ -87,26 +87,32 @@ class ClientStory:
         for _ in range(seconds):
             for proxy in self.hosts.proxies.values():
                 for port in proxy.served:
-                    self.visit(proxy.counted.setdefault(port, {"answers": {}}))
+                    self.visit(proxy, port)
             self.hosts.run(1)
             if self.failed_s is not None and self.hosts.now_s - self.failed_s >= UNNOTICED_S:
                 assert "ok" not in self.levels(), f"all is well, although clients fail: {self.fault}"
 
-    def visit(self, counts: dict[str, Any]) -> None:
-        def count(where: dict[str, Any], name: str) -> None:
-            where[name] = where.get(name, 0) + 1
-
+    def visit(self, proxy: SimulatedProxy, port: PortKey) -> None:
+        """Send a client to a port. If its host has no replica, that of another host counts its answer."""
+        counts = proxy.counted.setdefault(port, {"answers": {"2xx": 0}, "refused": 0, "unserved": 0})
+        server = next((other for other in (proxy, *self.hosts.proxies.values()) if other.served.get(port)), None)
+        if server is None:
+            return
+        address = server.served[port][0].host, server.served[port][0].port
+        of_replicas = server.counted.setdefault(port, {"answers": {"2xx": 0}, "refused": 0, "unserved": 0})
         if not self.fault:
-            count(counts["answers"], self.chance.choice(("2xx", "4xx")))
+            counts["answers"]["2xx"] += 1
+            of_replicas.setdefault("replicas", []).append((*address, 1, 0))
             return
-        if self.fault == "closed":
-            count(counts, "refused")
+        counts["refused"] += self.fault == "closed"
         if self.fault == "errors":
-            count(counts["answers"], "5xx")
-        elif self.hosts.now_s - self.began_s >= PATIENCE_S:
-            count(counts, "unanswered" if self.fault == "frozen" else "unserved")
-        else:
+            of_replicas.setdefault("replicas", []).append((*address, 0, 1))
+        elif self.hosts.now_s - self.began_s < PATIENCE_S:
             return
+        elif self.fault == "frozen":
+            of_replicas.setdefault("paths", []).append((*address, 0, 1))
+        else:
+            counts["unserved"] += 1
         self.failed_s = self.failed_s or self.hosts.now_s
 
     def levels(self) -> list[str]:

@@ -6,7 +6,7 @@ from collections import Counter
 from random import Random
 from typing import Any
 
-from released_shop import FLAWS, ReleasedShop, released_shop
+from released_shop import FLAWS, HABITS, STEP_S, ReleasedShop, released_shop
 
 STEPS = 7
 
@@ -29,8 +29,11 @@ class ReleaseStory:
             shop = self.shop
             shop.visited = self.chance.choice([shop.hosts, [self.chance.choice(shop.hosts)]])
             shop.refuses_newer_schema = self.chance.random() < 0.5
-            print(f"RAFTYARD_SEED={self.seed}: {hosts} hosts, {replicas} replicas, {len(shop.visited)} visited")
+            shop.habit = self.chance.choice(HABITS)
+            visitors = f"{len(shop.visited)} visited {shop.habit}"
+            print(f"RAFTYARD_SEED={self.seed}: {hosts} hosts, {replicas} replicas, {visitors}")
             assert shop.release(1)["state"] == "succeeded"
+            shop.wait(7)
             self.release()
             for _ in range(STEPS):
                 self.chance.choice([self.release, self.release, self.overtake, self.roll_back, self.roll_back])()
@@ -38,8 +41,8 @@ class ReleaseStory:
     # -- what the user does
 
     def release(self) -> None:
-        flaw = self.chance.choice(["", "", "", *self._list_flaws()])
-        changed = self._deploy(flaw)
+        flaw = self.chance.choice(["", "", "", *FLAWS])
+        first_task, changed = self.shop.next_task(), self._deploy(flaw)
         is_interrupted = self._may_interrupt()
         verdict = self.shop.follow(changed)
         self.check_verdict(verdict, flaw)
@@ -49,11 +52,12 @@ class ReleaseStory:
         else:
             self.undoes_to = self.serving
             if not is_interrupted:
+                self.check_only_canary_started(self.shop.started_since(first_task), flaw)
                 self.check_outcomes(verdict)
 
     def overtake(self) -> None:
         """Begin a release, and replace it before it can have succeeded."""
-        self._deploy(self.chance.choice(["", *self._list_flaws()]))
+        self._deploy(self.chance.choice([*FLAWS]))
         self.shop.wait(self.chance.choice([0.25, 1, 2.5]))
         self.undoes_to = self.serving
         self.chance.choice([self.release, self.roll_back])()
@@ -68,17 +72,12 @@ class ReleaseStory:
         if not has_failed and self.chance.random() < 0.4:
             print("again, while it is pending")
             changed = shop.begin_rollback()
-        self._may_interrupt()
+        if not self._may_interrupt() and not has_failed and shop.replicas > 1:
+            self.check_visitors_are_relieved_first()
         verdict = shop.follow(changed)
         self.check_only_served_return(shop.started_since(first_task), expected)
         self.check_rollback(verdict, expected)
         self.undoes_to, self.serving = self.serving, expected
-
-    def _list_flaws(self) -> list[str]:
-        """Errors only show if the canary gets visitors, which it may not if they arrive at one of several replicas."""
-        shop = self.shop
-        shows_errors = shop.replicas == 1 or shop.visited == shop.hosts
-        return [flaw for flaw in FLAWS if flaw and (shows_errors or flaw != "errors")]
 
     def _deploy(self, flaw: str) -> dict[str, Any]:
         self.last += 1
@@ -98,13 +97,28 @@ class ReleaseStory:
     # -- what must hold
 
     def check_verdict(self, verdict: dict[str, Any], flaw: str) -> None:
-        """A release succeeds exactly if it is good, and then visitors get it. They never keep getting errors."""
+        """A release succeeds exactly if it is good, and then visitors get it. They never keep a bad one."""
         visited = self.shop.visit()
         assert verdict["state"] == ("failed" if flaw else "succeeded"), verdict
+        assert not any(problem["kind"] == "requests-fail" for problem in verdict["problems"]), verdict
         if flaw in ("", "worker"):
             assert visited == {self.last}, f"visitors get {visited}"
         else:
             assert visited and self.last not in visited, f"visitors get {visited}"
+
+    def check_only_canary_started(self, started: list[tuple[str, int]], flaw: str) -> None:
+        """A release that fails its visitors gets no further than its canary, wherever they arrive."""
+        assert flaw not in ("errors", "hangs") or started.count(("web", self.last)) == 1, started
+
+    def check_visitors_are_relieved_first(self) -> None:
+        """The first host that a rollback takes the release from is one with visitors."""
+        shop = self.shop
+        before = shop.hosts_serving(self.serving)
+        for _ in range(200):
+            if relieved := [host for host in before if host not in shop.hosts_serving(self.serving)]:
+                break
+            shop.wait(STEP_S)
+        assert any(host in shop.visited for host in relieved) or not any(host in shop.visited for host in before)
 
     def check_outcomes(self, verdict: dict[str, Any]) -> None:
         """A failed release says truly which services have it, and which are broken."""

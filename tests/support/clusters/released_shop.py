@@ -7,6 +7,8 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
+from shop_visitors import OpenRequests, make_requests
+
 from raftyard.actors.requests import (
     ChangeStack,
     DescribeHealth,
@@ -23,9 +25,13 @@ FLAWS: dict[str, dict[str, dict[str, Any]]] = {
     "web": {"web": {"run_s": 1, "exit_code": 1}},
     "worker": {"worker": {"run_s": 1, "exit_code": 1}},
     "errors": {},
+    "hangs": {},
     "crashes": {"web": {"run_s": 0.1, "exit_code": 1}, "worker": {"run_s": 1.3, "exit_code": 1}},
 }
-"""How the services of a bad release behave, by the name of its flaw. With `errors`, web answers with status 500."""
+"""How the services of a bad release behave, by the name of its flaw. With `errors`, web answers with status 500, and
+with `hangs` not at all."""
+HABITS = ("", "long polling", "slow pages", "WebSockets", "scanners", "cold starts")
+"""What can make a good release look bad, see `shop_visitors.py`."""
 STEP_S = 0.25
 
 
@@ -43,14 +49,16 @@ class ReleasedShop:
         self.flaws: dict[int, str] = {}
         self.visited: list[Any] = []
         """The hosts at which visitors arrive."""
-        self._answers: dict[str, list[tuple[str, int, int, int]]] = {host.id: [] for host in self.hosts}
-        """By host: the address, good answers and errors of replicas, since its proxy was last asked."""
+        self.habit = ""
+        self._requests = {host.id: OpenRequests() for host in self.hosts}
+        self._first_visit_s: dict[tuple[str, int], float] = {}
+        """By the host and port of each replica."""
         for host in self.hosts:
             host.proxy.traffic = partial(self._take_traffic, host)
 
     def services(self, release: int, flaw: str = "") -> dict[str, Any]:
         def service(name: str, **simulate: Any) -> dict[str, Any]:
-            policy = {"monitor": "4s" if self.visited and name == "web" else "2s"}  # Errors take three seconds to show.
+            policy = {"monitor": "2s"}
             return {
                 "image": f"shop:{release}",
                 "restart": "always",
@@ -107,8 +115,10 @@ class ReleasedShop:
             hosts = [entrance, *[host for host in self.hosts if host.address in gates]]
             host = next((host for host in hosts if self._list_backends(host)), entrance)
             for backend, release in self._list_backends(host):
-                is_error = self.flaws[release] == "errors"
-                self._answers[host.id].append((backend.host, backend.port, int(not is_error), int(is_error)))
+                now_s, address = self.sim.now, (backend.host, backend.port)
+                age_s = now_s - self._first_visit_s.setdefault((host.id, backend.port), now_s)
+                requests = make_requests(address, now_s, self.flaws[release], self.habit, age_s)
+                self._requests[host.id].requests += requests
                 reached.add(release)
         return reached
 
@@ -121,8 +131,9 @@ class ReleasedShop:
         return [(backend, ports[backend.port]) for backend in backends if backend.port in ports]
 
     def _take_traffic(self, host: Any) -> dict[Any, dict[str, Any]]:
-        answers, self._answers[host.id] = self._answers[host.id], []
-        return {key: {"replicas": answers} for key in host.proxy.served}
+        running = [replica for replica in host.engine.seen() if replica.state == "running"]
+        addresses = [(replica.address, port) for replica in running for _, port in replica.ports]
+        return {key: self._requests[host.id].take_counts(self.sim.now, addresses) for key in host.proxy.served}
 
     def _note_starts(self) -> None:
         for host, replica, service, release in self._list_replicas():
@@ -146,6 +157,10 @@ class ReleasedShop:
     @property
     def migrations(self) -> list[int]:
         return [release for service, release in self.started if service == "migrate"]
+
+    def hosts_serving(self, release: int) -> list[Any]:
+        """List the hosts whose proxies have a replica of this release."""
+        return [host for host in self.hosts if any(release == other for _, other in self._list_backends(host))]
 
     def running(self, service: str) -> set[int]:
         """Return the releases of the running replicas of a service."""

@@ -8,7 +8,14 @@ import pytest
 from served_simulation import VisitedProxy
 
 from raftyard.actors.replicas.engine import listening
-from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeRollout, PauseUpdate, ResumeUpdate
+from raftyard.actors.requests import (
+    ChangeStack,
+    DescribeHealth,
+    DescribeRollout,
+    MoveVolume,
+    PauseUpdate,
+    ResumeUpdate,
+)
 from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.actors.runtimes.interface import PortCheck
 from raftyard.actors.scenarios import Simulation
@@ -206,3 +213,26 @@ def test_a_drain_keeps_the_only_replica_until_its_successor_listens():
             shop.sim.wait(0.1)
             assert shop.visit() == {1}
         assert node not in shop.sim.view.service("shop_web").on
+
+
+@pytest.mark.parametrize("hosts", [1, 3])
+def test_a_port_stays_open_while_its_only_replica_is_replaced_but_not_when_it_is_stopped(hosts):
+    data = {"volumes": ["data:/data"]}
+    with running_shop(hosts, web=web(more=data)) as shop:
+        closings = []
+        for host in shop.hosts:
+
+            def serve(ports, *more, serve=host.proxy.serve):
+                closings.extend([] if ports else [shop.sim.now])
+                return serve(ports, *more)
+
+            host.proxy.serve = serve
+        assert shop.release(web=web("web:2", more=data))["state"] == "succeeded"
+        if hosts > 1:
+            other = min({"node_0", "node_1"} - {*shop.sim.view.service("shop_web").on})
+            shop.sim.ask(MoveVolume(volume="shop_data", node=other), "move")
+            shop.sim.wait(5)
+        assert not closings
+
+        shop.release(web=web("web:2", replicas=0, more=data))
+        assert not any(host.proxy.served for host in shop.hosts)

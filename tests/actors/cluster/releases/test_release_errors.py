@@ -1,20 +1,35 @@
-"""An update fails if its replicas answer most requests with errors, while those of the old version did not."""
+"""An update fails if its visitors are not served, while those of the old version were."""
 
 from __future__ import annotations
 
 import pytest
 from failing_hosts import FailingHosts
+from released_shop import released_shop
 from served_simulation import VisitedProxy
 
 from raftyard.actors.requests import ChangeService, DescribeService, ResumeUpdate, TransferRequest
-from raftyard.actors.rollouts.error_rates import Sample, why_release_fails
+from raftyard.actors.rollouts.request_failures import PathCounts, Sample, judge_release, read_sample
 
-ANSWERS = {".": (10, 0), "X": (0, 10), "x": (0, 1), "4": (6, 4), "6": (4, 6)}
-"""The good answers and the errors of one second."""
+PAGE, POLL = 1, 2
+SECONDS = {
+    ".": (10, 0, (PathCounts(PAGE, answer_s=0.01),)),
+    "X": (0, 10),
+    "x": (0, 1),
+    "4": (6, 4),
+    "6": (4, 6),
+    "w": (0, 0, (PathCounts(PAGE, waiting=3),)),
+    "s": (1, 0, (PathCounts(PAGE, waiting=3, answer_s=3),)),
+    "U": (0, 0, (PathCounts(PAGE, unanswered=10, waiting=30, overdue=10),)),
+    "u": (0, 0, (PathCounts(PAGE, unanswered=1, waiting=1, overdue=1),)),
+    "o": (0, 0, (PathCounts(PAGE, waiting=1, overdue=1),)),
+    "P": (0, 0, (PathCounts(POLL, unanswered=10, waiting=30, overdue=10),)),
+    "p": (10, 0, (PathCounts(PAGE, answer_s=0.01), PathCounts(POLL, 10, 30, 10, answer_s=25))),
+}
+"""The good answers, errors and paths of one second: pages that wait, are slow, unanswered or overdue, and polls."""
 
 
 def samples(seconds: str) -> list[Sample]:
-    return [Sample(age_s, *ANSWERS[sign]) for age_s, sign in enumerate(reversed(seconds)) if sign != " "]
+    return [Sample(age_s, *SECONDS[sign]) for age_s, sign in enumerate(reversed(seconds)) if sign != " "]
 
 
 @pytest.mark.parametrize(
@@ -36,15 +51,53 @@ def samples(seconds: str) -> list[Sample]:
     ],
 )
 def test_a_release_is_only_blamed_for_its_own_errors(old, new, fails):
-    assert bool(why_release_fails(samples(new), samples(old))) == fails
+    assert bool(judge_release(samples(new), samples(old)).failure) == fails
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "fails"),
-    [("......", "   xxx", True), ("......", "    xx", False), ("...   ", "   xxx", False), ("....x.", "   xxx", False)],
+    ("old", "new", "expected"),
+    [
+        pytest.param("......", "     x", "doubt", id="first error"),
+        pytest.param("......", "x  x  x", "fails", id="few visitors"),
+        pytest.param("......", "x" + 21 * " ", "", id="no further visitors"),
+        pytest.param("XXXXXX", "   XXX", "", id="old version fails too"),
+        pytest.param("XXXXXX", "   ...", "", id="repairs the old version"),
+        pytest.param("......", "      ", "", id="no visitors"),
+        pytest.param("......", "   www", "doubt", id="may hang"),
+        pytest.param("......", " wwwss", "", id="slow pages"),
+        pytest.param("......", "wwwUUU", "fails", id="hangs"),
+        pytest.param("......", "wwuooo", "doubt", id="one visitor waits"),
+        pytest.param("......", "u" + 10 * "o", "fails", id="one visitor is stuck"),
+        pytest.param("...UUU", "wwwUUU", "", id="database hangs for both"),
+        pytest.param("pppppp", "   PPP", "", id="long polling"),
+        pytest.param("......", "   PPP", "", id="new long polling"),
+        pytest.param("pppppp", "wwwUUU", "fails", id="hangs beside long polling"),
+        pytest.param("      ", "UUUUUU", "", id="scanner on a port without HTTP"),
+    ],
 )
-def test_three_errors_fail_a_canary_if_the_old_version_has_none(old, new, fails):
-    assert bool(why_release_fails(samples(new), samples(old), has_canary=True)) == fails
+def test_a_release_waits_until_it_is_known_whether_visitors_are_served(old, new, expected):
+    judgement = judge_release(samples(new), samples(old))
+    assert ("fails" if judgement.failure else "doubt" if judgement.is_in_doubt else "") == expected
+
+
+def test_the_samples_of_earlier_versions_are_read():
+    assert read_sample([1.5, 2, 3]) == Sample(1.5, good=2, errors=3)
+
+
+@pytest.mark.slow
+def test_a_release_does_not_succeed_while_its_requests_fail_although_it_is_not_to_blame():
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        shop.release(1)
+        shop.flaws[1] = "errors"
+        shop.wait(10)
+
+        verdict = shop.release(2, "errors")
+        assert (verdict["state"], shop.visit()) == ("failed", {2})
+        assert verdict["message"].startswith("Most requests to shop_web fail.")
+
+        verdict = shop.release(3)
+        assert (verdict["state"], verdict["problems"]) == ("succeeded", [])
 
 
 class VisitedHosts(FailingHosts):

@@ -1,0 +1,190 @@
+"""Remembers what the visitors of each port and version got on this host, for `rollouts/request_failures.py`."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict, deque
+from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
+
+import msgspec
+
+from ...messages import Message
+from ...rollouts.request_failures import OLDEST_S, PathCounts, Sample, find_failures
+from .proxy_interface import PortKey, PublishedPort, port_key
+
+MAX_SAMPLES = 120
+FORGET_S = 3_600.0
+"""How long a version is remembered after it has left, so that a resumed update can still be compared with it."""
+
+Version = tuple[int, int]
+"""The number of a service, and its template."""
+_UNKNOWN = (-1, 0)
+"""The version of containers that Docker Compose runs."""
+_Replica = tuple[PortKey, str, int]
+"""A published port, and the address of a replica behind it."""
+_History = deque[tuple[float, Sample]]
+"""Samples with the times at which they were taken, oldest first."""
+
+
+class FailingPort(Message, frozen=True, kw_only=True, gc=False):
+    """Of the last `requests` to a published port, so many got a server error, no answer, or no replica."""
+
+    cluster: str
+    service: str
+    requests: int
+    errors: int = 0
+    unanswered: int = 0
+    unserved: int = 0
+
+
+class ClientReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+    """What clients get. Services are named with their clusters."""
+
+    failing: tuple[FailingPort, ...] = ()
+    refusing: tuple[tuple[str, str], ...] = ()
+    """The services with a replica that has just not accepted a connection."""
+    visits: tuple[tuple[str, str, int], ...] = ()
+    """Roughly how many requests the replicas of each service got here in the last minute."""
+
+
+class _Totals(NamedTuple):
+    """What the proxy has counted since it opened a port."""
+
+    answers: int = 0
+    unserved: int = 0
+    refused: int = 0
+
+
+class RequestSamples:
+    """Attributes the proxy's counts by address to versions."""
+
+    def __init__(self) -> None:
+        self._serving: dict[_Replica, Version] = {}
+        self._left: dict[_Replica, tuple[float, Version]] = {}
+        """Replicas that may still have requests, and when they have left."""
+        self._by_version: dict[PortKey, dict[Version, _History]] = {}
+        self._unserved: dict[PortKey, _History] = {}
+        self._totals: dict[PortKey, _Totals] = {}
+        self._refusing: dict[tuple[str, str], None] = {}
+        self._visits: dict[tuple[str, str], int] = {}
+        self.has_news = False
+        """Whether anything was counted since the last report."""
+
+    def reuses_address(self, ports: Iterable[PublishedPort]) -> bool:
+        """Check whether a replica has taken the address of another version, whose answers have to be read first."""
+        return any(self._find_version(replica) not in (None, new) for replica, new in _list_versions(ports).items())
+
+    def set_replicas(self, ports: Iterable[PublishedPort], now_s: float) -> None:
+        """Learn which versions are behind the ports from now on."""
+        left = self._left | {replica: (now_s, version) for replica, version in self._serving.items()}
+        self._left = {replica: known for replica, known in left.items() if now_s - known[0] < OLDEST_S}
+        self._serving = _list_versions(ports)
+        needed = {(replica[0], version) for replica, (_, version) in self._left.items()}
+        for key, versions in tuple(self._by_version.items()):
+            for version, history in tuple(versions.items()):
+                if (key, version) not in needed and now_s - history[-1][0] >= FORGET_S:
+                    del versions[version]
+            if not versions:
+                del self._by_version[key]
+
+    def record(self, traffic: Mapping[PortKey, dict[str, Any]], now_s: float) -> None:
+        """Take samples from an answer of `Proxy.traffic`, and remove its counts by replica."""
+        before, self._totals = self._totals, {}
+        for key, view in traffic.items():
+            self._record_replicas(key, view, now_s)
+            totals = _Totals(sum(view.get("answers", {}).values()), view.get("unserved", 0), view.get("refused", 0))
+            self._totals[key] = totals
+            if totals != before.get(key, totals):  # What a port has counted before its first sample is of unknown age.
+                self._record_port(key, totals, before[key], now_s)
+        self._unserved = {key: history for key, history in self._unserved.items() if key in traffic}
+
+    def list_samples(self, cluster: str, version: Version, now_s: float) -> list[Sample]:
+        """Return the samples of a version, from all of its ports."""
+        ports = [versions for key, versions in self._by_version.items() if key[0] == cluster]
+        return _with_ages([versions[version] for versions in ports if version in versions], now_s)
+
+    def report(self, now_s: float, *, with_visits: bool) -> ClientReport:
+        """Judge all ports, and say what else has happened since the last report."""
+        failing = [port for key in self._totals if (port := self._judge_port(key, now_s)) is not None]
+        refusing, self._refusing, self.has_news = tuple(self._refusing), {}, False
+        visits = self._count_visits(now_s) if with_visits else ()
+        return ClientReport(failing=tuple(failing), refusing=refusing, visits=visits)
+
+    def _find_version(self, replica: _Replica) -> Version | None:
+        return self._serving.get(replica) or self._left.get(replica, (0.0, None))[1]
+
+    def _record_replicas(self, key: PortKey, view: dict[str, Any], now_s: float) -> None:
+        """Add up the replicas of each version. Other addresses are those of hosts, which count for themselves."""
+        good: Counter[Version] = Counter()
+        errors: Counter[Version] = Counter()
+        paths: defaultdict[Version, list[PathCounts]] = defaultdict(list)
+        for host, port, good_count, error_count in view.pop("replicas", ()):
+            if version := self._find_version((key, host, port)):
+                good[version] += good_count
+                errors[version] += error_count
+        for host, port, *counts in view.pop("paths", ()):
+            if version := self._find_version((key, host, port)):
+                paths[version].append(PathCounts(*counts))
+        for version in dict.fromkeys([*good, *paths]):
+            history = self._by_version.setdefault(key, {}).setdefault(version, deque(maxlen=MAX_SAMPLES))
+            history.append((now_s, Sample(0.0, good[version], errors[version], tuple(paths[version]))))
+            self.has_news = True
+
+    def _record_port(self, key: PortKey, totals: _Totals, before: _Totals, now_s: float) -> None:
+        new = _Totals(*[count - earlier for count, earlier in zip(totals, before, strict=True)])
+        if min(new) < 0:  # Another proxy counts from 0.
+            new = totals
+        if new.refused:
+            self._refusing[key[:2]] = None
+        if new.unserved:
+            history = self._unserved.setdefault(key, deque(maxlen=MAX_SAMPLES))
+            history.append((now_s, Sample(0.0, unserved=new.unserved)))
+        elif new.answers:  # A replica is back.
+            self._unserved.pop(key, None)
+        self.has_news = True
+
+    def _judge_port(self, key: PortKey, now_s: float) -> FailingPort | None:
+        """Judge a port by the versions that serve it now. The failures of others have ended with them."""
+        histories = self._by_version.get(key, {})
+        recent = {version: history for version, history in histories.items() if now_s - history[-1][0] < OLDEST_S}
+        if not recent and key not in self._unserved:
+            return None
+        serving = {version for replica, version in self._serving.items() if replica[0] == key}
+        current = [history for version, history in recent.items() if version in serving]
+        samples = _with_ages([*current, self._unserved.get(key, deque())], now_s)
+        previous = _with_ages([history for version, history in recent.items() if version not in serving], now_s)
+        if (failures := find_failures(samples, previous)) is None:
+            return None
+        return FailingPort(
+            cluster=key[0],
+            service=key[1],
+            requests=failures.requests,
+            errors=failures.errors,
+            unanswered=failures.unanswered,
+            unserved=failures.unserved,
+        )
+
+    def _count_visits(self, now_s: float) -> tuple[tuple[str, str, int], ...]:
+        """Keep each count until it has doubled or halved, because every change is reported to the leader."""
+        visits: Counter[tuple[str, str]] = Counter()
+        for key, versions in self._by_version.items():
+            samples = [sample for history in versions.values() for at_s, sample in history if now_s - at_s < OLDEST_S]
+            visits[key[:2]] += sum(sample.good + sample.failed for sample in samples)
+        known, self._visits = self._visits, {}
+        for service, count in (+visits).items():
+            earlier = known.get(service, 0)
+            self._visits[service] = earlier if earlier / 2 < count < earlier * 2 else count
+        return tuple([(*service, count) for service, count in self._visits.items()])
+
+
+def _with_ages(histories: Iterable[_History], now_s: float) -> list[Sample]:
+    return [Sample(now_s - at_s, *sample[1:]) for history in histories for at_s, sample in history]
+
+
+def _list_versions(ports: Iterable[PublishedPort]) -> dict[_Replica, Version]:
+    versions: dict[_Replica, Version] = {}
+    for port in ports:
+        known = {backend: (number, template) for backend, number, template in port.versions}
+        for backend in port.backends:
+            versions[port_key(port), backend.host, backend.port] = known.get(backend, _UNKNOWN)
+    return versions

@@ -1,0 +1,237 @@
+"""Judges whether visitors are served. The status, the verdict on a change and automatic rollbacks all rely on this.
+
+`find_failures` says whether most requests fail. `judge_release` applies the same rule to a new version, and asks
+whether that is to blame. `docs/decisions/canaries.md` has the reasons.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, NamedTuple
+
+from ..programs.proxy.agreed import OVERDUE_S, SLOW_S
+
+WINDOW_S = 8.0
+"""All requests of this time are judged."""
+ENOUGH = 5
+"""If there were fewer, earlier ones are added until there are so many."""
+OLDEST_S = 60.0
+LASTS_S = 2.0
+"""Failures that began more recently may be a stray burst, or end when the replica has warmed up."""
+FEW, FEW_LAST_S = 3, 5.0
+"""With few visitors, so many failures suffice if they are spread over this time."""
+ENDS_S = 20.0
+"""Requests are not failing after this time without a failure, even if there have been no others since."""
+LATEST_S = 1.5
+"""Samples of this age describe the present."""
+
+
+class PathCounts(NamedTuple):
+    """What has become of the requests for similar paths, see `programs/proxy/traffic.py`."""
+
+    path: int
+    unanswered: int = 0
+    """Requests that have just become overdue, or whose connections have ended without an answer."""
+    waiting: int = 0
+    """Slow requests that are waiting now."""
+    overdue: int = 0
+    """Those of them that are overdue."""
+    answer_s: float = 0.0
+    """How long the slowest good answer took. 0 if none was recorded."""
+
+
+class Sample(NamedTuple):
+    """What visitors got on one host in about a second, `age_s` ago."""
+
+    age_s: float
+    good: int = 0
+    errors: int = 0
+    paths: tuple[PathCounts, ...] = ()
+    unserved: int = 0
+    """Clients that got no replica."""
+
+    @property
+    def unanswered(self) -> int:
+        return sum(counts.unanswered for counts in self.paths)
+
+    @property
+    def failed(self) -> int:
+        return self.errors + self.unanswered + self.unserved
+
+
+class Tally(NamedTuple):
+    """The sums of several samples."""
+
+    good: int
+    errors: int
+    unanswered: int
+    unserved: int
+
+    @property
+    def failed(self) -> int:
+        return self.errors + self.unanswered + self.unserved
+
+    @property
+    def requests(self) -> int:
+        return self.good + self.failed
+
+
+class Judgement(NamedTuple):
+    """Why a release has failed, or else whether it might yet, so that its update has to wait."""
+
+    failure: str = ""
+    is_in_doubt: bool = False
+
+
+def read_sample(fields: Sequence[Any]) -> Sample:
+    """Decode a sample of another host. Earlier versions send no paths."""
+    age_s, good, errors, *more = fields
+    return Sample(age_s, good, errors, tuple([PathCounts(*counts) for counts in more[0]]) if more else ())
+
+
+def find_failures(samples: Iterable[Sample], previous: Sequence[Sample] = ()) -> Tally | None:
+    """Return the last requests if most of them have failed. `previous` are the samples of the version before."""
+    samples = sorted(samples)
+    if any(sample.good for sample in samples if sample.age_s <= WINDOW_S):
+        # While others are served, a new kind of request gets time to turn out to be long polling.
+        known = _list_answered([*samples, *previous])
+        known |= {counts.path for sample in samples if sample.age_s > OLDEST_S for counts in sample.paths}
+        samples = _keep_paths(samples, known.__contains__)
+    return _find_lasting_failures(_drop_usual_waits(samples, previous))
+
+
+def judge_release(new: Iterable[Sample], old: Iterable[Sample]) -> Judgement:
+    """Compare what the visitors of two versions get. The lack of an answer only counts for requests that the old
+    version has answered: others may be a new kind of long polling, or come from a port scanner."""
+    old = sorted(old)
+    new = _keep_paths(_drop_usual_waits(sorted(new), old), _list_answered(old).__contains__)
+    failures = _find_lasting_failures(new) or _find_stuck_requests(new)
+    if failures is not None and _mostly_fail(_take_requests(new, 1.0)):
+        return Judgement(_describe_failures(failures) if _is_to_blame(new, old, failures) else "")
+    return Judgement(is_in_doubt=_has_begun_to_fail(new) or _keeps_visitors_waiting(new))
+
+
+# -- whether most requests fail. From here on, the latest sample comes first.
+
+
+def _find_lasting_failures(samples: list[Sample]) -> Tally | None:
+    recent = _take_recent(samples)
+    tally, ages_s = _add_up(recent), [sample.age_s for sample in recent if sample.failed]
+    if tally.failed < max(FEW, tally.good) or ages_s[0] > ENDS_S:
+        return None
+    is_many = tally.failed >= ENOUGH and ages_s[-1] >= LASTS_S
+    # The first client without a replica has waited for a long time before it is counted.
+    return tally if is_many or ages_s[-1] - ages_s[0] >= FEW_LAST_S or tally.unserved >= FEW else None
+
+
+def _drop_usual_waits(samples: list[Sample], previous: Sequence[Sample]) -> list[Sample]:
+    """Ignore the paths of long polling: those whose answers are worth waiting for, and those for which at least half
+    as many visitors have waited with the previous version."""
+    usual = _list_answered(samples, after_s=OVERDUE_S)
+    before = _count_waits(previous, lambda counts: counts.overdue)
+    now = _count_waits([sample for sample in samples if sample.age_s <= ENDS_S], lambda counts: counts.waiting)
+    return _keep_paths(samples, lambda path: path not in usual and not 0 < now[path] <= 2 * before[path])
+
+
+def _list_answered(samples: Sequence[Sample], after_s: float = 0.0) -> set[int]:
+    """Return the paths for which a good answer has taken longer than this."""
+    return {counts.path for sample in samples for counts in sample.paths if counts.answer_s > after_s}
+
+
+def _count_waits(samples: Sequence[Sample], read_present: Callable[[PathCounts], int]) -> Counter[int]:
+    """Count for each path the unanswered requests, and the most that were waiting at once."""
+    unanswered: Counter[int] = Counter()
+    most: Counter[int] = Counter()
+    for sample in samples:
+        for counts in sample.paths:
+            unanswered[counts.path] += counts.unanswered
+            most[counts.path] = max(most[counts.path], read_present(counts))
+    return unanswered + most
+
+
+def _keep_paths(samples: list[Sample], is_kept: Callable[[int], bool]) -> list[Sample]:
+    return [
+        sample._replace(paths=tuple([counts for counts in sample.paths if is_kept(counts.path)])) for sample in samples
+    ]
+
+
+def _take_recent(samples: list[Sample]) -> list[Sample]:
+    """Take the samples of the window, and as many earlier requests as it lacks."""
+    recent: list[Sample] = []
+    missing = ENOUGH
+    for sample in samples:
+        if sample.age_s > WINDOW_S:
+            if missing <= 0 or sample.age_s > OLDEST_S:
+                break
+            sample = sample._replace(good=min(sample.good, missing))
+        recent.append(sample)
+        missing -= sample.good + sample.failed
+    return recent
+
+
+def _add_up(samples: list[Sample]) -> Tally:
+    return Tally(*[sum(getattr(sample, name) for sample in samples) for name in Tally._fields])
+
+
+# -- whether a release is to blame
+
+
+def _find_stuck_requests(samples: list[Sample]) -> Tally | None:
+    """Find requests that have long been overdue, while no other was answered. Their visitors send no further ones."""
+    recent = [sample for sample in samples if sample.age_s <= ENDS_S]
+    is_overdue = any(counts.overdue for sample in recent if sample.age_s < LATEST_S for counts in sample.paths)
+    has_lasted = any(sample.unanswered for sample in recent if sample.age_s >= OVERDUE_S)
+    tally = _add_up(recent)
+    return tally if is_overdue and has_lasted and not tally.good else None
+
+
+def _is_to_blame(new: list[Sample], old: list[Sample], failures: Tally) -> bool:
+    """Check that the old version would do better, which it does not if the database of both is down."""
+    failing_s = max([sample.age_s for sample in _take_recent(new) if sample.failed > sample.good], default=0.0)
+    meanwhile = [sample for sample in old if sample.age_s < failing_s - 0.5 and (sample.good or sample.errors)]
+    if not meanwhile and not _mostly_fail(_take_requests(new[::-1])):
+        return False  # It worked at first, and the old version might fail now, too.
+    old_share = max(_share_of_errors(_take_requests(old)), _share_of_errors(meanwhile))
+    return old_share < failures.failed / failures.requests / 2
+
+
+def _has_begun_to_fail(samples: list[Sample]) -> bool:
+    recent = _take_recent(samples)
+    return _mostly_fail(recent) and any(sample.failed for sample in recent if sample.age_s <= ENDS_S)
+
+
+def _keeps_visitors_waiting(samples: list[Sample]) -> bool:
+    """Check whether more requests wait than are answered, until it is known whether they get an answer."""
+    if any(sample.unanswered for sample in samples if sample.age_s >= OVERDUE_S):
+        return False
+    slow = _list_answered(samples, after_s=SLOW_S)
+    latest = [sample for sample in samples if sample.age_s < LATEST_S]
+    waiting = [sum(counts.waiting for counts in sample.paths if counts.path not in slow) for sample in latest]
+    return max(waiting, default=0) > _add_up(latest).good
+
+
+def _take_requests(samples: list[Sample], within_s: float = 0.0) -> list[Sample]:
+    """Take the first samples that have enough requests together, and all those that are younger than `within_s`."""
+    requests = 0
+    for count, sample in enumerate(samples):
+        if requests >= ENOUGH and sample.age_s >= within_s:
+            return samples[:count]
+        requests += sample.good + sample.failed
+    return samples
+
+
+def _mostly_fail(samples: list[Sample]) -> bool:
+    tally = _add_up(samples)
+    return tally.failed > tally.good
+
+
+def _share_of_errors(samples: list[Sample]) -> float:
+    tally = _add_up(samples)
+    return tally.errors / max(1, tally.good + tally.errors)
+
+
+def _describe_failures(failures: Tally) -> str:
+    if failures.errors >= failures.unanswered:
+        return f"the new version answered {failures.errors:,} of {failures.requests:,} requests with errors"
+    return f"the new version left {failures.unanswered:,} of {failures.requests:,} requests without an answer"
