@@ -98,7 +98,7 @@ def test_users_learn_why_a_domain_is_not_served_and_when_it_is() -> None:
         system.run(3.0)
         door.send(DOMAIN_PUBLISHER, DescribeDomains(ref=1, reply_to="cluster/0", name="", cluster="0"))
         closed = {"service": "web", "domain": "shop.test/api", "problem": "port 443 is in use"}
-        assert door.expect(NodeAnswer).value == {"closed": [closed], "expiring": [], "guards": {}}
+        assert door.expect(NodeAnswer).value == {"closed": [closed], "expiring": [], "guards": {}, "open": []}
         server.away = ""
         system.run(3.0)
         told = [event for event in seen if event[0].startswith("domain-")]
