@@ -245,7 +245,7 @@ def compose_up_after_an_edit(user: User) -> object:
     user.environment["IMAGE"] = "redis:7"
     user.run("docker compose up -d")
     user.until_status_has(f"Docker Compose now runs {user.name}_web")
-    seen = user.look(), until(user.visit_domain, PATIENCE_S)
+    seen = user.look(), until(user.visit_domain, PATIENCE_S), user.run("docker ps -aq -f name=raftyard-connector")
     user.up()
     user.until_status_has("All is well")
     return seen, {**user.look(), "file outside of volumes": None}

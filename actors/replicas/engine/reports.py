@@ -117,11 +117,11 @@ class AgentReports:
             return
         if tracked.refusal is not None or tracked.has_ended:
             return
-        current = tracked.current
-        if current is None:
-            if (rival := self._habits.find_rival(wanted)) is not None:
-                yield _notice(task, RunByCompose(container=rival.name))
-            elif (refusal := self._images.keeper.refusal(wanted)) is not None:
+        current, rival = tracked.current, self._habits.find_rival(wanted)
+        if rival is not None and (current is None or current.state != "running"):
+            yield _notice(task, RunByCompose(container=rival.name))
+        elif current is None:
+            if (refusal := self._images.keeper.refusal(wanted)) is not None:
                 yield _notice(task, WaitsForImage(Quote(refusal.reason)), refusal.pause_s)
             elif self._predecessors.are_writing(wanted):
                 yield _notice(task, WaitsForPredecessor())

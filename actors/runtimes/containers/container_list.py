@@ -57,20 +57,21 @@ class ContainerList:
         if not self.is_current():
             self._listed_s = -math.inf  # After a failure, the next call asks again.
             listed = client.containers(all=True, filters={"label": [self._label]})
-            self.last_rows = [self._verify(row) for row in listed]
+            self.last_rows = list(filter(None, map(self._verify, listed)))
             self._listed_s, self.reads = now_s, self.reads + 1
         elif now_s > api.answered_s + _ASKED_S:
             client.containers(limit=1)
         return self.last_rows
 
-    def _verify(self, row: Row) -> Row:
+    def _verify(self, row: Row) -> Row | None:
+        """Return the corrected row, or None if its container has been removed."""
         if self._api.is_podman or not may_be_stale(row, self._ended):
             return row
         try:
             with self._api.client() as client:
                 return correct_row(row, client.inspect_container(row["Id"]))
-        except EngineFailure:  # It has been removed, which the next list shows.
-            return row
+        except EngineFailure as failure:
+            return None if failure.status == 404 else row
 
     def events(self) -> Iterator[None]:
         """See `Runtime`."""

@@ -25,6 +25,7 @@ from ....state.specs.containers import Network, is_exact
 from ...interface import DesiredReplica, EngineAway, EngineConflict, EngineRefused, Routing
 from ..client.api import EngineApi, EngineFailure, version_numbers
 from ..endpoints import links_of, names_of, networks_of
+from ..labels import LABEL
 from ..network_names import original_name
 from .connector_container import ConnectorContainer, ConnectorReport
 from .connector_request import FIRST_ID
@@ -272,11 +273,10 @@ class SpanningNetworks:
             names = told.networks | older
             self._is_asked |= told.asks
             engine_names.add(row, told, older)
-            for name in names:
-                if (
-                    name not in self._joined
-                    and (place := addresses.place_of(original_name(name))) is not None
-                ):
+            # Compose's stand-ins name all their networks, including those that a takeover has left to Docker.
+            is_stand_in = f"{LABEL}home" not in row["Labels"]
+            for name in [name for name in names if not is_stand_in or original_name(name) in addresses.known()]:
+                if name not in self._joined and (place := addresses.place_of(original_name(name))) is not None:
                     with self.api.client() as client:  # from before a restart of this program
                         self._joined[name] = given_subnet(client.inspect_network(name), place)
             is_final = is_final and names.keys() <= self._joined.keys()

@@ -223,6 +223,18 @@ def test_a_given_subnet_is_known_again_after_a_restart(told: list[Any]) -> None:
     assert network == {"number": 1, "address": "172.28.5.253/24", "services": "172.28.5.224/28"}
 
 
+@pytest.mark.parametrize("spanning", [(), ("shop_back",)])
+def test_a_container_of_compose_only_starts_the_connector_in_one_of_our_networks(
+    told: list[Any], monkeypatch: pytest.MonkeyPatch, spanning: tuple[str, ...]
+) -> None:
+    monkeypatch.setattr(ThreeHosts, "known", lambda _: spanning)
+    networks = SpanningNetworks(Engine(), "home")  # type: ignore[arg-type]
+    networks.addresses = ThreeHosts()
+    labels = {name: value for name, value in WEB["Labels"].items() if name != "raftyard.home"}
+    networks.tell([WEB | {"Labels": labels}])
+    assert [name for wanted in told for name in wanted["networks"]] == [*spanning]
+
+
 def test_a_replica_only_gets_traffic_between_its_first_judgement_and_its_stop(
     told: list[Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:

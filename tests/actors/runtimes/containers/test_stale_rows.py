@@ -32,3 +32,12 @@ def test_a_container_that_the_list_shows_as_running_has_ended_after_that_event(t
         engine.answers["GET /events"] = 200, {"Action": "die", "Actor": {"ID": id}}
         list(runtime.events())
         assert [(replica.state, replica.exit_code) for replica in runtime.list_replicas()] == [("ended", 3)]
+
+
+def test_a_container_that_only_the_list_still_has_is_gone(tmp_path):
+    with FakeEngine(tmp_path) as engine:
+        runtime = engine.runtime()
+        id = runtime.create(wanted())
+        engine.set_state(id, "exited")
+        engine.answers[f"GET /containers/{id}/json"] = 404, {"message": "No such container"}
+        assert runtime.list_replicas() == ()
