@@ -11,7 +11,6 @@ import click
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.api.client import Client
-from raftyard.projects.server_facts import describe_host
 
 from ..client.declaring import shown_as
 from ..output.health import EXIT_CODES, ask_status, describe_status, summary
@@ -75,9 +74,11 @@ def status(client: Client, selection: Selection) -> Status:
 def _check_firewall(client: Client) -> list[str]:
     """Add what only a command on the server's machine can see."""
     with suppress(RaftyardError):  # The health says why the server does not answer.
-        host = describe_host(client)
-        if host.is_here and host.socket:
-            from ..stacks.host_firewall import describe_all_ports
+        real = [service for service in client.all("services")["results"] if service.get("runtime") != "simulated"]
+        if specs := {service["name"]: service["spec"] for service in real if service["spec"].get("ports")}:
+            from ..stacks.host_firewall import (
+                describe_all_ports,  # Imported here, because it loads the specs' classes.
+            )
 
-            return describe_all_ports(client, host.published_at)
+            return describe_all_ports(client, specs)
     return []

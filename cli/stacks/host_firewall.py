@@ -18,6 +18,7 @@ from raftyard.actors.problems.loopback import is_loopback
 from raftyard.actors.problems.words import answering_at
 from raftyard.actors.state.specs.service import HostPort, ServiceSpec, has_docker_ports
 from raftyard.api.client import Client
+from raftyard.projects.server_facts import describe_host
 
 from ..errors import Failed
 from ..system_command import SEARCHED, run
@@ -91,12 +92,14 @@ class HostFirewall:
         return _read_rules("iptables", "-w", "-S", "DOCKER-USER")
 
 
-def describe_all_ports(client: Client, published_at: str) -> list[str]:
-    """Return the warnings about the proxied ports of all services."""
-    services = client.all("services")["results"]
-    publishing = [one for one in services if one.get("runtime") != "simulated" and one["spec"].get("ports")]
-    specs = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in publishing}
-    return list(HostFirewall(published_at).describe_ports(specs))
+def describe_all_ports(client: Client, answered: Mapping[str, object]) -> list[str]:
+    """Return the warnings about the proxied ports of these specs, as the server has sent them. There are none
+    unless it runs on this machine."""
+    host = describe_host(client)
+    if not (host.is_here and host.socket):
+        return []
+    specs = {name: msgspec.convert(spec, ServiceSpec) for name, spec in answered.items()}
+    return list(HostFirewall(host.published_at).describe_ports(specs))
 
 
 def _read_rules(*command: str) -> str:

@@ -188,7 +188,9 @@ def test_a_dry_run_shows_the_changes_and_makes_none(project: Client) -> None:
     assert (image_of(project, "shop_web"), project.service("shop_db")["replicas"]) == ("nginx:1", 1)
 
 
-def test_rollback_undoes_the_change_of_a_project_a_stack_or_a_service(client: Client, monkeypatch) -> None:
+def test_rollback_undoes_the_change_of_a_project_a_stack_or_a_service(project: Client, monkeypatch) -> None:
+    client = project
+    run("up")  # A rollback only returns to a version that has served.
     edit("nginx:1", "nginx:2")
     run("up")
     assert run("rollback --dry-run").startswith("changed: shop_web\nshop_web returns to version 1 (")
