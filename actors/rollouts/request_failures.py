@@ -98,6 +98,8 @@ def find_failures(samples: Iterable[Sample], previous: Sequence[Sample] = ()) ->
         known = _list_answered([*samples, *previous])
         known |= {counts.path for sample in samples if sample.age_s > OLDEST_S for counts in sample.paths}
         samples = _keep_paths(samples, known.__contains__)
+    polled = _list_answered(previous, after_s=OVERDUE_S)
+    samples = _keep_paths(samples, lambda path: path not in polled)
     return _find_lasting_failures(_drop_usual_waits(samples, previous))
 
 

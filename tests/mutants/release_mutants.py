@@ -3,7 +3,7 @@
 from noticing import Mutant, Simulation
 from release_story import ReleaseStory
 
-STORIES = Simulation("stories of releases", lambda seed: ReleaseStory(seed).tell(), range(30))
+STORIES = Simulation("stories of releases", lambda seed: ReleaseStory(seed).tell(), (17, 9, *range(30)))
 
 RELEASES: dict[str, Mutant] = {
     # check_verdict
@@ -15,7 +15,7 @@ RELEASES: dict[str, Mutant] = {
     "takes long polling for a release that hangs": (
         "_drop_usual_waits", "return _keep_paths(samples, ", "return samples or _keep_paths(samples, ", STORIES,
     ),
-    "keeps the failures of a version that has left": ("_judge_port", "if version in serving]", "]", STORIES),
+    "keeps the failures of a version that has left": ("_judge_port", "sample.age_s <= serving_s", "True", STORIES),
     # check_only_canary_started
     "starts the canary where no visitor arrives": ("_only_beside", "-visits.get(node, 0)", "0", STORIES),
     # check_visitors_are_relieved_first

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
@@ -62,6 +63,8 @@ class RequestSamples:
         self._serving: dict[_Replica, Version] = {}
         self._left: dict[_Replica, tuple[float, Version]] = {}
         """Replicas that may still have requests, and when they have left."""
+        self._since_s: dict[tuple[PortKey, Version], float] = {}
+        """Since when each version has served its port without a break."""
         self._by_version: dict[PortKey, dict[Version, _History]] = {}
         self._unserved: dict[PortKey, _History] = {}
         self._totals: dict[PortKey, _Totals] = {}
@@ -79,6 +82,8 @@ class RequestSamples:
         left = self._left | {replica: (now_s, version) for replica, version in self._serving.items()}
         self._left = {replica: known for replica, known in left.items() if now_s - known[0] < OLDEST_S}
         self._serving = _list_versions(ports)
+        serving = [(replica[0], version) for replica, version in self._serving.items()]
+        self._since_s = {known: self._since_s.get(known, now_s) for known in serving}
         needed = {(replica[0], version) for replica, (_, version) in self._left.items()}
         for key, versions in tuple(self._by_version.items()):
             for version, history in tuple(versions.items()):
@@ -144,15 +149,16 @@ class RequestSamples:
         self.has_news = True
 
     def _judge_port(self, key: PortKey, now_s: float) -> FailingPort | None:
-        """Judge a port by the versions that serve it now. The failures of others have ended with them."""
+        """Judge a port by what its current replicas have done. The failures of earlier ones have ended with them."""
         histories = self._by_version.get(key, {})
         recent = {version: history for version, history in histories.items() if now_s - history[-1][0] < OLDEST_S}
         if not recent and key not in self._unserved:
             return None
-        serving = {version for replica, version in self._serving.items() if replica[0] == key}
-        current = [history for version, history in recent.items() if version in serving]
-        samples = _with_ages([*current, self._unserved.get(key, deque())], now_s)
-        previous = _with_ages([history for version, history in recent.items() if version not in serving], now_s)
+        samples, previous = _with_ages([self._unserved.get(key, deque())], now_s), list[Sample]()
+        for version, history in recent.items():
+            serving_s = now_s - self._since_s.get((key, version), math.inf)
+            for sample in _with_ages([history], now_s):
+                (samples if sample.age_s <= serving_s else previous).append(sample)
         if (failures := find_failures(samples, previous)) is None:
             return None
         return FailingPort(
