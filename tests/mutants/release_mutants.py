@@ -3,7 +3,7 @@
 from noticing import Mutant, Simulation
 from release_story import ReleaseStory
 
-STORIES = Simulation("stories of releases", lambda seed: ReleaseStory(seed).tell(), (17, 9, *range(30)))
+STORIES = Simulation("stories of releases", lambda seed: ReleaseStory(seed).tell(), (17, 9, 10, *range(30)))
 
 RELEASES: dict[str, Mutant] = {
     # check_verdict
