@@ -17,7 +17,14 @@ from pathlib import Path
 from threading import Event
 
 import pytest
-from twin_project import PATIENCE_S, TwinProject, TwinServer, play
+from twin_project import (
+    PATIENCE_S,
+    TwinProject,
+    TwinServer,
+    play,
+    server as server,
+    without_live_restore as without_live_restore,
+)
 from waiting import until
 from yard_process import ROOT
 
