@@ -5,10 +5,6 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from moving_project import MovingProject
 
 INCIDENTAL = re.compile(
     r"(Id|ID|Created|CreatedAt|Path|SandboxKey|MacAddress|Hostname|\.IPAddress)$"
@@ -28,7 +24,8 @@ INTENDED = {
 _LISTS = {"container": "ps -q", "network": "network ls -q", "volume": "volume ls -q"}
 
 
-def read_facts(project: MovingProject) -> dict[str, object]:
+def read_facts(project) -> dict[str, object]:
+    """Ask Docker about a `MovingProject`."""
     facts: dict[str, object] = {}
     for kind, command in _LISTS.items():
         names = project.run(f"docker {command} -f label=com.docker.compose.project={project.folder.name}").split()
