@@ -28,7 +28,10 @@ from .services import add_ages, add_progress, delay_of_update, summarize_service
 
 
 class Release(TypedDict):
-    """An update from the template `old` to `new`, which began `age_s` ago. Other times are on the cluster clock."""
+    """An update from the template `old` to `new`, which began `age_s` ago. Other times are on the cluster clock.
+
+    `number` is the one that its replicas have, which a service inherits if it returns after its removal.
+    """
 
     service: str
     number: int
@@ -193,7 +196,7 @@ def _list_releases(source: Source, _: Question) -> list[Release]:
     return [
         {
             "service": service.name,
-            "number": service.number,
+            "number": service.data_number,
             "new": service.template,
             "old": service.previous[0],
             "age_s": 0.0 if update.monitors_again else (source.now_ms - update.started_ms) / 1_000,
