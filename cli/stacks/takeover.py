@@ -6,6 +6,7 @@ import os
 import shlex
 import signal
 import subprocess
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from copy import deepcopy
@@ -17,12 +18,14 @@ import click
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.compose.like_compose import read_docker_networks
 from raftyard.actors.parsing.compose.profiles import active_services
+from raftyard.actors.polling import poll_until_timeout
 from raftyard.actors.problems.words import counted
 from raftyard.actors.projects.host_ties import constrain_service
 from raftyard.actors.projects.loader import reference_loader
 from raftyard.actors.projects.services import read_specs
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder, readable
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
+from raftyard.actors.runtimes.resource_names import names_in_cluster
 from raftyard.actors.state.specs.direct_ports import is_proxied
 from raftyard.actors.state.specs.service import has_docker_ports
 from raftyard.actors.state.specs.taken_over import BEHIND_PROXY
@@ -47,6 +50,7 @@ from .removal import list_stack_containers, remove_stack
 if TYPE_CHECKING:
     from raftyard.actors.responses import PlanView, StackDetail
 
+_MAX_NOTICE_S = 60.0
 _UNCHANGED = "the containers of Docker Compose were not touched"
 
 
@@ -107,6 +111,7 @@ class Takeover:
     def prepare(self, plan: PlanView, notes: Notes, *, is_agreed: bool) -> None:
         """Do all that is possible while Compose still serves: compare, check the plan, ask, pull. Raises Failed."""
         self.compare()
+        self._wait_for_volumes()
         if not self._running:
             return
         obstacles = [line for note in plan.get("notes", ()) if note["severity"] == "error" for line in described(note)]
@@ -119,6 +124,33 @@ class Takeover:
         _echo(f"Docker Compose is running {self._name} in {counted(len(self._running), 'container')}")
         require_consent("Stop these containers, and continue with their data?", is_agreed=is_agreed)
         self._pull_missing_images()
+
+    def _wait_for_volumes(self) -> None:
+        """Wait until the cluster knows that this host has Compose's volumes. It takes some seconds to notice a new one,
+        and would meanwhile start the service without its data on another host. Raises Failed."""
+        host = self.engine.host
+        names = [name for container in self.containers for name in container.named_volumes]
+        volumes = names_in_cluster(names, host.cluster)
+        if host.is_alone or not volumes:
+            return
+
+        def list_unknown(_: bool) -> list[str]:
+            here = [
+                volume["name"]
+                for volume in self._client.all("volumes")["results"]
+                if any(node in host.nodes for copy in volume["copies"] for node in copy["nodes"])
+            ]
+            return [name for name in dict.fromkeys(volumes) if name not in here]
+
+        for unknown in poll_until_timeout(
+            list_unknown, _MAX_NOTICE_S, now=time.monotonic, sleep=time.sleep, choose_pause_s=lambda _: 0.5
+        ):
+            if not unknown:
+                return
+        raise Failed(
+            f"the cluster has not noticed {', '.join(unknown)} on this host, so {_UNCHANGED}\n"
+            "  check this host with `raftyard status`, and repeat this command"
+        )
 
     def _tell_changes(self, plan: PlanView, notes: Notes) -> None:
         """Print what would be ignored, and what our addresses and our proxy would change."""

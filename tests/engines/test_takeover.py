@@ -246,7 +246,7 @@ def test_a_proxy_that_resolves_a_name_once_keeps_finding_its_backend(notes: Movi
         for word in words:
             notes.run(f"raftyard {word}")
         until(lambda: notes.start(FETCH).communicate()[0].strip() == "hello", 30)
-        assert "172." in notes.run("docker exec notes-front-1 cat /tmp/backend")
+        assert notes.run("docker exec notes-front-1 cat /tmp/backend").startswith(("172.", "192.168."))  # Docker's
         assert notes.run("docker port notes-front-1").endswith(":16391")
     assert "raftyard-connector" not in notes.run("docker ps")
     notes.run("raftyard down")

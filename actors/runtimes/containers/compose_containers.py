@@ -36,6 +36,7 @@ class ComposeContainer(msgspec.Struct, frozen=True, kw_only=True):
     """The conditions by service, such as `service_healthy`."""
     anonymous_volumes: dict[str, str]
     """Their names by their paths in the container."""
+    named_volumes: tuple[str, ...] = ()
 
     @property
     def full_service(self) -> str:
@@ -72,6 +73,7 @@ def _read_container(row: Mapping[str, Any]) -> ComposeContainer:
     labels = {name.removeprefix(COMPOSE): value for name, value in row["Labels"].items() if name.startswith(COMPOSE)}
     number = labels.get("container-number", "")
     dependencies = [f"{text}:".split(":") for text in labels.get("depends_on", "").split(",") if text]
+    volumes = [mount["Name"] for mount in row.get("Mounts") or () if mount.get("Name")]
     return ComposeContainer(
         id=row["Id"],
         # Each legacy link adds a name, such as /web/db.
@@ -90,4 +92,5 @@ def _read_container(row: Mapping[str, Any]) -> ComposeContainer:
             for mount in row.get("Mounts") or ()
             if is_anonymous_name(mount.get("Name") or "")
         },
+        named_volumes=tuple([name for name in volumes if not is_anonymous_name(name)]),
     )
