@@ -7,7 +7,13 @@ from failing_hosts import FailingHosts
 from released_shop import released_shop
 from served_simulation import VisitedProxy
 
-from raftyard.actors.requests import ChangeService, DescribeService, ResumeUpdate, TransferRequest
+from raftyard.actors.requests import (
+    ChangeService,
+    DescribeService,
+    RemoveStack,
+    ResumeUpdate,
+    TransferRequest,
+)
 from raftyard.actors.rollouts.request_failures import PathCounts, Sample, judge_release, read_sample
 
 PAGE, POLL = 1, 2
@@ -120,3 +126,17 @@ def test_a_new_leader_notices_errors_on_another_host_and_again_after_a_resume():
             update = hosts.ask("a", DescribeService(service="web"))["update"]
             assert update["state"] == "paused"
             assert "requests with errors" in update["message"]
+
+
+@pytest.mark.slow
+def test_a_stack_that_has_returned_after_its_removal_is_judged_too():
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        shop.release(1)
+        shop.sim.ask(RemoveStack(stack="shop"), "remove")
+        shop.wait(5)
+        shop.release(2)
+        shop.wait(3)
+        assert shop.release(3, "errors")["state"] == "failed"
+        shop.wait(10)
+        assert shop.visit() == {2}
