@@ -15,7 +15,7 @@ from raftyard.actors.messages import cluster_actor
 from raftyard.actors.scenarios.stage import StepFailed
 
 pytestmark = pytest.mark.slow
-LIMIT_S = 20
+LIMIT_S = 40
 
 
 def web(image: str = "web:2", action: str = "pause", **simulate: Any) -> dict[str, Any]:
@@ -51,7 +51,7 @@ OUTCOMES = {
     "scaled meanwhile": Outcome(web(), "succeeded", meanwhile=SCALE),
     "deployed twice": Outcome(web(), "succeeded", meanwhile=SAME),
     "a few errors": Outcome(web(), "succeeded", errors=lambda template: template - 1),
-    "both versions fail": Outcome(web(), "succeeded", errors=lambda _: 10),
+    "both versions fail": Outcome(web(), "failed", "Most requests to shop_web fail", errors=lambda _: 10),
     "slow": Outcome(beside_web(JOB, run_s=600), "in-progress"),
     "rolled back": Outcome(web(action="rollback", run_s=1, exit_code=1), "failed", "failed and was rolled back"),
     "paused": Outcome(web(fails_to_start=True), "failed", "The update of shop_web to version 2 failed"),

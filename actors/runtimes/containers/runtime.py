@@ -52,6 +52,7 @@ from ..resource_names import public_name
 from ..traefik_labels import needs_shown_health
 from .access.checks import AccessChecks
 from .client.api import EngineApi, EngineFailure, Identity, refusing
+from .client.turns import ContainerTurns
 from .commands.health import ContainerChecks
 from .commands.hooks import POST_START, ContainerHooks
 from .commands.interactive import ContainerCommand
@@ -124,6 +125,7 @@ class DockerRuntime:
         self._life = f"{os.getpid()}-{time.time_ns()}"
         self._start_errors: dict[str, str] = {}
         """Why containers could not be started, which Podman does not store."""
+        self._turns = ContainerTurns()
         self._removing: set[str] = set()
         """The containers that `remove` is working on."""
         self.networks = SpanningNetworks(self._api, home, self._folder)
@@ -416,7 +418,7 @@ class DockerRuntime:
             raise EngineConflict(f"container {id[:12]} cannot be started again: {error}")
 
     def rename(self, id: str, name: str) -> None:
-        with refusing(self._api) as client:
+        with self._turns.take(id), refusing(self._api) as client:
             client.rename(id, name)
 
     def show_health(self, id: str, is_healthy: bool) -> None:
@@ -460,7 +462,7 @@ class DockerRuntime:
         for is_last in (False, True):
             self._removing.add(id)
             try:
-                with self._api.client() as client:
+                with self._turns.take(id), self._api.client() as client:
                     client.remove_container(id, v=True, force=True)
                 break
             except EngineFailure as failure:

@@ -1,0 +1,29 @@
+"""Keeps two calls about one container from running at the same time."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from threading import Condition
+
+
+class ContainerTurns:
+    """Docker writes a new name into the folder of a container. If it is deleting that folder, the removal fails, and
+    the container stays in its list as "Removal In Progress"."""
+
+    def __init__(self) -> None:
+        self._taken: set[str] = set()
+        self._changed = Condition()
+
+    @contextmanager
+    def take(self, id: str) -> Iterator[None]:
+        """Wait until no other thread has the turn of this container, and keep it during the block."""
+        with self._changed:
+            self._changed.wait_for(lambda: id not in self._taken)
+            self._taken.add(id)
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._taken.remove(id)
+                self._changed.notify_all()
