@@ -6,7 +6,6 @@ import os
 import shlex
 import signal
 import subprocess
-import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from copy import deepcopy
@@ -18,7 +17,6 @@ import click
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.compose.like_compose import read_docker_networks
 from raftyard.actors.parsing.compose.profiles import active_services
-from raftyard.actors.polling import poll_until_timeout
 from raftyard.actors.problems.words import counted
 from raftyard.actors.projects.host_ties import constrain_service
 from raftyard.actors.projects.loader import reference_loader
@@ -29,6 +27,7 @@ from raftyard.actors.runtimes.resource_names import names_in_cluster
 from raftyard.actors.state.specs.direct_ports import is_proxied
 from raftyard.actors.state.specs.service import has_docker_ports
 from raftyard.actors.state.specs.taken_over import BEHIND_PROXY
+from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 from raftyard.projects.docker_networks import leave_to_docker, uses_docker_networks
 from raftyard.projects.local_engine import LocalEngine
@@ -134,7 +133,7 @@ class Takeover:
         if host.is_alone or not volumes:
             return
 
-        def list_unknown(_: bool) -> list[str]:
+        def list_unknown() -> list[str]:
             here = [
                 volume["name"]
                 for volume in self._client.all("volumes")["results"]
@@ -142,9 +141,7 @@ class Takeover:
             ]
             return [name for name in dict.fromkeys(volumes) if name not in here]
 
-        for unknown in poll_until_timeout(
-            list_unknown, _MAX_NOTICE_S, now=time.monotonic, sleep=time.sleep, choose_pause_s=lambda _: 0.5
-        ):
+        for unknown in poll(list_unknown, _MAX_NOTICE_S):
             if not unknown:
                 return
         raise Failed(
