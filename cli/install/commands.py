@@ -105,8 +105,18 @@ def _ask_about_certificates(given: Mapping[str, str]) -> dict[str, str]:
     if _has_chosen_issuer(given):
         return {}
     click.echo("Browsers warn about your domains unless their certificates come from a public authority.")
-    is_accepted = click.confirm(f"Get certificates from Let's Encrypt, and accept {_TERMS}?", default=None)
-    return {"CERTIFICATES": "letsencrypt" if is_accepted else "local"}
+    question = f"Get certificates from Let's Encrypt, and accept {_TERMS}? [y/n, or Enter to decide later]"
+    issuer = click.prompt(question, default="", show_default=False, value_proc=_parse_issuer)
+    return {"CERTIFICATES": issuer} if issuer else {}
+
+
+def _parse_issuer(answer: str) -> str:
+    """Return the issuer that an answer selects. It is empty if the user has not decided."""
+    issuers = {"y": "letsencrypt", "yes": "letsencrypt", "n": "local", "no": "local", "": ""}
+    try:
+        return issuers[answer.strip().lower()]
+    except KeyError:
+        raise click.UsageError("type y or n, or press Enter to decide later") from None
 
 
 def _describe_https(settings: Settings) -> Iterator[str]:

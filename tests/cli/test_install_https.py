@@ -31,13 +31,21 @@ def install(*options: str, typed: str = "") -> Result:
     return CliRunner().invoke(commands.install, options, input=typed)
 
 
-@pytest.mark.parametrize(("typed", "issuer"), [("y\n", "letsencrypt"), ("\nn\n", "local")])
-def test_the_question_needs_an_answer_and_is_asked_once(settings: Path, typed: str, issuer: str) -> None:
+@pytest.mark.parametrize(("typed", "issuer"), [("y\n", "letsencrypt"), ("maybe\nNo\n", "local")])
+def test_an_answered_question_is_not_asked_again(settings: Path, typed: str, issuer: str) -> None:
     asked = install(typed=typed).output
     assert "terms of service" in asked and ACCEPT not in asked
     assert f"CERTIFICATES={issuer}\n" in settings.read_text()
     again = install()
     assert again.exit_code == 0 and "Encrypt" not in again.output
+
+
+def test_enter_postpones_the_question(settings: Path) -> None:
+    postponed = install(typed="\n")
+    assert postponed.exit_code == 0 and ACCEPT in postponed.output
+    assert "CERTIFICATES" not in settings.read_text()
+    install(typed="y\n")
+    assert "CERTIFICATES=letsencrypt\n" in settings.read_text()
 
 
 @pytest.mark.parametrize("options", [("--yes",), ()])
