@@ -13,10 +13,13 @@ from yard_process import RUN, YardProcess
 
 EMULATED = str(ROOT / ".ci/arm64")
 CALLS = re.findall(r"^(curl [^|\n]*)", (ROOT / "README.md").read_text("utf-8"), re.MULTILINE)[:3]
+MAX_START_S = 600
+"""The first start compiles all modules, which takes the emulator a minute on an idle machine."""
 
 pytestmark = [
     pytest.mark.release("arm64"),
     pytest.mark.skipif(not (ROOT / "build/arm64/root/venv").exists(), reason="`bash .ci/long arm64` prepares it"),
+    pytest.mark.timeout(2 * MAX_START_S),
 ]
 
 
@@ -34,7 +37,7 @@ def output_of(python, folder, *words):
 def serving(python, folder, **environment):
     yard = YardProcess(folder, program=folder / "run.py", python=python, **environment)
     try:
-        yard.wait_for_line("leads cluster 0")
+        yard.wait_for_line("leads cluster 0", MAX_START_S)
         yield yard
     finally:
         print(yard.stop()[1])

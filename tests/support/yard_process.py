@@ -59,9 +59,16 @@ class YardProcess:
         for line in self.process.stdout:
             self.lines.append(line.rstrip("\n"))
 
-    def wait_for_line(self, pattern: str) -> str:
-        """The first line that matches, once it is printed."""
-        return until(lambda: next((line for line in list(self.lines) if re.search(pattern, line)), None))
+    def wait_for_line(self, pattern: str, within_s: float = PATIENCE_S) -> str:
+        """Return the first line that matches, once it is printed. Fails at once if the program ends without one."""
+
+        def find_line() -> str | None:
+            has_ended = not self._reader.is_alive()
+            line = next((line for line in list(self.lines) if re.search(pattern, line)), None)
+            assert line or not has_ended, f"it ended without printing {pattern!r}: {self.stop()[1]}"
+            return line
+
+        return until(find_line, within_s)
 
     def curl(self, line: str) -> Reply:
         """Run a documented command line, its ports 8000 to 8999 moved to where this yard listens."""
