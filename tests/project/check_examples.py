@@ -38,7 +38,8 @@ def main(checker: str = "mypy") -> int:
         report = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, text=True, check=False).stdout
     reported = set(re.findall(r"([\w-]+\.py:\d+)(?::|:\d+ -) error", report))
     lines = enumerate(MISTAKES.read_text().splitlines(), 1)
-    planted = {f"{MISTAKES.name}:{number}" for number, line in lines if line.endswith("  # wrong")}
+    marks = ("  # wrong", f"  # wrong for {checker}")
+    planted = {f"{MISTAKES.name}:{number}" for number, line in lines if line.endswith(marks)}
     if reported != planted:
         print(report, f"not expected: {sorted(reported - planted)}", f"missed: {sorted(planted - reported)}", sep="\n")
         return 1

@@ -1,4 +1,7 @@
-"""A user's program for check_examples.py. Type checkers must report exactly the lines that end with `# wrong`."""
+"""A user's program for check_examples.py. Type checkers must report exactly the lines that end with `# wrong`.
+
+With `# wrong for CHECKER`, only that checker infers enough to find the mistake.
+"""
 
 from raftyard import Yard
 from raftyard.actors import DescribeService, ServiceDetail, Virtual
@@ -65,4 +68,5 @@ def mistaken_in_commands(client: Client, selection: Selection) -> Column[TaskVie
     print(selection.resolve_services(client)[0].service["nmae"])  # wrong
     print(list_replicas_here(client)["results"][0]["status"])  # wrong
     print(ask_status(client)["health"]["problems"][0]["sentense"])  # wrong
-    return Column("Node", lambda task: task["host"])  # wrong
+    print(Column[TaskView]("Node", lambda task: task["host"]))  # wrong
+    return Column("Node", lambda task: task["host"])  # wrong for mypy
