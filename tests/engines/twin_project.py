@@ -106,7 +106,7 @@ def play(twins: list, *events: Callable) -> None:
         for event in events:
             under_compose, under_raftyard = both.map(event, twins)
             print(f"== {event.__name__}: {under_compose}")
-            assert under_raftyard == under_compose, event.__name__
+            assert under_raftyard == under_compose, f"{event.__name__}: {under_raftyard}, not {under_compose}"
 
 
 def restart_docker(how: str) -> None:

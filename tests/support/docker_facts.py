@@ -45,7 +45,10 @@ def _flatten(value: object, path: str) -> Iterator[tuple[str, object]]:
     """Yield each value that is set, with its path. The order of lists does not count."""
     if isinstance(value, dict):
         for key, inner in value.items():
-            yield from _flatten(True if inner == {} and "Ports" in path else inner, f"{path}.{key}")
+            if path.endswith(".ExposedPorts"):
+                yield f"{path}.{key.removesuffix('/tcp')}", True  # Compose 2 leaves out the default protocol.
+            else:
+                yield from _flatten(inner, f"{path}.{key}")
     elif isinstance(value, list):
         for inner in value:
             if isinstance(inner, dict):
