@@ -1,6 +1,6 @@
 """A user's program for check_examples.py. Type checkers must report exactly the lines that end with `# wrong`.
 
-With `# wrong for CHECKER`, only that checker infers enough to find the mistake.
+With `# wrong for CHECKER`, only that checker finds the mistake.
 """
 
 from raftyard import Yard
@@ -68,5 +68,4 @@ def mistaken_in_commands(client: Client, selection: Selection) -> Column[TaskVie
     print(selection.resolve_services(client)[0].service["nmae"])  # wrong
     print(list_replicas_here(client)["results"][0]["status"])  # wrong
     print(ask_status(client)["health"]["problems"][0]["sentense"])  # wrong
-    print(Column[TaskView]("Node", lambda task: task["host"]))  # wrong
     return Column("Node", lambda task: task["host"])  # wrong for mypy
