@@ -15,6 +15,7 @@ from shlex import quote
 
 import msgspec
 
+from ...portable.sockets import allow_quick_restart
 from ...state.specs.domains import PortClaim, Site
 from ...storage.durable_files import replace_file
 from .haproxy_config import WebAddresses
@@ -145,7 +146,7 @@ def closed_addresses(addresses: WebAddresses) -> list[str]:
 def _bind_error(host: str, port: int) -> int | None:
     """Return EADDRINUSE if there is a listener. This socket never listens, so it keeps no proxy from starting."""
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        allow_quick_restart(probe)
         if ":" in host:
             probe.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
         try:
