@@ -5,6 +5,7 @@ import os
 import socket
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from queue import SimpleQueue
 from threading import Thread
 
@@ -43,7 +44,9 @@ class Ends:
         return pair
 
     def close(self) -> None:
-        self.wire[0].shutdown(socket.SHUT_RDWR)
+        for end in self.wire:  # On Windows, a shutdown only wakes the reader at the other end.
+            with suppress(OSError):
+                end.shutdown(socket.SHUT_WR)
         for thread in self._threads:
             thread.join()
         for end in self._sockets:
