@@ -14,7 +14,7 @@ from yard_process import RUN, YardProcess
 EMULATED = str(ROOT / ".ci/arm64")
 CALLS = re.findall(r"^(curl [^|\n]*)", (ROOT / "README.md").read_text("utf-8"), re.MULTILINE)[:3]
 MAX_START_S = 600
-"""The first start compiles all modules, which takes the emulator a minute on an idle machine."""
+"""The first start compiles all modules, which is slow under emulation."""
 
 pytestmark = [
     pytest.mark.release("arm64"),
