@@ -79,7 +79,7 @@ def test_an_installed_server_and_its_services_survive_a_restart(server: Machine)
     server.shell("systemctl kill --signal STOP raftyard && systemctl stop docker.socket docker containerd")
     server.power_off()
     server.start()
-    server.shell("docker info || { journalctl --boot --unit docker --lines 40; false; }")
+    server.shell("timeout 300 docker info || { systemctl list-jobs; journalctl --boot --lines 100; false; }")
     until(lambda: answers(server), PATIENCE_S)
     until(lambda: running(server) == 2 and is_well(server), PATIENCE_S)
 
