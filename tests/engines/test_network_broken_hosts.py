@@ -53,7 +53,6 @@ def measure(shop: Shop, fault: Fault) -> dict[str, float | None]:
     return {"named": named_s, "served": failed[-1].time_s - began_s if failed else 0.0, "well": well_s}
 
 
-@pytest.mark.release("broken-hosts")
 def test_every_broken_part_is_named_avoided_and_forgotten(shop_hosts: list[Host], tmp_path: Path) -> None:
     for host in shop_hosts:
         prepare_host(host)
