@@ -61,7 +61,7 @@ def _machine(i: int) -> dict[str, Any]:
         "engine": "",
         "hostname": "ip-172-31-40-105.eu-central-1.compute.internal" if i == 10 else f"fra-{i + 1}",
         "address": f"10.0.0.{i + 1}",
-        "version": "0.9.0",
+        "version": "0.5.0",
         "role": "voter" if i < 5 else "worker",
         "nodes": [f"node_{i}"],
         "is_here": i == 0,
