@@ -200,7 +200,10 @@ def test_copies_follow_updates_and_are_removed_once_no_service_needs_them(hosts:
     assert (hosts.holders(FIRST), hosts.holders(SECOND)) == ("ac", "ac"), "a rollback needs the first image"
     for number in range(EARLIER_KEPT + 1):
         hosts.ask("a", ChangeService(service="web", body={"image": "web", "env": {"NUMBER": str(number)}}))
-    hosts.until(lambda: not hosts.holders(FIRST) + hosts.holders(SECOND), 60)
+    hosts.run(60)
+    assert (hosts.holders(FIRST), hosts.holders(SECOND)) == ("", "ac"), "a rollback skips versions that never served"
+    hosts.ask("a", ChangeService(service="web", body={"image": "web"}))
+    hosts.until(lambda: not hosts.holders(SECOND), 60)
 
 
 def test_a_service_without_replicas_keeps_two_copies_under_the_next_leader(hosts: Hosts) -> None:
