@@ -11,6 +11,7 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
+from ..rules import Rules
 from ..specs.domains import DEFAULT_PORT, find_route, port_of, wildcard_of, with_ports
 from ..specs.service import Domain, HostPort, ServiceSpec, is_same_template
 from ..tables.services import Service
@@ -60,7 +61,7 @@ def keep_stack_guards(
     }
 
 
-def keep_guards_since(restored: ServiceSpec, service: Service, version: int) -> ServiceSpec:
+def keep_guards_since(restored: ServiceSpec, service: Service, version: int, rules: int) -> ServiceSpec:
     """Apply `keep_guards` to an earlier version of a service. A guard that is missing now returns as it was last,
     unless it was removed after the undone change, and without a release."""
     routes = {_address(route): route for route in restored.domains}
@@ -75,15 +76,34 @@ def keep_guards_since(restored: ServiceSpec, service: Service, version: int) -> 
             if known is not None:
                 routes[_address(route)] = _with_guard_of(known, route)
     updated = replace(restored, domains=tuple(routes.values()))
-    return _merge_guards(updated, service.spec, restored.domains)
+    skipped = _list_last_guarding(restored, later) if rules >= Rules.ROLLBACKS_RESTORE_WHAT_SERVED else []
+    for spec in [*skipped, service.spec]:
+        updated = _merge_guards(updated, spec, restored.domains)
+    return updated
 
 
-def spec_before_release(service: Service) -> ServiceSpec:
+def _list_last_guarding(restored: ServiceSpec, later: Sequence[ServiceSpec]) -> list[ServiceSpec]:
+    """List the past versions with a guarded route that none has served since, and that the restored one serves."""
+
+    def serves(spec: ServiceSpec, route: Domain) -> bool:
+        return find_route(spec.domains, route.name, route.path) is not None
+
+    def returns(route: Domain, since: Sequence[ServiceSpec]) -> bool:
+        return serves(restored, route) and not any(serves(spec, route) for spec in since)
+
+    return [
+        spec
+        for count, spec in enumerate(later[:-1], 1)
+        if any(route.is_guarded and returns(route, later[count:]) for route in spec.domains)
+    ]
+
+
+def spec_before_release(service: Service, rules: int) -> ServiceSpec:
     """Return the spec that undoes the last release of a service, with the guards that it has to keep."""
     assert service.previous is not None, "there is nothing to roll back to"
     template, spec = service.previous
     version = max([number for number, earlier in service.earlier if earlier == spec], default=template)
-    return keep_guards_since(spec, service, version)
+    return keep_guards_since(spec, service, version, rules)
 
 
 def update_removed_guards(removed: dict[str, RemovedService], service: Service) -> None:

@@ -213,7 +213,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
                 "no-earlier", f"{command.name} has no spec of version {command.to_version}; there is {kept}"
             )
         if tables.rules >= Rules.ROLLBACKS_KEEP_GUARDS:
-            spec = keep_guards_since(spec, service, command.to_version)
+            spec = keep_guards_since(spec, service, command.to_version, tables.rules)
         if keeps_count:
             spec = with_count_of(spec, service)
         spec = with_copies_of(spec, service)

@@ -11,6 +11,8 @@ from collections.abc import Collection, Iterable
 
 from msgspec.structs import replace
 
+from ..access.domain_guards import guards_of
+from ..domains.kept_guards import keep_stack_guards
 from ..rules import Rules
 from ..specs.service import is_same_template, is_temporary
 from ..tables.cluster_tables import ClusterTables
@@ -81,7 +83,26 @@ def choose_target(
     if current is not None and not known.on_trial:
         return current
     target = replace(known, index=index, is_being_restored=False, undone=None)
-    return target if current is None else _with_leaving(target, current, leaving)
+    if current is None:
+        return target
+    return _with_guards_of(_with_leaving(target, current, leaving), _list_services(tables, stack))
+
+
+def _with_guards_of(target: PreviousDeployment, skipped: Collection[Service]) -> PreviousDeployment:
+    """Give a target the guards of a deployment that a rollback will skip. The next change may drop their domains, and
+    nothing else would remember them."""
+    specs = {definition.name: definition.spec for definition in target.services}
+    guarded = keep_stack_guards(specs, {service.name: service.spec for service in skipped})
+    if guarded == specs:
+        return target
+    of_tokens = [digest for service in skipped for digest in service.token_guards]
+
+    def guard(definition: Definition) -> Definition:
+        spec, known = guarded[definition.name], {*definition.token_guards, *of_tokens}
+        token_guards = [digest for digest in guards_of(spec) if digest in known]
+        return replace(definition, spec=spec, token_guards=tuple(token_guards))
+
+    return replace(target, services=tuple(map(guard, target.services)), document="")
 
 
 def _with_leaving(

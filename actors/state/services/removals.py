@@ -55,7 +55,7 @@ def describe_service(tables: ClusterTables, service: Service) -> Definition:
     has_served = served.has_served(tables, service)
     if (has_failed(service) or not has_served) and service.previous is not None and served.has_way_back(service):
         template = version = service.previous[0]
-        spec, has_served = with_count_of(spec_before_release(service), service), True
+        spec, has_served = with_count_of(spec_before_release(service, tables.rules), service), True
     return Definition(
         name=service.name,
         spec=spec,

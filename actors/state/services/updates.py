@@ -161,7 +161,7 @@ def roll_back(
     image = images.get(previous[0]) if change.rules >= Rules.VERSIONS_KEEP_IMAGES else None
     remember_image(service, change.rules)
     if change.rules >= Rules.ROLLBACKS_KEEP_GUARDS:
-        guarded = spec_before_release(service)
+        guarded = spec_before_release(service, change.rules)
         if change.rules >= Rules.TIES_ARE_KEPT:
             guarded = keep_in_rollback(guarded, service.spec)
         # Replicas that publish a port which is now behind a guard, or direct, cannot stay.

@@ -54,6 +54,10 @@ def deployed(first, *later):
         (["a.test a.test/admin=anna", "typo.test typo.test/admin=anna"], "a.test a.test/admin=anna"),
         (["a.test=anna a.test/x=ben", "a.test=anna"], "a.test/x=ben a.test=anna"),
         (["a.test", "b.test"], "a.test"),
+        (["a.test", "a.test a.test/admin=anna", "b.test"], "a.test a.test/admin=anna"),
+        (["a.test", "a.test a.test/admin=anna", "a.test", "b.test"], "a.test"),
+        (["a.test", "a.test b.test=anna", "a.test"], "a.test"),
+        (["a.test=anna a.test/x=anna", "a.test=ben", "b.test"], "a.test/x=ben a.test=ben"),
     ],
 )
 def test_a_rollback_restores_the_release_and_keeps_the_guards(versions, expected, how):
@@ -81,6 +85,31 @@ def test_a_rollback_in_an_older_log_keeps_its_meaning():
     loop.state._tables.rules = 10
     loop.do(c.RollBackService(name="web"))
     assert described(loop.state.service("web").spec) == "a.test"
+
+
+def test_a_rollback_under_rules_16_forgets_the_paths_of_skipped_versions():
+    loop = deployed("a.test", "a.test a.test/admin=anna", "b.test")
+    loop.state._tables.rules = 16
+    assert loop.do(c.RollBackService(name="web")).ok
+    assert described(loop.state.service("web").spec) == "a.test"
+
+
+def put_shop(image, text):
+    spec = read_spec({"image": image, "domains": domains(text)})
+    return c.PutStack(name="shop", services=(("shop_web", spec),), document=text)
+
+
+@pytest.mark.parametrize(
+    "mistake", [put_shop("blog", ""), c.RemoveStack(name="shop"), c.RemoveService(name="shop_web")]
+)
+@pytest.mark.parametrize("first", ["a.test", "a.test=anna"])
+def test_a_stack_keeps_the_guards_of_the_unfinished_release_that_its_rollback_skips(first, mistake):
+    loop = ControlLoop(1)
+    commands = put_shop("web:1", first), put_shop("web:2", "a.test=ben"), mistake, c.RollBackStack(name="shop")
+    assert all(loop.do(command).ok for command in commands)
+    spec = loop.state.service("shop_web").spec
+    assert (spec.image, described(spec)) == ("web:1", "a.test=ben")
+    assert not loop.state._tables.documents, "the old file would deploy the old guards"
 
 
 def test_guards_follow_their_domain_when_a_rename_is_undone():
