@@ -275,6 +275,18 @@ def test_a_token_changes_and_removes_its_own_guards() -> None:
     assert not log.deploy("shop", with_domain())
 
 
+@pytest.mark.parametrize("as_admin", [False, True])
+def test_a_guard_keeps_its_owner_if_a_rollback_skips_its_release(as_admin: bool) -> None:
+    log, release = Log(), with_domain(allow=["10.0.0.0/8"])
+    release["services"]["app"]["image"] = "app:2"
+    assert not log.deploy("shop", with_domain())
+    assert not log.deploy("shop", release, as_admin=as_admin)
+    assert not log.add(c.RemoveStack(name="shop"))
+    assert not log.add(c.RollBackStack(name="shop"))
+    assert log.state.service("shop_app").spec.image == "app"
+    assert ("has restricted who may visit" in log.deploy("shop", with_domain())) == as_admin
+
+
 def test_a_wildcard_cannot_cover_the_domain_of_another_stack() -> None:
     log = Log()
     log.deploy("blog", with_domain(name="blog.example.com"))
