@@ -78,7 +78,7 @@ def test_messages_that_were_encoded_and_decoded_tell_the_same_story():
 
 @pytest.mark.release("long-tests")
 def test_a_story_is_the_same_in_any_process_whatever_the_hash_seed():
-    program = "from test_story import told; import sys; print(told(int(sys.argv[1]))[0])"
+    program = "from story import play; import sys; print(play(int(sys.argv[1]), steps=20).system.digest())"
     digests = {
         subprocess.run(
             [sys.executable, "-c", program, str(SEED)],
