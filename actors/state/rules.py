@@ -179,6 +179,8 @@ class Rules(IntEnum):
     """A spec can have a log driver with options, and a limit for swap."""
     RETRIES_ARE_ADVISED = 17
     """A call that waits for a failed job records the advice to deploy it again (`services/dependencies.py`)."""
+    CLIENTS_AWAIT_THE_PRIMARY = 17
+    """A database with standbys only counts as healthy once its primary runs (`services/dependencies.py`)."""
     HOST_FAULTS_ARE_EXCUSED = 17
     """An update tries another host before it fails because of one (`services/host_faults.py`)."""
     DOUBTS_HOLD_UPDATES = 17

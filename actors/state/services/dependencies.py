@@ -97,8 +97,16 @@ def _is_met(other: Service | None, condition: str, tables: ClusterTables) -> boo
         has_notices = tables.rules >= Rules.NODES_REPORT_NOTICES
         return running > 0 or other.completed > 0 or (has_notices and _has_started(other, tables))
     if other.spec.standbys:
-        return running > 0  # No member runs before there is a primary.
+        return _is_primary_running(other, tables) if tables.rules >= Rules.CLIENTS_AWAIT_THE_PRIMARY else running > 0
     return running + other.completed >= other.replicas > 0
+
+
+def _is_primary_running(service: Service, tables: ClusterTables) -> bool:
+    """Check the primary itself, because it only admits clients after a standby has begun to run. Any member counts
+    while the log names no primary, because previews hold no elections."""
+    database, running = tables.databases.get(service.name), tables.replicas_of(service).running()
+    primary = None if database is None else database.group.primary
+    return bool(running if primary is None else running.in_slots([primary + 1]))
 
 
 def _has_started(other: Service, tables: ClusterTables) -> bool:

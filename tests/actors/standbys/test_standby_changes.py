@@ -176,11 +176,17 @@ def test_a_member_moves_to_a_fourth_host(way: str) -> None:
         assert set(hosts.running()) == set("abcd") - {first} and hosts.longest_pause_s < 1.5
 
 
-def test_a_service_that_depends_on_the_database_starts_once_it_serves() -> None:
+def test_a_service_that_depends_on_the_database_starts_once_it_serves(monkeypatch: pytest.MonkeyPatch) -> None:
+    """On a busy host, the primary admits clients seconds after its standbys have begun to stream."""
     with DatabaseHosts() as hosts:
         web = {"image": "web", "depends_on": {"db": {"condition": "service_healthy"}}}
         hosts.network.copy_s = 3
-        hosts.deploy(more={"web": web})
+        with monkeypatch.context() as busy:
+            busy.setattr(SimulatedMember, "_serve", lambda *_: None)
+            hosts.deploy(more={"web": web})
+            hosts.soon(hosts.standbys)
+            hosts.run(5)
+            assert not hosts.running("shop_web")
         hosts.soon(lambda: hosts.running("shop_web"))
         assert hosts.primary() is not None
 
