@@ -12,6 +12,7 @@ from raftyard.actors.requests import (
     ChangeService,
     ChangeStack,
     CreateTemporaryService,
+    DescribePlan,
     MoveVolume,
     RemoveStack,
     RollBackService,
@@ -189,6 +190,14 @@ def test_a_service_that_depends_on_the_database_starts_once_it_serves(monkeypatc
             assert not hosts.running("shop_web")
         hosts.soon(lambda: hosts.running("shop_web"))
         assert hosts.primary() is not None
+
+
+def test_the_preview_of_a_new_stack_starts_the_clients_of_its_database() -> None:
+    with DatabaseHosts() as hosts:
+        hosts.run(5)  # The hosts report their engines.
+        document = shop(more={"web": {"image": "web", "depends_on": {"db": {"condition": "service_healthy"}}}})
+        plan = hosts.request(DescribePlan(body={"stack": {"name": "shop", "document": document}}))
+        assert {service["name"]: service["waits"] for service in plan["services"]} == {SERVICE: 0, "shop_web": 0}
 
 
 def test_a_single_command_runs_beside_the_primary_and_is_no_member() -> None:
