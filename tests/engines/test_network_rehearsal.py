@@ -1,6 +1,7 @@
 """`raftyard rehearse --url` predicts each event, which then really happens to three hosts.
 
-They run the shop, the blog, and a ledger with standbys at the same time. With `-s`, the comparison is printed:
+They run the shop, the blog, and a ledger with standbys at the same time, and need an idle machine. With `-s`, the
+comparison is printed:
 
     bash .ci/long rehearsal
 """
@@ -144,10 +145,19 @@ class Site:
 
         until(lambda: all(map(self.cluster.is_complete, self.cluster.hosts)), PATIENCE_S)
         try:
+            until(self.clients.are_served, 2 * PATIENCE_S)
+            self._forget_crashes()
             until(is_well, 2 * PATIENCE_S)
         except AssertionError:
             counts = {domain: len(times) for domain, times in self.clients.answered_s.items()}
             raise AssertionError(f"not well: {self.cluster.problems()}; answers: {counts}") from None
+
+    def _forget_crashes(self) -> None:
+        """Replicas fail their health checks whenever their database is away. After the third time, the status reports
+        that for minutes, unless they are restarted."""
+        for problem in self.ask("GET", "health")["problems"]:
+            if problem["kind"] == "crashing":
+                self.ask("POST", f"services/{problem['service']}/restart")
 
     @contextmanager
     def suffering(self, row: Any, reports: list[Any]) -> Iterator[None]:
