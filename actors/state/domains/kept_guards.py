@@ -76,25 +76,25 @@ def keep_guards_since(restored: ServiceSpec, service: Service, version: int, rul
             if known is not None:
                 routes[_address(route)] = _with_guard_of(known, route)
     updated = replace(restored, domains=tuple(routes.values()))
-    skipped = _list_last_guarding(restored, later) if rules >= Rules.ROLLBACKS_RESTORE_WHAT_SERVED else []
+    skipped = _list_with_dropped_guards(restored, later) if rules >= Rules.ROLLBACKS_RESTORE_WHAT_SERVED else []
     for spec in [*skipped, service.spec]:
         updated = _merge_guards(updated, spec, restored.domains)
     return updated
 
 
-def _list_last_guarding(restored: ServiceSpec, later: Sequence[ServiceSpec]) -> list[ServiceSpec]:
+def _list_with_dropped_guards(restored: ServiceSpec, later: Sequence[ServiceSpec]) -> list[ServiceSpec]:
     """List the past versions with a guarded route that none has served since, and that the restored one serves."""
 
     def serves(spec: ServiceSpec, route: Domain) -> bool:
         return find_route(spec.domains, route.name, route.path) is not None
 
-    def returns(route: Domain, since: Sequence[ServiceSpec]) -> bool:
+    def is_brought_back(route: Domain, since: Sequence[ServiceSpec]) -> bool:
         return serves(restored, route) and not any(serves(spec, route) for spec in since)
 
     return [
         spec
         for count, spec in enumerate(later[:-1], 1)
-        if any(route.is_guarded and returns(route, later[count:]) for route in spec.domains)
+        if any(route.is_guarded and is_brought_back(route, later[count:]) for route in spec.domains)
     ]
 
 

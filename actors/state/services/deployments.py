@@ -85,10 +85,10 @@ def choose_target(
     target = replace(known, index=index, is_being_restored=False, undone=None)
     if current is None:
         return target
-    return _with_guards_of(_with_leaving(target, current, leaving), _list_services(tables, stack))
+    return _keep_skipped_guards(_with_leaving(target, current, leaving), _list_services(tables, stack))
 
 
-def _with_guards_of(target: PreviousDeployment, skipped: Collection[Service]) -> PreviousDeployment:
+def _keep_skipped_guards(target: PreviousDeployment, skipped: Collection[Service]) -> PreviousDeployment:
     """Give a target the guards of a deployment that a rollback will skip. The next change may drop their domains, and
     nothing else would remember them."""
     specs = {definition.name: definition.spec for definition in target.services}
