@@ -43,15 +43,17 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     """Which container of another program writes to its data while it runs."""
     late_port: int = 0
     """A port on which it has to listen before it gets clients, once that is worth a notice."""
+    requested_ns: int | None = None
+    """When this program last asked the engine to create or start it."""
     started_ns: int | None = None
     """When it was first seen running. None if it was ready before this program started."""
     ready_after_ns: dict[str, int] = {}
-    """How long after that its health check first passed, and its ports were first open."""
+    """How long after the request its health check first passed, and its ports were first open."""
 
     def note_ready(self, sign: str, now_ns: int) -> None:
         """Record the first time of a sign that the replica is ready."""
-        if self.started_ns is not None:
-            self.ready_after_ns.setdefault(sign, now_ns - self.started_ns)
+        if self.requested_ns is not None:
+            self.ready_after_ns.setdefault(sign, now_ns - self.requested_ns)
 
 
 class ReplicaTable:

@@ -515,7 +515,9 @@ class Engine(Actor):
             del self._busy[wanted.key]
             self._touched.pop(wanted.key, None)
             self.report()
-        elif existing is None:
+            return
+        self.table.tracked[wanted.key].requested_ns = self.context.now_ns()
+        if existing is None:
             self._names.free_name(wanted, then=partial(self._create_replica, wanted))
         elif kept is None:
             self.calls.run(Runtime.start, existing.id, lane="call", then=self._when_done(existing, "start"))
