@@ -40,8 +40,9 @@ DOMAINS = (*ORDER_PATHS, "blog.example.com")
 VOLUMES = {"shop_db", "blog_db", "blog_html", "ledger_data"}
 EVENTS = [
     *[f"{kind}-node_{number}" for number in range(3) for kind in ("lose", "isolate", "drain")],
-    *("reboot-all", "crash-all", "good-release", "bad-release"),
+    *("good-release", "crash-all", "reboot-all", "bad-release"),
 ]
+"""The reboot is late, because it overloads this machine, and rehearsals use the start times that were last observed."""
 ROUND_S = 0.5
 PAUSE_S = 2.0
 """Shorter times between two answers are not an outage."""
@@ -138,26 +139,27 @@ class Site:
         return self.cluster.ask(self.clients.reachable[0], method, path, body)
 
     def wait_until_well(self) -> None:
+        restarted: set[str] = set()
+
         def is_well() -> bool:
             services = [one for one in self.ask("GET", "services")["results"] if "job" not in one["mode"]]
             is_updating = any(one.get("update", {}).get("state") == "updating" for one in services)
-            return not is_updating and self.ask("GET", "health")["level"] == "ok" and self.clients.are_served()
+            if is_updating or not self.clients.are_served():
+                return False
+            health = self.ask("GET", "health")
+            # Replicas fail their health checks whenever their database is away. After the third time, the status
+            # reports that for minutes, unless they are restarted.
+            for name in {one["service"] for one in health["problems"] if one["kind"] == "crashing"} - restarted:
+                self.ask("POST", f"services/{name}/restart")
+                restarted.add(name)
+            return health["level"] == "ok"
 
         until(lambda: all(map(self.cluster.is_complete, self.cluster.hosts)), PATIENCE_S)
         try:
-            until(self.clients.are_served, 2 * PATIENCE_S)
-            self._forget_crashes()
             until(is_well, 2 * PATIENCE_S)
         except AssertionError:
             counts = {domain: len(times) for domain, times in self.clients.answered_s.items()}
             raise AssertionError(f"not well: {self.cluster.problems()}; answers: {counts}") from None
-
-    def _forget_crashes(self) -> None:
-        """Replicas fail their health checks whenever their database is away. After the third time, the status reports
-        that for minutes, unless they are restarted."""
-        for problem in self.ask("GET", "health")["problems"]:
-            if problem["kind"] == "crashing":
-                self.ask("POST", f"services/{problem['service']}/restart")
 
     @contextmanager
     def suffering(self, row: Any, reports: list[Any]) -> Iterator[None]:
@@ -179,8 +181,8 @@ class Site:
                 list(pool.map(self._reboot, self.cluster.hosts))
             yield
         elif row["kind"] == "crash":
-            with ThreadPoolExecutor() as pool:
-                list(pool.map(kill_containers, self.cluster.hosts))
+            for report in reports:
+                self._crash(report["stack"], report["events"][0]["domains"])
             yield
             for name in [name for report in reports for name in list_waiting(report["events"][0])]:
                 self.ask("POST", f"services/{name}/restart")
@@ -189,6 +191,15 @@ class Site:
             yield
             if row["kind"] == "bad-release":
                 self._release(reports, is_bad=False)
+
+    def _crash(self, stack: str, domains: Iterable[str]) -> None:
+        """Kill a stack's containers, and wait for its return. Each stack is rehearsed alone, and all three at once
+        would mostly wait for the processors that the hosts share."""
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(kill_containers, self.cluster.hosts, itertools.repeat(stack)))
+        noticed_s = time.monotonic() + 2 * PAUSE_S
+        with suppress(AssertionError):  # The comparison says which domain has not returned.
+            until(lambda: time.monotonic() > noticed_s and self.clients.are_served(domains), PATIENCE_S)
 
     def _reboot(self, host: Host) -> None:
         back_s = time.monotonic() + REBOOT_S
@@ -230,9 +241,9 @@ def agree(predicted_s: float, real_s: float) -> bool:
     return abs(predicted_s - real_s) <= max(TOLERANCE_S, TOLERANCE_SHARE * real_s)
 
 
-def kill_containers(host: Host) -> None:
+def kill_containers(host: Host, stack: str) -> None:
     """Kill their processes, as the kernel would. After `docker kill`, they would count as stopped by a user."""
-    if containers := host.docker("ps", "--quiet", "--filter", "label=raftyard.service").split():
+    if containers := host.docker("ps", "--quiet", "--filter", f"label=raftyard.stack={stack}").split():
         pids = host.docker("inspect", "--format", "{{.State.Pid}}", *containers).split()
         running = [pid for pid in pids if pid != "0"]
         subprocess.run(host.inside("sh", "-c", 'kill -KILL "$@"', "sh", *running), check=True)
