@@ -1,7 +1,8 @@
-"""`raftyard rehearse --url` predicts each event, which then really happens to three hosts.
+"""`raftyard rehearse --url` predicts each event, which then really happens to three hosts. The downtime of a crash or
+a reboot is compared with a second rehearsal, which has the start times of that event.
 
-They run the shop, the blog, and a ledger with standbys at the same time, and need an idle machine. With `-s`, the
-comparison is printed:
+The hosts run the shop, the blog, and a ledger with standbys at the same time, and need an idle machine. With `-s`,
+the comparison is printed:
 
     bash .ci/long rehearsal
 """
@@ -30,6 +31,7 @@ from waiting import until
 
 from benchmarks._hosts import Host
 from raftyard.actors.rehearsal.events import CRASH_S, REBOOT_S
+from raftyard.actors.rehearsal.project import merge_documents
 
 pytestmark = [pytest.mark.engines, pytest.mark.release("rehearsal"), pytest.mark.timeout(900)]
 
@@ -43,6 +45,8 @@ EVENTS = [
     *("good-release", "crash-all", "reboot-all", "bad-release"),
 ]
 """The reboot is late, because it overloads this machine, and rehearsals use the start times that were last observed."""
+QUICK_STOPS = {"blog": {"wordpress": {"stop_signal": "SIGTERM"}}}
+"""Rehearsals assume that replicas stop at once. After its image's signal, Apache waits for its open connections."""
 ROUND_S = 0.5
 PAUSE_S = 2.0
 """Shorter times between two answers are not an outage."""
@@ -113,8 +117,9 @@ class Site:
 
     def deploy_all(self) -> None:
         def deploy(stack: str) -> None:
+            services = merge_documents(QUICK_STOPS.get(stack, {}), [self._overrides[stack]])
             override = self._folder / f"{stack}.json"
-            override.write_text(json.dumps({"services": self._overrides[stack]}))
+            override.write_text(json.dumps({"services": services}))
             self.run_raftyard("stack", "deploy", "-f", str(MONTH / stack / "compose.yaml"), "-f", str(override), stack)
 
         with ThreadPoolExecutor() as pool:
@@ -249,6 +254,11 @@ def kill_containers(host: Host, stack: str) -> None:
         subprocess.run(host.inside("sh", "-c", 'kill -KILL "$@"', "sh", *running), check=True)
 
 
+def read_downtimes_s(reports: list[Any]) -> dict[str, float]:
+    domains = {name: one["down_s"] for report in reports for name, one in report["events"][0]["domains"].items()}
+    return {name: inf if time_s is None else time_s for name, time_s in domains.items()}
+
+
 def list_waiting(row: Any) -> list[str]:
     return [name for name, one in row["services"].items() if one["own_s"] is None]
 
@@ -262,8 +272,7 @@ def test_the_rehearsal_agrees_with_real_hosts(site: Site, event: str) -> None:
     site.wait_until_well()
     reports, clients = site.rehearse(event), site.clients
     rows = [report["events"][0] for report in reports]
-    domains = {name: one["down_s"] for row in rows for name, one in row["domains"].items()}
-    predicted_s = {name: inf if time_s is None else time_s for name, time_s in domains.items()}
+    predicted_s = read_downtimes_s(reports)
     waiting = {name for row in rows for name in list_waiting(row)}
     lost = {name for row in rows for name, one in row["data"].items() if one["verdict"] == "lost"}
     if rows[0]["kind"] == "lose":
@@ -282,6 +291,9 @@ def test_the_rehearsal_agrees_with_real_hosts(site: Site, event: str) -> None:
         kept = {name for host in clients.reachable for name in host.docker("volume", "ls", "--quiet").split()}
         acknowledged = set(clients.ledger_orders)
         stored = request(clients.reachable[0].address, LEDGER, "/cgi-bin/orders")[1].split()
+        if rows[0]["kind"] in ("crash", "reboot"):
+            # Replicas that start together slow each other down. Rehearsals only know that from observed start times.
+            predicted_s = read_downtimes_s(site.rehearse(event))
         lines = [f"{domain:20} rehearsed {predicted_s[domain]:5.1f}, real {real_s[domain]:5.1f}" for domain in DOMAINS]
         print(f"\n{event}: waiting {sorted(waiting)}, lost {sorted(lost)}", *lines, sep="\n", flush=True)
 
