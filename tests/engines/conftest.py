@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Generator, Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
@@ -126,6 +126,21 @@ def shop_hosts(lab: Lab, tmp_path: Path) -> Iterator[list[Host]]:
     lab.close()
 
 
+@contextmanager
+def removing_new_volumes(engine: str) -> Iterator[None]:
+    """Volumes outlast their server, and the stacks of many tests have the same names."""
+
+    def run(*words: str) -> set[str]:
+        command = ["docker", "--host", engine, "volume", *words]
+        return set(subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False).stdout.split())
+
+    listing = "ls", "--quiet", "--filter", "label=raftyard.home"
+    before = run(*listing)
+    yield
+    if new := run(*listing) - before:
+        run("rm", *new)
+
+
 @pytest.fixture(params=ENGINES)
 def raftyard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Raftyard]:
     environment = os.environ | {
@@ -135,7 +150,7 @@ def raftyard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Raftyar
         "TOKEN": "secret",
         "RUNTIME": "container",
     }
-    with (tmp_path / "log").open("wb") as log:
+    with removing_new_volumes(environment["DOCKER_HOST"]), (tmp_path / "log").open("wb") as log:
         command = [sys.executable, str(ROOT / "run.py"), "--ephemeral"]
         program = subprocess.Popen(command, env=environment, cwd=tmp_path, stdout=log, stderr=log)
         try:
