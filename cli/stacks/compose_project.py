@@ -46,7 +46,7 @@ class ComposeProject:
         with self._engine.docker() as docker:
             networks = docker.networks(filters=project_filter(self._name))
             others = [row for row in docker.containers(all=True) if row["Id"] not in self._containers]
-        shared = {name for row in others for name in (row.get("NetworkSettings") or {}).get("Networks") or ()}
+        shared = {name for row in others for name in row["NetworkSettings"]["Networks"]}
         # In Podman, a removed network could not be restored. The stack also works with the networks of Compose.
         for network in () if self._engine.is_podman() else networks:
             if network["Name"] not in shared:
@@ -137,5 +137,5 @@ class ComposeProject:
 
     def _find_endpoints(self, network: str) -> dict[str, Any]:
         """Return the settings that containers had in a network, by their IDs."""
-        joined = {id: details["NetworkSettings"]["Networks"] or {} for id, details in self._details.items()}
+        joined = {id: details["NetworkSettings"]["Networks"] for id, details in self._details.items()}
         return {id: endpoints[network] for id, endpoints in joined.items() if network in endpoints}

@@ -123,7 +123,7 @@ def _has_unused_networks(engine: LocalEngine, stack: str) -> bool:
     with engine.docker() as docker:
         networks = _select_own(engine, docker.networks(filters={"label": f"raftyard.stack={stack}"}))
         rows = [row for row in docker.containers(all=True) if "raftyard.connector" not in (row["Labels"] or {})]
-    joined = {name for row in rows for name in (row.get("NetworkSettings") or {}).get("Networks") or ()}
+    joined = {name for row in rows for name in row["NetworkSettings"]["Networks"]}
     return any(network["Name"] not in joined for network in networks)
 
 

@@ -8,13 +8,14 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
-from engine_case import ENGINES, HOME, Raftyard, clear, engine_socket
+from engine_case import ENGINES, HOME, Raftyard, clear, engine_socket, list_volumes, remove_volumes
 from network_hosts import skip_without_namespaces
 from shared_cluster import Lab, SharedCluster, print_logs
 from waiting import until
 from yard_process import ROOT, free_base
 
 from benchmarks._hosts import Host
+from raftyard.actors.runtimes.containers.client.api import EngineApi
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import Runtime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
@@ -129,16 +130,10 @@ def shop_hosts(lab: Lab, tmp_path: Path) -> Iterator[list[Host]]:
 @contextmanager
 def removing_new_volumes(engine: str) -> Iterator[None]:
     """Volumes outlast their server, and the stacks of many tests have the same names."""
-
-    def run(*words: str) -> set[str]:
-        command = ["docker", "--host", engine, "volume", *words]
-        return set(subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False).stdout.split())
-
-    listing = "ls", "--quiet", "--filter", "label=raftyard.home"
-    before = run(*listing)
+    api = EngineApi(engine)
+    before = list_volumes(api, "raftyard.home")
     yield
-    if new := run(*listing) - before:
-        run("rm", *new)
+    remove_volumes(api, list_volumes(api, "raftyard.home") - before)
 
 
 @pytest.fixture(params=ENGINES)

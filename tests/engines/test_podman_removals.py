@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from engine_case import HOME, clear, engine_socket, wanted
+from engine_case import HOME, ask_engine, clear, engine_socket, wanted
 from yard_process import ROOT
 
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
@@ -28,8 +28,7 @@ def podman(tmp_path: Path) -> Iterator[DockerRuntime]:
 
 
 def docker(*words: str) -> str:
-    command = ["docker", "--host", engine_socket("podman"), *words]
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+    return ask_engine(engine_socket("podman"), *words)
 
 
 def forget_files(id: str, kind: str = "container") -> None:

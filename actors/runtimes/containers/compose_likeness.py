@@ -94,7 +94,7 @@ def find_unlinked_networks(rows: Iterable[Mapping[str, Any]], wanted: DesiredRep
     for row in rows if wanted.like_compose and not written_mounts(wanted.spec) else ():
         labels = row["Labels"]
         if wanted.service not in (labels.get(f"{LABEL}service", wanted.service), *labels.get(LINKED, "").split()):
-            found.update((row.get("NetworkSettings") or {}).get("Networks") or ())
+            found.update(row["NetworkSettings"]["Networks"])
     return frozenset(found)
 
 

@@ -79,7 +79,7 @@ class ComposeRivals:
 
 def _as_replica(container: ComposeContainer, row: Row) -> Row:
     service = container.full_service
-    networks = (row.get("NetworkSettings") or {}).get("Networks") or ()
+    networks = row["NetworkSettings"]["Networks"]
     names = ReplicaNames(networks={network: [container.service, service] for network in networks})
     labels = {"service": service, "stack": container.project, "slot": str(container.number)}
     ours = {LABEL + name: value for name, value in labels.items()}

@@ -52,5 +52,5 @@ def _words(given: str | list[str] | None) -> tuple[str, ...]:
 
 def member_address(row: Mapping[str, Any]) -> str:
     """Where the other members reach this container, which are in the same networks."""
-    networks = (row.get("NetworkSettings") or {}).get("Networks") or {}
+    networks = row["NetworkSettings"]["Networks"]
     return next((networks[name]["IPAddress"] for name in sorted(networks) if networks[name]["IPAddress"]), "")

@@ -124,7 +124,7 @@ class ReplicaObserver:
         """Return the address at which this machine reaches these ports of a container, and their numbers there."""
         publishes_at = self._api.publishes_at
         ports = tuple((int(port), int(port)) for port in inside)
-        networks = (row.get("NetworkSettings") or {}).get("Networks") or {}
+        networks = row["NetworkSettings"]["Networks"]
         if "host" in networks or (row.get("HostConfig") or {}).get("NetworkMode") == "host":
             return publishes_at or "127.0.0.1", ports
         if publishes_at:

@@ -279,7 +279,7 @@ def _join_options(*options: str) -> str:
 def still_fits(details: Mapping[str, Any], wanted: DesiredReplica) -> bool:
     """Check whether an existing container has the host paths, networks and namespaces that a new one would get."""
     config, spec, options = details["HostConfig"], wanted.spec, wanted.spec.engine_options
-    if not networks_of(wanted).keys() <= (details["NetworkSettings"].get("Networks") or {}).keys():
+    if not networks_of(wanted).keys() <= details["NetworkSettings"]["Networks"].keys():
         return False
     given = {bind.partition(":")[0] for bind in config.get("Binds") or ()}
     given |= {mount.get("Source") for mount in config.get("Mounts") or ()}

@@ -250,7 +250,7 @@ class StackResources:
                 name
                 for row in rows
                 if CONNECTOR not in (row["Labels"] or {})
-                for name in (row.get("NetworkSettings") or {}).get("Networks") or {}
+                for name in row["NetworkSettings"]["Networks"]
             }
             existing = [network["Name"] for network in ours]
             for name in [name for name in existing if name not in joined and self._in_use[name] <= 0]:

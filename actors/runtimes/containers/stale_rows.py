@@ -19,7 +19,7 @@ def may_be_stale(row: Row, ended: Container[str]) -> bool:
 
 def correct_row(row: Row, details: Mapping[str, Any]) -> Row:
     """Return a row with the state, addresses and ports in the `details` of its container, if its state differs."""
-    state, network = details["State"], details.get("NetworkSettings") or {}
+    state, network = details["State"], details["NetworkSettings"]
     if state["Running"] == (row["State"] == "running"):
         return row
     if not state["Running"]:
@@ -29,7 +29,7 @@ def correct_row(row: Row, details: Mapping[str, Any]) -> Row:
         **row,
         "State": "running",
         "Status": "Up" + {"": "", "starting": " (health: starting)"}.get(health, f" ({health})"),
-        "NetworkSettings": {"Networks": network.get("Networks") or {}},
+        "NetworkSettings": {"Networks": network["Networks"]},
         "Ports": _list_ports(network.get("Ports") or {}),
     }
 

@@ -154,6 +154,7 @@ class EngineApi:
     def new_connection(self) -> Iterator[Any]:
         """The same with a connection of its own, which an engine that is shutting down refuses."""
         with self.client() as usual, closing(open_client(self._address, usual._version)) as client:
+            client.is_podman = usual.is_podman
             yield client
 
     def _connect(self) -> Any:
@@ -170,7 +171,7 @@ class EngineApi:
                         "Docker 20.10 or Podman 4.3 is needed"
                     )
                 info = _agree_on_version(client, version)
-                self.is_podman = "Libpod-Api-Version" in pong.headers
+                self.is_podman = client.is_podman = "Libpod-Api-Version" in pong.headers
                 self.newest_api = version
                 self.has_containerd_store = "io.containerd.snapshotter" in str(info.get("DriverStatus"))
                 firewall = (info.get("FirewallBackend") or {}).get("Driver", "")

@@ -30,7 +30,7 @@ def finish_removal(client: Any, reason: str) -> str:
             if row["State"] != "running" and _fails_with(client, row["Id"], found[0]):
                 hint = f"; Podman has only partly removed it. Finish that with: podman rm --force {row['Id'][:12]}"
                 if any(label.startswith("raftyard.") for label in row.get("Labels") or ()):
-                    client.remove_container(row["Id"], v=True, force=True)
+                    client.remove_container(row["Id"], force=True)
                     return ""
                 break
     return hint

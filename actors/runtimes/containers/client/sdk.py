@@ -26,22 +26,23 @@ def sdk(module: str) -> Any:
 
 def open_client(address: EngineAddress, version: str) -> Any:
     """The client, which connects with its first call. `version` is that of the API."""
-    docker = sdk("docker")
+    from .engine_client import EngineClient
+
     options: dict[str, Any] = {"version": version, "timeout": TIMEOUT_S, "max_pool_size": WORKERS}
     if address.url.startswith("ssh://"):
         from .ssh import SshPool
 
         if which("ssh") is None:
             raise EngineRefused(f"{address.url} needs the command ssh, which is not installed")
-        client = docker.APIClient("unix:///ssh", **options)
+        client = EngineClient("unix:///ssh", **options)
         pool = SshPool(address.url, WORKERS, TIMEOUT_S)
         client.get_adapter(client.base_url).get_connection = lambda url, proxies=None: pool
         return client
     if not address.url.startswith("tcp://"):
-        client = docker.APIClient(address.url, **options)
+        client = EngineClient(address.url, **options)
         client.trust_env = False  # Otherwise, each call searches the environment for proxies, and the disk for .netrc.
         return client
-    client = docker.APIClient(address.url, tls=_tls(address), **options)
+    client = EngineClient(address.url, tls=_tls(address), **options)
     client.trust_env = False  # REQUESTS_CA_BUNDLE would take precedence over the engine's own certificates.
     adapter = sdk("requests.adapters").HTTPAdapter(pool_maxsize=WORKERS)
     adapter.poolmanager.connection_pool_kw["socket_options"] = [

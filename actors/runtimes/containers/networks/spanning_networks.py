@@ -332,7 +332,7 @@ class SpanningNetworks:
             for why in told_by(row).local.values():
                 if decode(why, NoFreeAddresses):
                     return why
-        networks = [name for name in (row.get("NetworkSettings") or {}).get("Networks") or () if name in self._joined]
+        networks = [name for name in row["NetworkSettings"]["Networks"] if name in self._joined]
         services = ", ".join(sorted({one for name in networks for one in self._engine_names.to_restart(name)}))
         older = services and f"some replicas were started without them. Restart {services}"
         why = self._failure or self._report.no_addresses or older
@@ -340,14 +340,14 @@ class SpanningNetworks:
 
     def is_cut_off(self, row: Mapping[str, Any]) -> bool:
         """See `ObservedReplica`."""
-        names = (row.get("NetworkSettings") or {}).get("Networks") or ()
+        names = row["NetworkSettings"]["Networks"]
         numbers = [str(place.network) for name in names if (place := self._joined.get(name))]
         return any(self.faults.current or number in self._report.cut_off for number in numbers)
 
     def problems_of(self, row: Mapping[str, Any], stack: str) -> tuple[tuple[str, str], ...]:
         """The networks of its stack that a container has joined, and why it only reaches replicas on this host there.
         Empty if it reaches all."""
-        joined = sorted((row.get("NetworkSettings") or {}).get("Networks") or ())
+        joined = sorted(row["NetworkSettings"]["Networks"])
         # Successors come after the networks that they replace.
         names = {original_name(name): name for name in joined if name.startswith(f"{stack}_")}
         return tuple([(shown, self._problem_of(row, name)) for shown, name in names.items()])

@@ -11,6 +11,7 @@ OF_COMPOSE = {
     "Names": ["/shop-db-1"],
     "Created": 0,
     "State": "running",
+    "NetworkSettings": {"Networks": {}},
     "Labels": {f"com.docker.compose.{name}": value for name, value in
                {"project": "shop", "service": "db", "oneoff": "False"}.items()},
 }
