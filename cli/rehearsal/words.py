@@ -85,6 +85,7 @@ def list_assumptions(report: Report) -> Iterator[str]:
         times.setdefault(round(project.find_start_time_s(name), 1), []).append(name)
     groups = [f"{time_s:g} s ({join(names)})" for time_s, names in sorted(times.items(), reverse=True)]
     yield f"Start times (--start-time): {list_names(groups) or 'none'}. Stops, pulls and restores take almost no time."
+    yield "Replicas do not slow each other down. On a small host, crash-all and reboot-all take longer."
     if project.one_offs:
         names = ", ".join(map(project.shorten, project.one_offs))
         yield f"Assumed to run once and exit, and therefore never down: {names}."
