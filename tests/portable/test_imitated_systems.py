@@ -49,6 +49,11 @@ def test_a_process_answers_on_its_published_port_with_the_names_of_macos(tmp_pat
                 return None
 
         assert until(read_page) == b"hello"
+        # The shell that starts replicas still sees /proc. On macOS, it only records the ID.
+        [record] = tmp_path.glob("*/replicas/*/pid")
+        pid = record.read_text().split()[0]
+        record.write_text(f"{pid}\n\n\n")
     finally:
         _, errors = yard.stop()
     assert "Traceback" not in errors, errors
+    assert not Path("/proc", pid).exists()
