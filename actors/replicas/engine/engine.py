@@ -605,6 +605,9 @@ class Engine(Actor):
                 self.table.tracked[replica.key].refusal = result.reason
             elif result.problem == "refused":
                 self.context.log.warning("engine refuses method=%s id=%s reason=%s", method, replica.id, result.reason)
+                if method == "remove":  # An immediate list would repeat it without a pause.
+                    self._busy.pop(replica.key, None)
+                    return
             elif method == "remove":
                 self._cleanup.replica_removed(replica)
             self._end_call(replica.key, has_run=method == "start" and not result.problem)

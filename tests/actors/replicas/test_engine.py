@@ -13,6 +13,7 @@ from raftyard.actors.replicas.engine.worker import MayHaveChanged
 from raftyard.actors.replicas.engine_messages import PullReport
 from raftyard.actors.runtimes.interface import (
     ComposeRival,
+    EngineRefused,
     ObservedReplica,
     PullProgress,
 )
@@ -249,3 +250,24 @@ def test_a_service_shows_how_far_the_image_of_its_next_version_has_been_pulled(b
     bench.system.run(0.01)
     (answer,) = [message for message in bench.agent.received if isinstance(message, NodeAnswer)]
     assert answer.value["pull"] == {"image": "web:2@sha256:2", "done": 4, "total": 10, "percent": 40}
+
+
+def test_a_refused_removal_is_repeated_once_a_second(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    attempts, change = [], bench.engine._change
+
+    def refuse(step, container):
+        if step.kind != "remove":
+            return change(step, container)
+        attempts.append(step)
+        raise EngineRefused("it has dependent containers")
+
+    bench.want(1)
+    bench.until({1: "RUNNING"})
+    monkeypatch.setattr(bench.engine, "_change", refuse)
+    bench.want(2)
+    bench.until({1: "SHUTDOWN", 2: "RUNNING"})
+    attempts.clear()
+    bench.system.run(30)
+    assert 25 <= len(attempts) <= 35
+    monkeypatch.undo()
+    bench.until({2: "RUNNING"})
