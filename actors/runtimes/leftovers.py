@@ -120,8 +120,7 @@ def remove_containers(api: EngineApi, leftovers: Iterable[Leftover], *, keep_vol
                     client.remove_container(id, v=True, force=True)
 
     leftovers = tuple(leftovers)
-    with ThreadPoolExecutor(8) as pool:
-        problems = [problem for problem in pool.map(lambda leftover: _problem(remove, leftover), leftovers) if problem]
+    problems = _remove_in_rounds(remove, leftovers)
     for home in dict.fromkeys(leftover.home for leftover in leftovers):
         remove_unused(api, home, keep_volumes=keep_volumes)
     if problems:
@@ -137,6 +136,14 @@ def remove_unused(api: EngineApi, home: str, *, keep_volumes: bool) -> None:
     StackResources(api, home, spanning).prune()
     if not keep_volumes:
         remove_slot_volumes(api, home)
+
+
+def _remove_in_rounds(remove: Callable[[Leftover], None], leftovers: Sequence[Leftover]) -> list[str]:
+    """Return the problems that remain. Podman keeps a container while another one shares its network."""
+    with ThreadPoolExecutor(8) as pool:
+        problems = list(pool.map(lambda leftover: _problem(remove, leftover), leftovers))
+    failed = [leftover for leftover, problem in zip(leftovers, problems, strict=True) if problem]
+    return problems if len(failed) == len(leftovers) else _remove_in_rounds(remove, failed)
 
 
 def _problem(remove: Callable[[Leftover], None], leftover: Leftover) -> str:

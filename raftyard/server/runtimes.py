@@ -376,14 +376,17 @@ def _ids_of_containers(settings: Settings, folder: Path) -> list[str]:
 def _end(runtime: Runtime) -> None:
     """Stop and remove all replicas of this installation. Raises EngineAway, EngineRefused."""
     ended: set[str] = set()
-    until = time.monotonic() + END_S
+    until, refusal = time.monotonic() + END_S, ""
     while seen := runtime.list_replicas():
         if time.monotonic() > until:
-            raise EngineRefused(f"{len(seen)} replicas did not stop")
+            raise EngineRefused(refusal or f"{len(seen)} replicas did not stop")
         for one in seen:
             if one.id not in ended and one.state == "running":
                 runtime.kill(one.id)
             elif one.state != "running":
-                runtime.remove(one.id)
+                try:
+                    runtime.remove(one.id)
+                except EngineRefused as error:  # Podman keeps a container while another one shares its network.
+                    refusal = str(error)
             ended.add(one.id)
         time.sleep(0.05)

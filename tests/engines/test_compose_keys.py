@@ -1,9 +1,11 @@
 """Settings of a Compose file take effect inside the containers, each of which checks them itself."""
 
+import json
 from pathlib import Path
 
 import pytest
-from engine_case import Raftyard
+from engine_case import Raftyard, ask_engine
+from waiting import until
 
 pytestmark = pytest.mark.engines
 
@@ -91,3 +93,19 @@ def test_a_service_that_was_given_up_ends_the_wait_with_its_output(raftyard: Raf
     deployed = raftyard("stack", "deploy", "broken", "--wait", "--timeout", "60")
     assert deployed.returncode == 1, deployed.stdout + deployed.stderr
     assert "exit code 3.\n  | no database" in deployed.stderr
+
+
+@pytest.mark.release("other-engines")
+def test_a_sidecar_follows_the_owner_of_its_network_and_both_are_removed(raftyard: Raftyard, tmp_path: Path):
+    """Podman only removes a container after those that use its network."""
+    engine = raftyard.environment["DOCKER_HOST"]
+    service = {"image": "busybox:1", "command": "sleep 1000", "stop_grace_period": "0s", "restart": "always"}
+    for version in ("one", "two"):
+        owner = {"command": f"sh -c 'echo {version} >/tmp/index.html; httpd -f -h /tmp'", "container_name": "pair-vpn"}
+        services = {"vpn": service | owner, "app": service | {"network_mode": "service:vpn"}}
+        (tmp_path / "compose.yaml").write_text(json.dumps({"services": services}))
+        deployed = raftyard("stack", "deploy", "pair", "--wait", "--timeout", "60")
+        assert deployed.returncode == 0, deployed.stdout + deployed.stderr
+    until(lambda: raftyard("exec", "pair_app", "--", "wget", "-qO-", "127.0.0.1").stdout == "two\n")
+    assert raftyard("stack", "remove", "pair").returncode == 0
+    until(lambda: not ask_engine(engine, "ps", "--all", "--quiet", "--filter", "name=pair"))

@@ -88,9 +88,12 @@ def test_containers_are_removed_and_other_installations_keep_theirs(
     other = DockerRuntime(containers._api.url, home, tmp_path / "other")
     replica = wanted(1, kind="container", image="busybox:1", stack="", init=False, stop_signal="SIGKILL")
     other.create(of_home(replica, home))
+    # Podman keeps the first one until this has ended, which takes its grace period.
+    sidecar = {"network_mode": "service:shop_web", "init": False, "stop_grace_period_s": 1}
+    other.create(of_home(wanted(2, kind="container", image="busybox:1", stack="", **sidecar), home))
     containers.create(replica)
     removed = replicas("remove", home, "--yes", engine=containers._api.url)
-    assert removed.output.endswith("removed 1 replica\n"), removed.output
+    assert removed.output.endswith("removed 2 replicas\n"), removed.output
     assert other.list_replicas() == () and len(containers.list_replicas()) == 1
 
 
