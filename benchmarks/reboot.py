@@ -96,7 +96,7 @@ def _prepare_files(files: Path) -> Path:
     for name, text in texts.items():
         (files / name).parent.mkdir(parents=True, exist_ok=True)
         (files / name).write_text(text, encoding="utf-8")
-    pack_requirements("raftyard", ("compose", "hosts", "notify"), files / "srv")
+    pack_requirements("raftyard", ("hosts", "notify"), files / "srv")
     return pack_wheel(files / "srv")
 
 
