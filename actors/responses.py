@@ -848,6 +848,15 @@ class BackupSummary(TypedDict):
     """Why the last backup has failed, or the present job is stuck."""
     check_problem: str
     restore_problem: str
+    to: NotRequired[str]
+    """The repository, without credentials."""
+    last_backup: NotRequired[str | None]
+    next_backup: NotRequired[str | None]
+    """None if none is scheduled."""
+    lacks: NotRequired[list[str]]
+    """The paths below the volume whose files the newest backup lacks."""
+    cleanup_problem: NotRequired[str]
+    """Why `keep` could not be applied."""
 
 
 class PoolCopy(TypedDict):
@@ -884,6 +893,8 @@ class VolumeSummary(TypedDict):
     move: VolumeMoveView | None
     backups: NotRequired[BackupSummary]
     """Only if it has settings for them."""
+    former_backups: NotRequired[BackupSummary]
+    """Only if it has backups, but no service has their settings any more, as after `raftyard down`."""
     has_standbys: NotRequired[bool]
     """Only if it has the data of a database with standbys."""
     pool: NotRequired[PoolView]
@@ -929,6 +940,8 @@ class VolumeSnapshot(TypedDict):
     """It contains no file."""
     ends_history: NotRequired[bool]
     """Afterwards, the volume was emptied, created again or moved. `keep` does not remove this backup."""
+    lacks: NotRequired[list[str]]
+    """Only if it is incomplete: the paths below the volume whose files were in anonymous volumes."""
 
 
 class VolumeBackups(TypedDict):
@@ -936,7 +949,7 @@ class VolumeBackups(TypedDict):
 
     name: str
     service: str
-    """The one with the settings."""
+    """The one with the settings. Empty if none has them any more."""
     to: str
     under_way: str
     """`backup`, `check`, `list`, `restore`, or empty."""
@@ -944,6 +957,8 @@ class VolumeBackups(TypedDict):
     """Why the last backup has failed. Empty if it has not."""
     restore_problem: str
     """The same for the last time that a backup was restored."""
+    cleanup_problem: NotRequired[str]
+    """Why `keep` could not be applied after the last backup."""
     restored_from: NotRequired[str]
     """The backup that is being restored, or was restored last."""
     waits_for: NotRequired[str]

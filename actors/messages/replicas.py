@@ -7,7 +7,7 @@ from ..copies.orders import PoolOrder
 from ..state.specs.backups import VolumeBackup
 from ..state.values.commands import Observe
 from ..state.values.records import Assignments
-from ..state.values.volume_backups import Snapshot, SshKey
+from ..state.values.volume_backups import AnonymousPath, Snapshot, SshKey
 from .specs import Message
 
 
@@ -62,6 +62,10 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     """Nothing may be written to the repository."""
     pool: PoolOrder | None = None
     """For the kind `pool`, which has neither a volume nor a status."""
+    anonymous: tuple[AnonymousPath, ...] = ()
+    """The anonymous volumes of the services that use the volume."""
+    accepts_loss: bool = False
+    """A restore does not back up the present data."""
 
     @property
     def is_work(self) -> bool:
@@ -90,6 +94,9 @@ class VolumeJobStatus(Message, frozen=True, kw_only=True, gc=False):
     unlisted: int = 0
     """The number of older backups that `snapshots` omits."""
     ssh_key: SshKey | None = None
+    empty: tuple[AnonymousPath, ...] = ()
+    """Those of the job's `anonymous` volumes that have no files."""
+    cleanup_problem: str = ""
 
 
 class Assign(Message, frozen=True, kw_only=True, gc=False):

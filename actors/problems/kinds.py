@@ -544,6 +544,20 @@ KINDS: Mapping[str, Kind] = {
         sentence="The latest backup of {volume} failed its weekly check.",
         command="raftyard volume backups {volume}",
     ),
+    "backup-incomplete": Kind(
+        severity="warning",
+        sentence="Backups of {volume} lack {paths}, which the image of {service} keeps in an anonymous volume.",
+        reason="Copy these files to a named volume with backups while {service} is stopped, and only then mount it at "
+        "that path. Without the copy, {service} would start empty. See docs/backups.md#incomplete-backups.",
+        command="raftyard volume backups {volume}",
+        about="{service} {volume}",
+    ),
+    "backup-cleanup-failed": Kind(
+        severity="warning",
+        sentence="{volume} was backed up, but its old backups could not be deleted.",
+        reason="{reason} If the repository is append-only, remove `keep`.",
+        command="raftyard volume backups {volume}",
+    ),
     "cluster-backup-failed": Kind(
         severity="warning", sentence="The last backup of the cluster failed.", command="raftyard backup --now"
     ),

@@ -61,7 +61,7 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     do not exist.
 
     ended: why assigned replicas have ended. pins: (service, version, image) of versions whose image was not known.
-    with_volumes: (service, version) of all whose image declares volumes, as far as this is known.
+    with_volumes: (service, version) of all whose image declares volumes, with their paths, as far as this is known.
     """
 
     kind: Kind
@@ -79,7 +79,7 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     lost: str = ""
     """Why the node's own engine does not respond, after so long that its replicas should be replaced."""
     outage: EngineOutage | None = None
-    with_volumes: tuple[tuple[str, int], ...] = ()
+    with_volumes: tuple[tuple[tuple[str, int], tuple[str, ...]], ...] = ()
     volumes: tuple[str, ...] | None = None
     """The names of all named volumes. None if they are not known yet."""
     jobs: tuple[VolumeJobStatus, ...] = ()

@@ -179,13 +179,15 @@ class EngineReplicas:
     def observed(self) -> Observe:
         """Collect what the leader should know besides the states."""
         known = self._reports.values()
+        declared = dict([entry for message in known for entry in message.with_volumes])
         pins = [
             Pin(
                 service=service,
                 number=self._numbers[service, version],
                 version=version,
                 image=image,
-                has_volumes=(service, version) in message.with_volumes,
+                has_volumes=(service, version) in declared,
+                volume_paths=declared.get((service, version), ()),
             )
             for message in known
             for service, version, image in message.pins
@@ -194,9 +196,15 @@ class EngineReplicas:
         pinned = [(pin.service, pin.version) for pin in pins]
         # Older versions have pinned the images of these without looking for volumes.
         pins += [
-            Pin(service=service, number=self._numbers[service, version], version=version, image="", has_volumes=True)
-            for message in known
-            for service, version in message.with_volumes
+            Pin(
+                service=service,
+                number=self._numbers[service, version],
+                version=version,
+                image="",
+                has_volumes=True,
+                volume_paths=paths,
+            )
+            for (service, version), paths in declared.items()
             if (service, version) in self._numbers and (service, version) not in pinned
         ]
         pins += [

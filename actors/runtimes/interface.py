@@ -21,7 +21,7 @@ from ..state.specs.service import ServiceSpec
 from ..state.values.like_compose import LikeCompose
 from ..state.values.records import Listening
 from ..state.values.registry_logins import RegistryLogin
-from ..state.values.volume_backups import BackupJobKind, Snapshot, SshKey
+from ..state.values.volume_backups import AnonymousPath, BackupJobKind, Snapshot, SshKey
 from ..state.values.volume_sharing import AllowedWriters
 from ..storage.disk_space import Disk
 from .copy_program import CopyProgram as CopyProgram
@@ -415,6 +415,7 @@ class BackupControl(msgspec.Struct, kw_only=True, eq=False):
     """Shared by an Engine, which sets `is_cancelled`, and the worker with its BackupTask, which sets the rest.
 
     stuck: what is taking too long. is_replacing: a restore has begun to replace files. new_key: it has created this.
+    empty: which of the task's `anonymous` volumes have no files. cleanup_problem: why `keep` could not be applied.
     """
 
     is_cancelled: bool = False
@@ -422,6 +423,8 @@ class BackupControl(msgspec.Struct, kw_only=True, eq=False):
     is_replacing: bool = False
     pauses: Pauses = msgspec.field(default_factory=Pauses)
     new_key: SshKey | None = None
+    empty: tuple[AnonymousPath, ...] = ()
+    cleanup_problem: str = ""
 
 
 class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
@@ -431,6 +434,8 @@ class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
     service: in one of its replicas, `settings.before` runs. snapshot: which one is restored or checked. is_first: the
     repository may be created. ssh_key: for SFTP. creates_key: the cluster has none yet. is_read_only: nothing may be
     written to the repository. `store` backs up `text` instead of a volume, as a part of this `history`.
+    anonymous: the anonymous volumes of the services of `cluster` that use this volume. accepts_loss: a restore does not
+    back up the present data.
     """
 
     kind: BackupJobKind | Literal["prepare", "store"]
@@ -446,7 +451,15 @@ class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
     is_read_only: bool = False
     text: str = ""
     history: str = ""
+    cluster: str = ""
+    anonymous: tuple[AnonymousPath, ...] = ()
+    accepts_loss: bool = False
     control: BackupControl = msgspec.field(default_factory=BackupControl)
+
+    @property
+    def lacks(self) -> tuple[str, ...]:
+        """The paths below the volume whose files are in other volumes."""
+        return tuple([one.path for one in self.anonymous if one.is_below and one not in self.control.empty])
 
 
 class Runtime(Protocol):
@@ -673,9 +686,9 @@ class RuntimeImages(Protocol):
         """Raises EngineRefused if the registry does not accept it."""
         ...
 
-    def has_volumes(self, wanted: DesiredReplica, image: str) -> bool:
-        """Check whether this image, which is here, declares volumes where the spec mounts nothing, so that each replica
-        has data of its own."""
+    def list_volumes(self, wanted: DesiredReplica, image: str) -> tuple[str, ...]:
+        """List the paths at which this image, which is here, declares volumes and the spec mounts nothing, so that each
+        replica has data of its own."""
         ...
 
 

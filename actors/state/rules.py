@@ -189,3 +189,7 @@ class Rules(IntEnum):
     """Hosts are told which proxied ports stay open while they have no replica (`tasks/assignments.py`)."""
     TAKEOVERS_KEEP_DOCKER = 17
     """A takeover can leave published ports and networks to Docker (`specs/taken_over.py`)."""
+
+    BACKUPS_KNOW_THEIR_GAPS = 18
+    """The paths of an image's volumes are recorded, and what a backup has found there (`volumes/anonymous_data.py`).
+    A backup counts without its clean-up, and a restore can do without a backup of the present data."""

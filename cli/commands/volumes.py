@@ -25,6 +25,7 @@ from ..output.volume_backups import (
     follow_list,
     follow_restart,
     follow_restore,
+    summarize_backups,
 )
 from ..output.volume_moves import described, follow_move
 
@@ -53,7 +54,7 @@ def _details(shown: Answer) -> list[str | Rows]:
     if "pool" in shown:
         where += f" It is copied together with the other volumes of {shown['pool']['stack']}."
     behind = [f"The copy on {one['node']} is behind: {one['problem']}" for one in pool_copies(shown) if one["problem"]]
-    return [where, *behind, *move, Rows(VOLUMES, copies_of([shown]))]
+    return [where, *behind, *move, *summarize_backups(shown), Rows(VOLUMES, copies_of([shown]))]
 
 
 @volume.command("inspect")
@@ -90,8 +91,11 @@ def _backup(client: Client, name: str, is_cancelled: bool) -> None:
 @click.argument("backup", required=False)
 @click.option("--to", "node", metavar="NODE", help="Restore to this node and run there [default: the current node].")
 @click.option("--cancel", "is_cancelled", is_flag=True, help="Cancel the restore. Services continue as they were.")
+@click.option("--accept-loss", is_flag=True, help="Do not back up the present data first, as with a full repository.")
 @with_client
-def _restore(client: Client, name: str, backup: str | None, node: str | None, is_cancelled: bool) -> None:
+def _restore(
+    client: Client, name: str, backup: str | None, node: str | None, is_cancelled: bool, accept_loss: bool
+) -> None:
     """Restore a volume from a backup, by default the latest one.
 
     This replaces the volume's data, which is backed up first. Services that use the volume stop during the restore,
@@ -102,7 +106,8 @@ def _restore(client: Client, name: str, backup: str | None, node: str | None, is
         return
     follow_list(client, _path(name))
     running = count_running(client, _path(name))
-    client.ask("POST", f"{_path(name)}/restore", {"snapshot": backup or "", "node": node})
+    accepted = {"accept_loss": True} if accept_loss else {}  # Older servers do not know the field.
+    client.ask("POST", f"{_path(name)}/restore", {"snapshot": backup or "", "node": node} | accepted)
     follow_restore(client, _path(name))
     follow_restart(client, running)
 

@@ -136,6 +136,8 @@ VOLUMES: Table[Answer] = Table(
 def _backed_up_data(backup: Answer) -> str:
     if backup["is_replaced"]:
         return "replaced by a restore"
+    if backup.get("lacks"):
+        return "incomplete"
     return "last of earlier data" if backup.get("ends_history") else ""
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import click
 
+from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import some, span
 from raftyard.actors.responses import ServiceSummary
 from raftyard.api.calling.polling import poll
@@ -21,8 +22,7 @@ RESTART_S = 300.0
 
 
 def backups_shown(shown: Answer) -> list[str | Rows]:
-    then = f"; the next one is due at {shown['next_backup']}" if shown["next_backup"] else ""
-    lines = [f"{shown['name']} is backed up to {shown['to']}{then}."]
+    lines = [_describe_schedule(shown["name"], shown, has_settings=bool(shown["service"])), *_list_warnings(shown)]
     if shown["problem"]:
         lines.append(f"The last backup failed: {shown['problem']}")
     if doing := _obstacle(shown):
@@ -33,6 +33,33 @@ def backups_shown(shown: Answer) -> list[str | Rows]:
     more = shown.get("unlisted")
     older = [f"{more} older backups are not listed. `restic snapshots --host {shown['name']}` shows their IDs."]
     return [*lines, Rows(BACKUPS, shown["results"]), *(older if more else ())]
+
+
+def summarize_backups(volume: Answer) -> list[str]:
+    """Say where the backups of a volume go, and when. Older servers do not report that."""
+    backups = volume.get("backups") or volume.get("former_backups") or {}
+    if "to" not in backups:
+        return []
+    lines = [_describe_schedule(volume["name"], backups, has_settings="backups" in volume)]
+    if backups["last_backup"]:
+        lacks = f", and lacks {some(backups['lacks'], 'path')}" if backups["lacks"] else ""
+        lines.append(f"The last backup was made at {backups['last_backup']}{lacks}.")
+    return lines
+
+
+def _describe_schedule(name: str, backups: Answer, *, has_settings: bool) -> str:
+    if not has_settings:
+        return f"{name} has backups in {backups['to']}. To make or restore one, deploy it with `backup` again."
+    then = f"; the next one is due at {backups['next_backup']}" if backups["next_backup"] else ""
+    return f"{name} is backed up to {backups['to']}{then}."
+
+
+def _list_warnings(shown: Answer) -> Iterator[str]:
+    """Yield what was wrong with the last backup, although it was stored."""
+    if shown["results"] and (lacks := shown["results"][0].get("lacks")):
+        yield f"The last backup is incomplete: it lacks {some(lacks, 'path')}. `raftyard status` says what to change."
+    if shown.get("cleanup_problem"):
+        yield f"Old backups could not be deleted: {shown['cleanup_problem']}"
 
 
 def _obstacle(shown: Answer) -> str:
@@ -52,6 +79,8 @@ def follow_backup(client: Client, path: str) -> None:
     if not shown["results"]:
         raise Failed(f"{shown['name']} was not backed up: it has no data yet, or its replicas are only simulated")
     click.echo(f"{shown['name']} backed up to {shown['to']} as {shown['results'][0]['id']}")
+    for warning in _list_warnings(shown):
+        click.echo(f"raftyard: warning: {printable(warning)}", err=True)
 
 
 @interruptible("no longer waiting; the volume is still being restored")
@@ -99,7 +128,8 @@ def _restoring(shown: Answer) -> str:
     id = shown.get("restored_from")
     found = next((one for one in shown["results"] if one["id"] == id), None)
     age = f", which is {span(found['age_s'])} old ({found['time']})" if found and "age_s" in found else ""
-    return f"restoring {shown['name']}" + (f" from backup {id}{age}" if id else "")
+    lacks = f"; it is incomplete, and lacks {some(found['lacks'], 'path')}" if found and "lacks" in found else ""
+    return f"restoring {shown['name']}" + (f" from backup {id}{age}{lacks}" if id else "")
 
 
 @interruptible("no longer waiting; it is still being cancelled")

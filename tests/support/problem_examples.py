@@ -219,6 +219,12 @@ EXAMPLES = {
     "The latest backup of shop_data failed its weekly check.": problem(
         "backup-broken", **BACKUP, reason="Wrong password."
     ),
+    "Backups of data lack /data/db, which the image of db keeps in an anonymous volume.": problem(
+        "backup-incomplete", service="db", volume="data", paths="/data/db"
+    ),
+    "data was backed up, but its old backups could not be deleted.": problem(
+        "backup-cleanup-failed", service="db", volume="data", reason="403 Forbidden."
+    ),
     "db is open to everyone at db.test, although its labels ask for the middleware sso@file.": problem(
         "domain-unguarded", service="db", domains="db.test", guard="the middleware sso@file"
     ),

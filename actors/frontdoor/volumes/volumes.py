@@ -106,7 +106,9 @@ class Volumes(Part):
     @handles(RestoreVolume)
     def restore(self, request: RestoreVolume) -> Promise[Done]:
         node = "" if request.node is None else resolve(self._directory, request.node)
-        command = commands.RestoreVolume(volume=request.volume, snapshot=request.snapshot, node=node)
+        command = commands.RestoreVolume(
+            volume=request.volume, snapshot=request.snapshot, node=node, accepts_loss=request.accept_loss
+        )
         return self._changed(command, request)
 
     def _changed(self, command: commands.Command, request: UseVolume | BackUpVolume | RestoreVolume) -> Promise:

@@ -89,7 +89,8 @@ def _count_served_domains(state: ClusterState) -> tuple[int, int]:
 def _count_volumes_with_backups(state: ClusterState) -> tuple[int, int]:
     used = [name for name, users in state.volumes.users(state.volume_table().known_volumes()).items() if users]
     records, configured = state.volumes.backups(), {volume.volume for volume in state.volumes.backed_up()}
-    return sum(name in configured and name in records and records[name].newest is not None for name in used), len(used)
+    newest = [records[name].newest for name in used if name in configured and name in records]
+    return sum(backup is not None and not backup.lacks for backup in newest), len(used)
 
 
 def _describe_health(source: Source, _: Question) -> Value:

@@ -6,7 +6,7 @@ from ... import responses
 from ...messages import Question
 from ...standbys.view import Condition
 from ...state.specs.volumes import slot_with
-from ..volumes.backup_views import backup_summaries, backups_view
+from ..volumes.backup_views import add_backup_summaries, backups_view
 from ..volumes.views import lost_with, volume_names, volume_view
 from .copies import pool_views
 from .kinds import QuestionKind, Source, select_page
@@ -37,10 +37,7 @@ def _summarize_volumes(source: Source, names: list[str]) -> list[responses.Volum
         if (kept_ms := state.volumes.kept_for_ms(view["name"], source.now_ms)) is not None:
             view["kept_for_s"], view["removed_service"] = kept_ms // 1_000, slot_with(view["name"])[0]
     if loop is not None:
-        backups = backup_summaries(state, names, loop.term.wall_ms(), loop.controllers.backups.stuck_jobs())
-        for view in views:
-            if view["name"] in backups:
-                view["backups"] = backups[view["name"]]
+        add_backup_summaries(state, views, loop.term.wall_ms(), loop.controllers.backups.stuck_jobs())
     for database in database_conditions(state, loop).values():
         _unmark_foreign_copies([view for view in views if view["name"] == database.volume], database)
     return views

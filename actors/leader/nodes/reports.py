@@ -91,6 +91,8 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
 
 def _new_pins(pins: tuple[Pin, ...], state: ClusterState) -> tuple[Pin, ...]:
     """Select the pins that the log needs. A pin without an image only says that the image has volumes."""
+    if state.rules < Rules.BACKUPS_KNOW_THEIR_GAPS:
+        pins = tuple([msgspec.structs.replace(pin, volume_paths=()) for pin in pins])
     if state.rules < Rules.VOLUMES_ARE_RECORDED:
         return tuple([msgspec.structs.replace(pin, has_volumes=False) for pin in pins if pin.image or pin.lookup])
     return tuple([pin for pin in pins if pin.image or pin.lookup or _has_new_volumes(pin, state)])
@@ -98,7 +100,9 @@ def _new_pins(pins: tuple[Pin, ...], state: ClusterState) -> tuple[Pin, ...]:
 
 def _has_new_volumes(pin: Pin, state: ClusterState) -> bool:
     record = state.service(pin.service)
-    return record is not None and not record.has_volumes and pin.version == record.template
+    if record is None or pin.version != record.template:
+        return False
+    return not record.has_volumes or any(path not in record.volume_paths for path in pin.volume_paths)
 
 
 def is_awaited(report: Report, state: ClusterState) -> bool:

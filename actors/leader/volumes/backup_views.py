@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from ...problems.kinds import problem
 from ...problems.lasting import NOTIFIED_S
 from ...problems.words import sentence, some, span
-from ...responses import BackupSummary, ProblemView, VolumeBackups, VolumeSnapshot
+from ...responses import BackupSummary, ProblemView, VolumeBackups, VolumeSnapshot, VolumeSummary
 from ...state.machine import ClusterState
-from ...state.specs.backups import VolumeBackup
+from ...state.specs.backups import Keep, VolumeBackup
 from ...state.specs.credentials import hidden_text
 from ...state.tables.volume_backups import BackupRecord
 from ...state.values.volume_backups import EMPTY
@@ -25,9 +25,9 @@ SHOWN_MS = 24 * 3_600_000
 def backups_view(
     state: ClusterState, volume: str, wall_ms: int | None, stuck: Mapping[str, str]
 ) -> VolumeBackups | None:
-    """The backups of a volume, the newest first. None if it has no settings for them. Only a leader knows the time of
-    day, and which jobs are stuck."""
-    one = next((one for one in state.volumes.backed_up() if one.volume == volume), None)
+    """The backups of a volume, the newest first. None if it has neither backups nor settings. Only a leader knows the
+    time of day, and which jobs are stuck."""
+    one = _collect_settings(state).get(volume)
     if one is None:
         return None
     records = state.volumes.backups()
@@ -38,7 +38,7 @@ def backups_view(
         "name": volume,
         "service": one.service,
         "to": hidden_text(one.settings.to),
-        "under_way": job.kind if job else "list" if is_due else "",
+        "under_way": job.kind if job else "list" if is_due and one.service else "",
         "problem": with_login_hint(record.problem, key),
         "restore_problem": with_login_hint(record.restore_problem, key),
         "next_backup": None if state.is_trial() else _next(one, record),
@@ -54,21 +54,37 @@ def backups_view(
         view["authorized_key"] = key.authorized_line
     if record.unlisted:
         view["unlisted"] = record.unlisted
+    if cleanup_problem := _find_cleanup_problem(one, record):
+        view["cleanup_problem"] = cleanup_problem
     return view
 
 
-def backup_summaries(
-    state: ClusterState, volumes: Collection[str], wall_ms: int, stuck: Mapping[str, str]
-) -> dict[str, BackupSummary]:
-    """Of those of the volumes that have settings for backups."""
-    records, wanted = state.volumes.backups(), set(volumes)
-    found: dict[str, BackupSummary] = {}
-    for one in state.volumes.backed_up():
-        if one.volume not in wanted:
+def _collect_settings(state: ClusterState) -> dict[str, BackedUp]:
+    """Backups outlast the service that had their settings. Of these, only the repository is known then."""
+    former = {
+        name: BackedUp(name, "", VolumeBackup(volume=name, to=record.to))
+        for name, record in state.volumes.backups().items()
+        if record.snapshots
+    }
+    return former | {one.volume: one for one in state.volumes.backed_up()}
+
+
+def _find_cleanup_problem(one: BackedUp, record: BackupRecord) -> str:
+    return "" if one.settings.keep == Keep() else record.cleanup_problem
+
+
+def add_backup_summaries(
+    state: ClusterState, views: Iterable[VolumeSummary], wall_ms: int, stuck: Mapping[str, str]
+) -> None:
+    """Complete the views of those volumes that have backups, or settings for them."""
+    records, settings = state.volumes.backups(), _collect_settings(state)
+    for view in views:
+        one = settings.get(view["name"])
+        if one is None:
             continue
         record = records.get(one.volume) or BackupRecord(volume=one.volume, handled_ms=wall_ms)
         newest, passed_ms = record.newest, record.passed_ms
-        found[one.volume] = {
+        summary: BackupSummary = {
             "count": len(record.snapshots or ()) + record.unlisted,
             "age_s": None if newest is None else max(0, wall_ms - newest.time_ms) // 1_000,
             "is_overdue": _is_overdue(one, record, wall_ms),
@@ -77,8 +93,16 @@ def backup_summaries(
             "problem": stuck.get(one.volume) or record.problem,
             "check_problem": record.check_problem,
             "restore_problem": record.restore_problem,
+            "to": hidden_text(one.settings.to),
+            "last_backup": None if newest is None else shown(newest.time_ms, one.settings.time_zone),
+            "next_backup": None if state.is_trial() else _next(one, record),
+            "lacks": [] if newest is None else list(newest.lacks),
+            "cleanup_problem": _find_cleanup_problem(one, record),
         }
-    return found
+        if one.service:
+            view["backups"] = summary
+        else:
+            view["former_backups"] = summary
 
 
 def _snapshots(record: BackupRecord, zone: str, wall_ms: int | None) -> list[VolumeSnapshot]:
@@ -98,6 +122,8 @@ def _snapshots(record: BackupRecord, zone: str, wall_ms: int | None) -> list[Vol
             view["is_empty"] = True
         if last.get(one.history) == one != record.newest:
             view["ends_history"] = True
+        if one.lacks:
+            view["lacks"] = list(one.lacks)
         views.append(view)
     return views
 
@@ -110,12 +136,16 @@ def _next(one: BackedUp, record: BackupRecord) -> str | None:
 
 
 def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str]) -> Iterator[ProblemView]:
-    """Backups that fail, are stuck or too old, or cannot be restored."""
+    """Backups that fail, are stuck, incomplete or too old, or cannot be restored."""
     records = state.volumes.backups()
     for one in state.volumes.backed_up():
         record = records.get(one.volume)
+        yield from _find_hidden_data(state, one.volume, record)
         if record is None:
             continue
+        if cleanup_problem := _find_cleanup_problem(one, record):
+            reason = sentence(cleanup_problem)
+            yield problem("backup-cleanup-failed", service=one.service, volume=one.volume, reason=reason)
         is_restoring = record.job is not None and record.job.kind == "restore"
         if one.volume in stuck:
             kind = "restore-stuck" if is_restoring else "backup-stuck"
@@ -150,6 +180,16 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
         if record.check_problem:
             reason = sentence(record.check_problem)
             yield problem("backup-broken", service=one.service, volume=one.volume, reason=reason)
+
+
+def _find_hidden_data(state: ClusterState, volume: str, record: BackupRecord | None) -> Iterator[ProblemView]:
+    """An image's volume below this one counts as having data, until a backup has found it empty."""
+    paths: dict[str, list[str]] = {}
+    for anonymous in state.volumes.anonymous_paths(volume):
+        if anonymous.is_below and (record is None or anonymous not in record.empty):
+            paths.setdefault(anonymous.service, []).append(anonymous.path)
+    for service, hidden in paths.items():
+        yield problem("backup-incomplete", service=service, volume=volume, paths=" and ".join(hidden))
 
 
 def _is_overdue(one: BackedUp, record: BackupRecord, wall_ms: int) -> bool:

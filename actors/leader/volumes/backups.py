@@ -292,11 +292,17 @@ def _job(state: ClusterState, record: BackupRecord, job: BackupJob, one: BackedU
         is_read_only=state.is_trial(),
         ssh_key=key,
         creates_key=key is None and one.settings.is_sftp and state.rules >= NEWER["SshKey"],
+        anonymous=state.volumes.anonymous_paths(one.volume),
+        accepts_loss=job.accepts_loss,
     )
 
 
 def _end_of(status: VolumeJobStatus, wall_ms: int, rules: int) -> EndBackupJob:
     end = EndBackupJob(volume=status.volume, id=status.id, now_ms=wall_ms, problem=status.problem)
+    if rules >= Rules.BACKUPS_KNOW_THEIR_GAPS:
+        end = replace(end, empty=status.empty, cleanup_problem=status.cleanup_problem)
+    elif status.snapshots:
+        status = replace(status, snapshots=tuple([replace(one, lacks=()) for one in status.snapshots]))
     if rules >= NEWER["Snapshot.history"]:
         return replace(end, snapshots=status.snapshots, unlisted=status.unlisted, ssh_key=status.ssh_key)
     return replace(end, snapshots=status.snapshots and tuple([replace(one, history="") for one in status.snapshots]))

@@ -81,7 +81,7 @@ class EngineImages:
         """Forget the images of versions that will no longer run here."""
         replicas = self._replicas()
         versions = {replica.service_version: None for replica in replicas}
-        self.sources.with_volumes = {version: None for version in self.sources.with_volumes if version in versions}
+        self.sources.with_volumes = {key: paths for key, paths in self.sources.with_volumes.items() if key in versions}
         self.keeper.want(replicas)
         assignments = self._table.assignments.values()
         self.newest.want([(node.cluster, lookup) for node in assignments for lookup in node.lookups])
@@ -140,9 +140,9 @@ class EngineImages:
                 service=replica.service, version=replica.version, problem=refusal.reason, attempt=replica.attempt
             )
 
-    def with_volumes(self, cluster: str) -> tuple[tuple[str, int], ...]:
-        """List (service, version) of the replicas whose image declares volumes."""
-        return tuple([version[1:] for version in self.sources.with_volumes if version[0] == cluster])
+    def with_volumes(self, cluster: str) -> tuple[tuple[tuple[str, int], tuple[str, ...]], ...]:
+        """List (service, version) of the replicas whose image declares volumes, each with their paths."""
+        return tuple([(key[1:], paths) for key, paths in self.sources.with_volumes.items() if key[0] == cluster])
 
     def _replicas(self) -> list[DesiredReplica]:
         return [*self._table.wanted.values(), *self._table.upcoming()]

@@ -46,8 +46,8 @@ class ImageSources:
         self.copies = ImageCopies(kind, runtime, context, calls)
         self.progress: dict[str, PullProgress] = {}
         """Of current pulls, by the name or pinned name with which they were requested."""
-        self.with_volumes: dict[tuple[str, str, int], None] = {}
-        """(cluster, service, version) of replicas whose image declares volumes."""
+        self.with_volumes: dict[tuple[str, str, int], tuple[str, ...]] = {}
+        """The paths of the volumes that images declare, by (cluster, service, version)."""
 
     def pull(self, spec: ServiceSpec, replica: DesiredReplica, done: Done) -> None:
         """Pull the image for a replica, or get it from another host if no registry has it."""
@@ -105,9 +105,9 @@ class ImageSources:
     def _finish(self, replica: DesiredReplica, done: Done, result: CallResult[str]) -> None:
         """Pass the result on, after finding out whether the image declares volumes."""
 
-        def known(more: CallResult[bool]) -> None:
+        def known(more: CallResult[tuple[str, ...]]) -> None:
             if more.value:
-                self.with_volumes[replica.key.cluster, replica.service, replica.version] = None
+                self.with_volumes[replica.key.cluster, replica.service, replica.version] = more.value
             done(msgspec.structs.replace(result, problem=more.problem, reason=more.reason))
             self._refresh()
 
@@ -115,7 +115,7 @@ class ImageSources:
             done(result)
             self._refresh()
         else:
-            self._calls.run(RuntimeImages.has_volumes, replica, result.value, lane="image", then=known)
+            self._calls.run(RuntimeImages.list_volumes, replica, result.value, lane="image", then=known)
 
     def look_up(self, spec: ServiceSpec, pinned: str, cluster: str, done: Done) -> None:
         """Find out which image the name means. One that no registry has may have been built again on another host."""

@@ -76,6 +76,9 @@ class BackupJobs:
             ssh_key=job.ssh_key,
             creates_key=job.creates_key,
             is_read_only=job.is_read_only,
+            cluster=cluster,
+            anonymous=job.anonymous,
+            accepts_loss=job.accepts_loss,
             control=control,
         )
         new = _Attempt(cluster, job, task)
@@ -151,6 +154,7 @@ def _after(attempt: _Attempt, result: CallResult[tuple[Snapshot, ...] | None]) -
     status = replace(_status(attempt.job, result.reason, has_ended=not is_due_again), ssh_key=control.new_key)
     if result.problem or result.value is None:
         return status
+    status = replace(status, empty=control.empty, cleanup_problem=control.cleanup_problem)
     listed = retention.kept(result.value, retention.LISTED)
     return replace(status, snapshots=listed, unlisted=len(result.value) - len(listed))
 

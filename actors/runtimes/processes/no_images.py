@@ -55,5 +55,5 @@ class NoImages:
     def receive_upload(self, upload: ImageUpload, base: str) -> CopyProgram:
         raise EngineRefused("processes have no images")
 
-    def has_volumes(self, wanted: DesiredReplica, image: str) -> bool:
-        return False
+    def list_volumes(self, wanted: DesiredReplica, image: str) -> tuple[str, ...]:
+        return ()

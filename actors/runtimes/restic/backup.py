@@ -1,19 +1,21 @@
-"""Adds a backup to a repository, makes sure that it is complete, and deletes old ones."""
+"""Adds a backup to a repository, and makes sure that all of it has arrived."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from urllib.parse import quote
 
 import msgspec
 
 from ...state.values.volume_backups import EMPTY, Snapshot
 from ..interface import EngineRefused
 from ..shell_scripts import read_script
-from . import output, retention
+from . import output
+from .cleanup import apply_retention, with_room
 from .commands import FINISHING, PAUSED, TRANSFER, Limit, Result
-from .repository import MOST_FORGOTTEN, Repository
+from .repository import Repository
 
 SHORT_COPY_S = 20.0
 MOST_EARLY_COPIES = 3
@@ -34,21 +36,8 @@ class _Index(msgspec.Struct):
 def back_up(repository: Repository) -> tuple[Snapshot, ...]:
     """Returns all backups of the volume."""
     repository.open(may_create=True)
-    add_snapshot(repository, pauses=repository.task.settings.pause)
+    with_room(repository, lambda: add_snapshot(repository, pauses=repository.task.settings.pause))
     return apply_retention(repository)
-
-
-def apply_retention(repository: Repository, min_expired: int = 1) -> tuple[Snapshot, ...]:
-    """Delete what `keep` does not retain, once there are so many of these, and return the remaining backups."""
-    listing = repository.snapshots()
-    backups = [one.as_backup() for one in listing.backups]
-    kept = {one.id for one in retention.kept(backups, repository.task.settings.keep)}
-    # A snapshot that voids another one comes later than it, so it is never deleted earlier.
-    expired = [*listing.worthless, *[one for one in listing.backups if one.id[:8] not in kept]][:MOST_FORGOTTEN]
-    if len(expired) >= min_expired and repository.forget([one.id for one in expired]):
-        gone = {one.id[:8] for one in expired}
-        return tuple([one for one in backups if one.id not in gone])
-    return tuple(backups)
 
 
 def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> None:
@@ -59,6 +48,7 @@ def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> No
     if repository.task.is_read_only:
         raise EngineRefused("a trial does not write to the repository; delete that data, and restore the volume again")
     indexes = repository.ids("index")
+    marks += [output.LACKS + quote(path) for path in repository.task.lacks]
     tags = ("raftyard", *tags, *marks, f"node={repository.task.node}", f"mib={size}", f"history={history}")
     if pauses:
         _copy_early(repository)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from datetime import datetime
 from typing import NamedTuple
+from urllib.parse import unquote
 
 import msgspec
 
@@ -17,6 +18,10 @@ UNFINISHED = "unfinished"
 """The tag of snapshots that are not backups, and are deleted at the next opportunity."""
 VOIDS = "voids"
 """Its value is the ID of a snapshot that has turned out to be incomplete."""
+LACKS = "lacks="
+"""Begins a tag with a path whose files a backup lacks. It is percent-encoded, because commas separate tags."""
+_FULL = re.compile(r"no space left|quota|insufficient storage|SSH_FX_FAILURE", re.IGNORECASE)
+"""OpenSSH's SFTP server has no code of its own for a full disk."""
 _LINE = re.compile(r"^(Fatal: |error: |rclone: |subprocess ssh: )+")
 _NOISE = re.compile(
     r"Is there a repository at|^the `unlock` command|^\s*$|^unlock|signal [\w /]{1,30} received|Permanently add"
@@ -50,6 +55,7 @@ class Stored(msgspec.Struct):
             size_mib=int(size) if size.isdecimal() else None,
             is_replaced="replaced" in self.tags,
             history=self.tag("history"),
+            lacks=tuple([unquote(tag.removeprefix(LACKS)) for tag in self.tags if tag.startswith(LACKS)]),
         )
 
 
@@ -83,6 +89,10 @@ def has_no_repository(result: Result) -> bool:
 
 def is_locked(result: Result) -> bool:
     return bool(result.code) and "already locked" in result.errors
+
+
+def may_be_full(errors: str) -> bool:
+    return bool(_FULL.search(errors))
 
 
 def saved_id(result: Result) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
 
 import msgspec
 
@@ -14,8 +13,6 @@ from .commands import FINISHING, OPENING, TRANSFER, Limit, Place, Result, TimeIs
 OLDEST = "0.14"
 STALE_MS = 31 * 60_000
 """restic renews its locks every five minutes, and regards them as stale after thirty."""
-MOST_FORGOTTEN = 2_000
-"""The number of snapshots that are deleted at once. The next backup deletes more."""
 _RESTIC = 'command -v restic >/dev/null || exit 127; exec restic "$@"'
 _INSTALL = f"restic is not installed here; install version {OLDEST} or newer, for example with: apt install restic"
 
@@ -86,7 +83,7 @@ class Repository:
         return output.read_snapshots(self.read("listing the backups", "snapshots", "--json", "--host", self.task.name))
 
     def ids(self, kind: str) -> set[str]:
-        """The files of the repository of one kind: index, packs or locks."""
+        """The files of the repository of one kind: index, packs, snapshots or locks."""
         return set(self.read("reading the repository", "list", kind).split())
 
     def read_back(self, id: str) -> None:
@@ -94,13 +91,9 @@ class Repository:
         script = 'restic dump "$1" / --no-lock --no-cache --quiet >/dev/null'
         self.checked(self.script(script, "reading the backup", id))
 
-    def forget(self, ids: Sequence[str]) -> bool:
-        """Delete snapshots with their data. Returns False if another program is using the repository."""
-        result = self.restic("deleting old backups", "forget", "--quiet", "--prune", *ids)
-        if output.is_locked(result):
-            return False
-        self.checked(result)
-        return True
+    def prune(self, *options: str) -> None:
+        """Delete the data that no snapshot needs."""
+        self.checked(self.restic("deleting old backups", "prune", "--quiet", *options))
 
     def _unlock(self) -> bool:
         """Remove all locks if nobody has renewed any. `restic unlock` would also remove a new lock of another machine

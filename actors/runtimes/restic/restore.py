@@ -63,12 +63,20 @@ def _fetch(repository: Repository, free_mib: int) -> None:
     needed_mib, options = _needs(repository, found[0])
     if free_mib <= needed_mib and not repository.place.make_room(needed_mib):
         raise EngineRefused(f"the backup needs {needed_mib} MiB, and the disk of {task.node} has {free_mib} MiB free")
+    if not task.accepts_loss:
+        _save_present_data(repository)
+    words = found[0].id, found[0].paths[0], *options
+    repository.checked(repository.script(_STEPS, "the download", "download", *words))
+
+
+def _save_present_data(repository: Repository) -> None:
     try:
         add_snapshot(repository, "replaced")
     except EngineRefused as error:
-        raise EngineRefused(f"the present data could not be backed up first: {error}") from None
-    words = found[0].id, found[0].paths[0], *options
-    repository.checked(repository.script(_STEPS, "the download", "download", *words))
+        if repository.task.control.is_cancelled:
+            raise
+        advice = "to replace it without a backup, add --accept-loss"
+        raise EngineRefused(f"the present data could not be backed up first: {error}; {advice}") from None
 
 
 def _needs(repository: Repository, backup: output.Stored) -> tuple[int, tuple[str, ...]]:

@@ -1,5 +1,6 @@
-"""Which backups `keep` retains. These are the rules of `restic forget`, in UTC, with one addition: the last backup of
-every history stays, so that data which has started again from nothing never displaces what was there before."""
+"""Which backups `keep` retains. These are the rules of `restic forget`, in UTC, with two additions. The last backup
+of every history stays, so that data which has started again from nothing never displaces what was there before. And an
+incomplete backup displaces no complete one."""
 
 from __future__ import annotations
 
@@ -25,10 +26,16 @@ def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
     if keep == Keep():
         return tuple(snapshots)
     backups = [one for one in snapshots if not one.is_replaced]
+    complete = [one for one in backups if not one.lacks]
+    staying = _select_ids(backups, keep) | _select_ids(complete, keep)
+    return tuple([one for one in snapshots if one.is_replaced or one.id in staying])
+
+
+def _select_ids(backups: Sequence[Snapshot], keep: Keep) -> set[str]:
     staying = {one.id for one in backups[max(0, len(backups) - keep.last) :]}
     staying |= {one.id for one in {one.history: one for one in backups}.values()}
     for name, period_of in _PERIODS.items():
         by_period = {period_of(datetime.fromtimestamp(one.time_ms / 1_000, UTC)): one for one in backups}
         last_of_period = [*by_period.values()]
         staying |= {one.id for one in last_of_period[max(0, len(last_of_period) - getattr(keep, name)) :]}
-    return tuple([one for one in snapshots if one.is_replaced or one.id in staying])
+    return staying

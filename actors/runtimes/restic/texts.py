@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from ...state.values.volume_backups import Snapshot
-from .backup import apply_retention, confirm_snapshot
+from .backup import confirm_snapshot
+from .cleanup import apply_retention, with_room
 from .output import Stored
 from .repository import Repository
 
@@ -21,10 +22,15 @@ def store_text(repository: Repository) -> tuple[Snapshot, ...]:
     for start in range(0, len(task.text), MAX_PART):
         part = task.text[start : start + MAX_PART]
         file = repository.checked(repository.script(_APPEND, "preparing the copy", secret=part))
+    id = with_room(repository, lambda: _upload_file(repository, file))
+    return tuple([backup for backup in apply_retention(repository, MIN_EXPIRED) if id.startswith(backup.id)])
+
+
+def _upload_file(repository: Repository, file: str) -> str:
+    task = repository.task
     indexes, tags = repository.ids("index"), f"raftyard,node={task.node},history={task.history}"
     result = repository.restic("the upload", "backup", "--force", "--host", task.name, "--tag", tags, file)
-    id = confirm_snapshot(repository, result, indexes)
-    return tuple([backup for backup in apply_retention(repository, MIN_EXPIRED) if id.startswith(backup.id)])
+    return confirm_snapshot(repository, result, indexes)
 
 
 def read_text(repository: Repository, backup: Stored) -> str:

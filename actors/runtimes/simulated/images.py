@@ -15,6 +15,7 @@ from ..image_uploads import LayerStream
 from ..interface import DesiredReplica, EngineRefused, ImageHere, ImageSurvey, ImageUpload, WantedImage
 from .copies import SimulatedImageReader, SimulatedImageWriter
 from .steps import Step, Steps
+from .volumes import DECLARED_PATH
 
 DECLARES_VOLUME = "declares-volume"
 """An image with this in its name does so."""
@@ -71,6 +72,7 @@ class SimulatedImages:
         self.present: dict[str, None] = {}
         self.with_volumes: tuple[str, ...] = (DECLARES_VOLUME,)
         """Parts of the names of images that declare volumes."""
+        self.volume_path = DECLARED_PATH
         self.registry = SimulatedRegistry()
         """Engines can have the same one."""
         self.names: dict[str, str] = {}
@@ -108,9 +110,9 @@ class SimulatedImages:
         if login.password == "wrong":
             raise EngineRefused("unauthorized")
 
-    def has_volumes(self, wanted: DesiredReplica, image: str) -> Steps[bool]:
+    def list_volumes(self, wanted: DesiredReplica, image: str) -> Steps[tuple[str, ...]]:
         yield from ()
-        return any(name in image for name in self.with_volumes)
+        return (self.volume_path,) if any(name in image for name in self.with_volumes) else ()
 
     def pull(self, image: str, *, asks_registry: bool) -> str:
         """All images have a digest, except for those that were built, or whose name contains `missing`, which are in no

@@ -56,7 +56,7 @@ class SimulatedRepositories:
             if found is None:
                 raise EngineRefused(f"the repository has no backup {task.snapshot} of {task.name}")
             present = volumes.setdefault(task.volume, SimulatedVolume())
-            if present.written_ns:
+            if present.written_ns and not task.accepts_loss:
                 self._add(task, present, now_ns(), is_replaced=True)
             present.written_ns, present.database = dict(found.written_ns), found.database
         return None if task.kind == "check" else tuple(known)
@@ -75,6 +75,7 @@ class SimulatedRepositories:
             size_mib=1,
             is_replaced=is_replaced,
             history=data.history,
+            lacks=task.lacks,
         )
         self.backups[task.settings.to, task.name][made] = data.copy()
 

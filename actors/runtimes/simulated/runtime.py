@@ -424,7 +424,7 @@ class SimulatedEngine:
     def _new(self, wanted: DesiredReplica) -> str:
         self._made += 1
         if any(name in (wanted.image or wanted.spec.image) for name in self.images.with_volumes):
-            wanted = with_declared_volume(wanted)
+            wanted = with_declared_volume(wanted, self.images.volume_path)
         ignores_stop = self._random.random() < self.faults.ignored_signals
         replica = _Replica(id=f"c{self._made:05d}", wanted=wanted, ignores_stop=ignores_stop)
         replica.shown_health = False if needs_shown_health(wanted) else None

@@ -49,6 +49,8 @@ class SimulatedVolumes:
         self.outsiders: dict[str, tuple[str, ...]] = {}
         """Running containers that Raftyard has not started, with the volumes and directories to which they write."""
         self.anonymous: dict[SlotData, SimulatedVolume] = {}
+        self.empty_paths: tuple[str, ...] = ()
+        """Where backups find no files in anonymous volumes."""
         self.named: dict[str, SimulatedVolume] = {}
         """The named volumes, and directories by their paths. The engine adds what replicas have written to them."""
         self.repositories = SimulatedRepositories()
@@ -125,6 +127,7 @@ class SimulatedVolumes:
             if self.is_mounted(task.volume):
                 raise EngineConflict(f"{task.volume} is in use")
             self.named.setdefault(task.volume, SimulatedVolume())  # Mounting it creates it.
+        task.control.empty = tuple([one for one in task.anonymous if one.path in self.empty_paths])
         local = self.local_repositories if task.settings.to.startswith("/") else None
         return (yield from (local or self.repositories).carry_out(task, self.named, self._now_ns))
 

@@ -51,11 +51,11 @@ def named_volumes(wanted: DesiredReplica, *, written: bool = False) -> tuple[str
     return *names, *[normalized(mount.source) for mount in wanted.spec.volumes if is_data(mount)]
 
 
-def with_declared_volume(wanted: DesiredReplica) -> DesiredReplica:
+def with_declared_volume(wanted: DesiredReplica, path: str) -> DesiredReplica:
     """Give a replica the anonymous volume that its image declares, unless its spec has one for that."""
     if anonymous_volumes(wanted):
         return wanted
-    spec = msgspec.structs.replace(wanted.spec, volumes=(*wanted.spec.volumes, Mount(target=DECLARED_PATH)))
+    spec = msgspec.structs.replace(wanted.spec, volumes=(*wanted.spec.volumes, Mount(target=path)))
     return msgspec.structs.replace(wanted, spec=spec)
 
 

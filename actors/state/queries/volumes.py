@@ -13,7 +13,8 @@ from ..tables.tasks import NO_TASKS
 from ..tables.volume_backups import BackupRecord
 from ..tables.volume_places import anonymous_places, tasks_with
 from ..values.copies import Pool
-from ..values.volume_backups import SshKey
+from ..values.volume_backups import AnonymousPath, SshKey
+from ..volumes.anonymous_data import list_anonymous_paths
 from ..volumes.backed_up import BackedUp, backed_up
 from ..volumes.directories import unplaced_directories
 from ..volumes.drains import drained
@@ -36,6 +37,10 @@ class VolumeQueries:
     def backups(self) -> Mapping[str, BackupRecord]:
         """What is known about backups, by volume."""
         return self._tables.backups
+
+    def anonymous_paths(self, volume: str) -> tuple[AnonymousPath, ...]:
+        """List the anonymous volumes of the services that use a volume."""
+        return list_anonymous_paths(self._tables, volume)
 
     def backup_key(self) -> SshKey | None:
         """The key for SFTP, with its secret."""

@@ -128,6 +128,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """Which of its current and previous template have yet to serve (`state/services/served.py`)."""
     may_fail: bool = False
     """Whether a rollback of its stack has restored this job. An old migration may refuse the newer schema."""
+    volume_paths: tuple[str, ...] = ()
+    """With `has_volumes`: where its image declares them, once a host has reported that."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""
@@ -383,6 +385,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             is_from_simulation=self.is_from_simulation,
             lookup=self.lookup,
             has_volumes=self.has_volumes,
+            volume_paths=self.volume_paths,
             with_directories=self.with_directories,
             dates=self.dates,
             authors=self.authors,

@@ -8,7 +8,7 @@ from typing import Literal
 
 import msgspec
 
-from ..values.volume_backups import EMPTY, BackupJobKind, Snapshot
+from ..values.volume_backups import EMPTY, AnonymousPath, BackupJobKind, Snapshot
 
 
 class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -16,7 +16,7 @@ class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     id: the log entry that requested it. snapshot, node, is_automatic: for a restore, what is restored, the node that
     was named, and whether a loss was the reason. step: of a backup with `before`, whether that command is running, or
-    has run.
+    has run. accepts_loss: a restore does not back up the present data.
     """
 
     id: int
@@ -27,6 +27,7 @@ class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     is_automatic: bool = False
     step: Literal["", "before", "copy"] = ""
     is_cancelled: bool = False
+    accepts_loss: bool = False
 
 
 class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -69,6 +70,10 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The cluster was restored, and its leader restores this volume as soon as its backups are known."""
     repeated_jobs: tuple[str, ...] = ()
     """Those that had to run again after the last restore."""
+    empty: tuple[AnonymousPath, ...] = ()
+    """The anonymous volumes of its services that had no files at the last backup."""
+    cleanup_problem: str = ""
+    """Why `keep` could not be applied after the last backup."""
 
     @property
     def passed_ms(self) -> int:
@@ -90,8 +95,9 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     @property
     def to_restore(self) -> Snapshot | None:
-        """The newest backup, unless it is empty and an earlier one is not."""
+        """The newest backup, unless it is empty or incomplete, and an earlier one is not."""
         backups = [one for one in self.snapshots or () if not one.is_replaced and one.history != EMPTY]
+        backups = [one for one in backups if not one.lacks] or backups
         return backups[-1] if backups else self.newest
 
     def with_other_data(self) -> BackupRecord:

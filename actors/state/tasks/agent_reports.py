@@ -10,6 +10,7 @@ from ..services.like_compose import record_hostname, set_stopped
 from ..simulation import stay_simulated as simulation
 from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, with_exits
+from ..tables.services import Service
 from ..tables.volume_places import engine_is_known, image_is_known
 from ..values.changes import Change
 from ..values.commands import Ended, Observe, Pin
@@ -60,13 +61,21 @@ def _pin(tables: ClusterTables, change: Change, pin: Pin) -> bool:
     if service is None or service.name != pin.service:
         return False
     if not pin.image:
-        return pin.version == service.template and image_is_known(tables, service, has_volumes=pin.has_volumes)
+        return pin.version == service.template and _take_volumes(tables, service, pin)
     if not service.pin(pin.version, pin.image):
         return False
-    image_is_known(tables, service, has_volumes=pin.has_volumes)
+    _take_volumes(tables, service, pin)
     change.touch(tables.tasks.of_service(service.number).of_version(pin.version).node_numbers())
     change.emit("image-pinned", service=pin.service, version=pin.version, image=pin.image)
     return True
+
+
+def _take_volumes(tables: ClusterTables, service: Service, pin: Pin) -> bool:
+    """Record which volumes the image declares, and return whether that is new."""
+    has_other_paths = service.volume_paths != pin.volume_paths
+    if has_other_paths:
+        service.volume_paths = pin.volume_paths
+    return image_is_known(tables, service, has_volumes=pin.has_volumes) or has_other_paths
 
 
 def _take_exit(tables: ClusterTables, change: Change, node: int, ended: Ended) -> bool:

@@ -28,7 +28,7 @@ from .major_upgrades import Phase
 from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
 from .standbys import Decision
-from .volume_backups import BackupJobKind, Snapshot, SshKey
+from .volume_backups import AnonymousPath, BackupJobKind, Snapshot, SshKey
 
 MAX_QUEUED_CALLS = 10_000
 """The maximum number of waiting calls. Further ones are rejected, so that an outage cannot fill the memory."""
@@ -88,6 +88,9 @@ NEWER: dict[str, int] = {
     "RecordDirectory": 9,
     **dict.fromkeys(("CancelBackupJob", "EndBackupJob.unlisted", "EndBackupJob.ssh_key", "SshKey"), 9),
     **dict.fromkeys(("Snapshot.history", "SeeDirectory"), 9),
+    **dict.fromkeys(("Pin.volume_paths", "AnonymousPath", "Snapshot.lacks"), int(Rules.BACKUPS_KNOW_THEIR_GAPS)),
+    **dict.fromkeys(("EndBackupJob.empty", "EndBackupJob.cleanup_problem"), int(Rules.BACKUPS_KNOW_THEIR_GAPS)),
+    "RestoreVolume.accepts_loss": int(Rules.BACKUPS_KNOW_THEIR_GAPS),
     "CreateTemporaryService": 8,
     **dict.fromkeys(("CreateToken", "ReplaceToken", "RemoveToken", "Authored", "Authored.stacks"), 8),
     **dict.fromkeys(("CreateToken.proof_key", "ReplaceToken.proof_key"), 8),
@@ -554,6 +557,7 @@ class Pin(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Why there is no answer."""
     has_volumes: bool = False
     """The image declares volumes. Without `image`, this is all that is new."""
+    volume_paths: tuple[str, ...] = ()
 
 
 class Observe(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="observe"):
@@ -779,17 +783,19 @@ class StartBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 class RestoreVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restore-volume"):
     """Replace the data of a volume by that of a backup, by default the newest one. Its replicas are stopped, and
     continue afterwards. node: whose engine gets the data; empty: the one that has it. is_automatic: a loss is the
-    reason."""
+    reason. accepts_loss: the present data is not backed up first."""
 
     volume: str
     snapshot: str = ""
     node: str = ""
     is_automatic: bool = False
+    accepts_loss: bool = False
 
 
 class EndBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="end-backup-job"):
     """An engine has done this job at `now_ms`, or has failed. snapshots: all backups in the repository, if they are
-    known, except for a number of `unlisted` ones. ssh_key: one that it has created, as the cluster had none."""
+    known, except for a number of `unlisted` ones. ssh_key: one that it has created, as the cluster had none. For
+    `empty` and `cleanup_problem`, see BackupRecord."""
 
     volume: str
     id: int
@@ -798,6 +804,8 @@ class EndBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True, t
     snapshots: tuple[Snapshot, ...] | None = None
     unlisted: int = 0
     ssh_key: SshKey | None = None
+    empty: tuple[AnonymousPath, ...] = ()
+    cleanup_problem: str = ""
 
 
 class RecordClusterBackup(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="record-cluster-backup"):

@@ -185,6 +185,8 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     lookup: Lookup | None = None
     has_volumes: bool = False
     """Whether its image declares volumes."""
+    volume_paths: tuple[str, ...] = ()
+    """Their paths, if these are known."""
     dates: tuple[tuple[int, int], ...] = ()
     """(version, when it was set, in milliseconds since 1970), if this is known."""
     authors: tuple[tuple[int, str], ...] = ()

@@ -30,7 +30,7 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
     if record.to != known[name].to:
         record = msgspec.structs.replace(record, to=known[name].to, snapshots=None, problem="", check_problem="")
         if tables.rules >= Rules.CHECKS_ARE_REMEMBERED:
-            record = msgspec.structs.replace(record, checked_ms=0, passed_before_ms=0)
+            record = msgspec.structs.replace(record, checked_ms=0, passed_before_ms=0, cleanup_problem="")
     if command.kind == "backup":
         engine = _engine_with_data(tables, name)
     else:
@@ -84,6 +84,8 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
         record = msgspec.structs.replace(record, checked_ms=command.now_ms, check_problem=problem)
     elif job.kind == "backup" or problem:
         record = msgspec.structs.replace(record, problem=problem)
+    if job.kind == "backup" and not problem:
+        record = msgspec.structs.replace(record, empty=command.empty, cleanup_problem=command.cleanup_problem)
     tables.backups[command.volume] = msgspec.structs.replace(record, job=None, ended_ms=command.now_ms)
     is_repeated = has_steps and job.kind == "list" and problem == was_problem
     if problem and not is_repeated:

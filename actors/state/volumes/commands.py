@@ -13,6 +13,7 @@ from ..tables.volume_places import forget_copy, tasks_with, tell_engines
 from ..values.changes import Change
 from ..values.commands import ForgetVolume, UseVolume
 from ..values.records import Outcome, Refused
+from .anonymous_data import bring_empty_volumes
 from .known_data import record_data
 from .ranks import raise_ranks
 from .undone_jobs import mark_undone_jobs
@@ -45,6 +46,7 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
     raise_ranks(tables, change, (name,), engine)
     volumes.places[name] = Volume(name=name, engines=(engine,), is_used=True, is_chosen=True)
     volumes.moving.leftovers.pop((engine, name), None)
+    bring_empty_volumes(tables, name, engine)
     if name in tables.backups:
         tables.backups[name] = tables.backups[name].with_other_data()
     tables.lose(change, elsewhere.desired())

@@ -21,6 +21,8 @@ from ..values.changes import Change
 from ..values.commands import EndBackupJob, RestoreVolume
 from ..values.records import Outcome, Refused
 from ..values.volume_backups import Snapshot
+from .anonymous_data import bring_empty_volumes
+from .backed_up import backed_up
 from .commands import other_copy_refusal
 from .move_targets import connected, why_not_there
 from .ranks import raise_ranks
@@ -44,6 +46,8 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
     if record is None or snapshot is None:
         which = f"no backup {command.snapshot} of {name}" if command.snapshot else f"no backup of {name}"
         raise Refused("no-backup", f"there is {which}; list them with `raftyard volume backups {name}`")
+    if tables.rules >= Rules.BACKUPS_KNOW_THEIR_GAPS and all(one.volume != name for one in backed_up(tables.services)):
+        raise Refused("no-backups", f"no service has the backup settings of {name}; deploy its stack with them first")
     ends_backup = tables.rules >= Rules.BACKUPS_HAVE_STEPS and record.job is not None and record.job.kind == "backup"
     if record.job is not None and nodes.is_reachable(record.job.engine) and not ends_backup:
         check_rests(record)
@@ -74,6 +78,7 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
         snapshot=snapshot.id,
         node=node,
         is_automatic=command.is_automatic,
+        accepts_loss=command.accepts_loss,
     )
     _keep(tables, change, msgspec.structs.replace(record, job=job, restore_problem=""), engine)
     tables.stop_or_lose(change, tasks_with(tables, name).desired())
@@ -140,6 +145,7 @@ def end_restore(
         volumes.moving.count_again(name)
         raise_ranks(tables, change, (name,), job.engine)
         volumes.places[name] = Volume(name=name, engines=(job.engine,), is_used=True, is_chosen=is_chosen)
+        bring_empty_volumes(tables, name, job.engine)
         restored = record.find(job.snapshot) or Snapshot(id=job.snapshot, time_ms=0)
         age_ms, record = command.now_ms - restored.time_ms, record.with_other_data()
         jobs = repeat_jobs(tables, change, (name,), age_ms) if job.is_automatic else ()

@@ -86,8 +86,9 @@ class Images:
         with refusing(self._api) as client:
             check_login(client, login)
 
-    def has_volumes(self, wanted: DesiredReplica, image: str) -> bool:
-        return bool(anonymous_mounts(wanted, self.volumes(image)))
+    def list_volumes(self, wanted: DesiredReplica, image: str) -> tuple[str, ...]:
+        mounts = anonymous_mounts(wanted, self.volumes(image))
+        return tuple([mount.target for mount in mounts if mount not in wanted.spec.volumes])
 
     def pin(
         self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = ""

@@ -76,6 +76,16 @@ class SlotVolumes:
         found = map(slot_of, self.list_own())
         return tuple([one.name for one in found if (one.cluster, one.service, one.slot) == (cluster, service, slot)])
 
+    def at_path(self, cluster: str, service: str, path: str) -> list[str]:
+        """Name the volumes that have the files at this path, for all slots of a service."""
+        names = []
+        for volume in self.list_own():
+            slot, labels = slot_of(volume), volume["Labels"]
+            assert isinstance(labels, Mapping)
+            if (slot.cluster, slot.service, posixpath.normpath(labels[SLOT_LABEL])) == (cluster, service, path):
+                names.append(labels.get(ADOPTS, slot.name))
+        return names
+
     def list_own(self) -> list[Mapping[str, object]]:
         """Those of this home."""
         # Podman 4.3 returns what matches any of several filters, so this only uses one.

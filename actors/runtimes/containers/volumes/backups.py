@@ -22,7 +22,7 @@ from ..client.api import EngineApi
 from ..commands.background import BackgroundCommand
 from ..commands.pauses import ContainerPauses
 from ..commands.signals import send_to_exec
-from ..helper_containers import HelperContainers
+from ..helper_containers import HelperContainers, machine_program
 from ..labels import LABEL
 from .restic_container import DATA, ResticCommand, body_for
 
@@ -67,6 +67,14 @@ class VolumeBackups:
                 return jobs.carry_out(task, place, self._folder)
         finally:
             atexit.unregister(clear)
+
+    def are_empty(self, volumes: Sequence[str]) -> bool:
+        """Check whether volumes contain nothing but directories."""
+        binds = [f"{name}:{DATA}/{number}:ro,nocopy" for number, name in enumerate(volumes)]
+        command = "find", DATA, "!", "-type", "d", "-print", "-quit"
+        body = machine_program(command, binds=binds, capabilities=("DAC_READ_SEARCH",), network="none")
+        found = self._helpers.run(body)
+        return not found.code and not found.output
 
     def _prepare(self, task: BackupTask) -> None:
         """Run the command of the service in one of its containers."""

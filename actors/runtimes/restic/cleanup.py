@@ -1,0 +1,85 @@
+"""Deletes old backups: after a new one, which counts even if this fails, or to make room for it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TypeVar
+
+from ...state.specs.backups import Keep
+from ...state.values.volume_backups import Snapshot
+from ..interface import EngineConflict, EngineRefused
+from . import output, retention
+from .repository import Repository
+
+MAX_FORGOTTEN = 2_000
+"""The number of snapshots that are deleted at once. The next backup deletes more."""
+T = TypeVar("T")
+
+
+def apply_retention(repository: Repository, min_expired: int = 1) -> tuple[Snapshot, ...]:
+    """Delete what `keep` does not retain, once there are so many of these, and return the remaining backups."""
+    listing, control = repository.snapshots(), repository.task.control
+    expired = _list_expired(repository, listing)
+    if len(expired) >= min_expired:
+        try:
+            _forget(repository, expired)
+            repository.prune()
+            return tuple([one.as_backup() for one in listing.backups if one.id not in expired])
+        except EngineConflict:
+            pass  # Another program is using the repository, so this is left to the next backup.
+        except EngineRefused as error:
+            control.cleanup_problem = "" if control.is_cancelled else str(error)
+        with suppress(EngineRefused):  # Some may be gone nevertheless.
+            listing = repository.snapshots()
+    return tuple([one.as_backup() for one in listing.backups])
+
+
+def with_room(repository: Repository, upload: Callable[[], T]) -> T:
+    """Make a backup. If that fails, and `keep` can free some space, do so and try once more."""
+    try:
+        return upload()
+    except EngineRefused as error:
+        task, is_full = repository.task, output.may_be_full(str(error))
+        if task.settings.keep == Keep() and is_full:
+            raise EngineRefused(f"{error}; if the repository is full, add `keep` to delete old backups") from None
+        if task.settings.keep == Keep() or task.is_read_only or task.control.is_cancelled:
+            raise
+        if not _make_room(repository, is_full=is_full):
+            raise
+    return upload()
+
+
+def _make_room(repository: Repository, *, is_full: bool) -> bool:
+    """Return whether another attempt is worthwhile. Each kind of storage has its own words for being full, so expired
+    backups are deleted after any failure."""
+    try:
+        repository.open()  # Unlike the other calls, this gives up soon if the repository does not answer.
+        listing = repository.snapshots()
+        expired = _list_expired(repository, listing)
+        if not is_full and len(expired) <= len(listing.worthless):
+            return False
+        if expired:
+            _forget(repository, expired)
+        repository.prune("--max-repack-size", "0")  # Repacking needs room itself.
+    except (EngineConflict, EngineRefused):
+        return False
+    with suppress(EngineConflict, EngineRefused):
+        repository.prune()
+    return True
+
+
+def _list_expired(repository: Repository, listing: output.Listing) -> list[str]:
+    backups = [one.as_backup() for one in listing.backups]
+    kept = {one.id for one in retention.kept(backups, repository.task.settings.keep)}
+    # A snapshot that voids another one comes later than it, so it is never deleted earlier.
+    expired = [*listing.worthless, *[one for one in listing.backups if one.id[:8] not in kept]]
+    return [one.id for one in expired[:MAX_FORGOTTEN]]
+
+
+def _forget(repository: Repository, ids: list[str]) -> None:
+    """Delete snapshots, but not yet their data. The exit code is no proof that the storage has allowed this."""
+    result = repository.restic("deleting old backups", "forget", "--quiet", *ids)
+    repository.checked(result)
+    if result.errors and not repository.ids("snapshots").isdisjoint(ids):
+        raise EngineRefused(repository.reason(result.errors))

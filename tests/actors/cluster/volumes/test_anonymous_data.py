@@ -1,0 +1,66 @@
+"""What backups and restores do about the volumes that an image declares."""
+
+from __future__ import annotations
+
+import pytest
+from protected_volumes import Protected
+
+from raftyard.actors.requests import RestoreVolume, UseVolume
+from raftyard.actors.runtimes.simulated.runtime import EngineFaults
+
+pytestmark = pytest.mark.slow
+
+
+def declare(yard: Protected, path: str, *, is_empty: bool) -> None:
+    for engine in yard.engines.values():
+        engine.images.with_volumes, engine.images.volume_path = ("postgres",), path
+        engine.volumes.empty_paths = (path,) if is_empty else ()
+
+
+def test_a_backup_without_the_data_below_it_is_incomplete_and_displaces_no_complete_one() -> None:
+    warning = "Backups of shop_data lack /data/db, which the image of shop_db keeps in an anonymous volume."
+    with Protected() as yard:
+        declare(yard, "/data/db", is_empty=True)
+        yard.deploy(schedule="", keep={"last": 1})
+        yard.run(2)
+        assert yard.problems() == [warning]
+        complete = yard.back_up()
+        assert "lacks" not in complete and yard.problems() == []
+
+        declare(yard, "/data/db", is_empty=False)
+        yard.back_up()
+        incomplete = yard.back_up()
+        assert incomplete["lacks"] == ["/data/db"] and yard.problems() == [warning]
+        assert [backup["id"] for backup in yard.backups()["results"]] == [incomplete["id"], complete["id"]]
+
+        for named, restored in (("", complete), (incomplete["id"], incomplete)):
+            yard.ask(RestoreVolume(volume="shop_data", snapshot=named))
+            yard.until(lambda: not yard.backups()["under_way"], 20)
+            assert (yard.backups()["restored_from"], yard.backups()["restore_problem"]) == (restored["id"], "")
+
+
+@pytest.mark.parametrize("is_empty", [True, False])
+def test_only_an_anonymous_volume_with_files_holds_up_a_restore_on_another_host(is_empty: bool) -> None:
+    with Protected() as yard:
+        declare(yard, "/database", is_empty=is_empty)
+        yard.deploy(schedule="", on_loss={"restore_after": "2s"})
+        yard.run(2)
+        assert "lacks" not in yard.back_up() and yard.problems() == []
+        yard.engines["node_1"].faults = EngineFaults(is_away=True)
+        yard.until(lambda: "restored_from" in yard.backups(), 30)
+        yard.run(5)
+        assert any(node != "node_1" for node in yard.where()) == is_empty
+
+
+def test_an_empty_anonymous_volume_also_follows_back_to_the_former_data() -> None:
+    with Protected() as yard:
+        declare(yard, "/config", is_empty=True)
+        yard.deploy(schedule="")
+        yard.run(2)
+        yard.back_up()
+        yard.ask(RestoreVolume(volume="shop_data", node="node_2"))
+        yard.until(lambda: yard.where() == ["node_2"], 20)
+        yard.engines["node_2"].faults = EngineFaults(is_away=True)
+        yard.run(20)
+        yard.ask(UseVolume(volume="shop_data", node="node_1"))
+        yard.until(lambda: "node_1" in yard.where(), 10)
