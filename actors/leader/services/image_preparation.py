@@ -48,7 +48,6 @@ class ImagePreparation:
 
     def ready_part(self, state: ClusterState, plan: Plan, now_ns: int) -> tuple[Plan, tuple[str, ...]]:
         """Return the plan without the services that have to wait, and the nodes with new images to prepare."""
-        self._forget_expired(now_ns)
         if state.rules < Rules.IMAGES_ARE_LOOKED_UP or not state.node_table().has_real:
             return plan, ()
         kept: list[ServicePlan] = []
@@ -132,7 +131,8 @@ class ImagePreparation:
     def waiting_nodes(self) -> tuple[str, ...]:
         return tuple(self._asked)
 
-    def _forget_expired(self, now_ns: int) -> None:
+    def forget_expired(self, now_ns: int) -> None:
+        """Stop preparing what no plan has needed for a while. Until then, the leader cannot rest."""
         for node, asked in tuple(self._asked.items()):
             self._asked[node] = {
                 version: until_ns for version, until_ns in asked.items() if until_ns > now_ns

@@ -59,6 +59,7 @@ class Planner(Controller):
         if self._images.is_waiting and self.term.ticks.is_full_second:
             self._repairs = RepairQueue()
             self.term.assign_again(*self._images.waiting_nodes())  # Their answers may have been lost.
+            self._images.forget_expired(self.leader.context.now_ns())
 
     def next_deadline_ns(self) -> int | None:
         state = self.leader.state

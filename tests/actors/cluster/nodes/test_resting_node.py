@@ -72,6 +72,16 @@ def test_after_a_long_rest_the_leader_only_wakes_up_every_other_second_until_the
 
 
 @pytest.mark.slow
+def test_the_leader_rests_again_after_an_update_with_a_new_image() -> None:
+    with EngineYard(nodes=1) as yard:
+        yard.serve(replicas=1)
+        yard.run(5)
+        yard.change("web", replicas=1, image="web:2")
+        yard.run(40)
+        assert count_ticks(yard.node(yard.leader()), yard.run, 30) <= 20
+
+
+@pytest.mark.slow
 def test_an_engine_at_rest_is_listed_rarely_and_a_crash_still_ends_the_rest(monkeypatch: pytest.MonkeyPatch) -> None:
     with EngineYard(nodes=1) as yard:
         yard.serve()
