@@ -53,15 +53,16 @@ class WhoLeaves:
     def on_their_way(self) -> int:
         """How many additional replicas may exist because those that they replace are still running, on draining nodes
         or on nodes that the constraints no longer allow."""
-        if not self._drains_without_gap():
+        forbidden = self._forbidden().on(~self._nodes.draining)
+        draining = self._have_to_move()
+        if not (forbidden or draining) or not self._drains_without_gap():
             return 0
-        update, forbidden = self._spec.update, self._forbidden().on(~self._nodes.draining)
+        update = self._spec.update
         moving = len(forbidden) if self._starts_first() else 0
         if moving and update.parallelism:
             others = (self._alive - forbidden).running()
             resting = len(others) - len(rested(others, update, self._now_ms))
             moving = min(moving, max(0, update.parallelism - resting))
-        draining = self._have_to_move()
         waits = draining - self._overdue(draining)
         for name, many in self._nodes.by_name(waits.per_node(self._nodes.size)).items():
             moving += min(many, self._nodes.known(name).drain_parallel or many)
