@@ -262,8 +262,11 @@ class Node(Member):
     # -- applying --------------------------------------------------------------------------------------------
 
     def on_applied(self, index: int, term: int, applied: Applied) -> None:
-        """On the leader, answer the clients of an executed call, and note entries that need no round of the loop."""
+        """Count the entry towards the next snapshot. On the leader, answer the clients of an executed call, and note
+        entries that need no round of the loop."""
         outcome, self._cluster_machine.outcome = self._cluster_machine.outcome, None
+        if outcome is not None and (outcome.events or outcome.assignments):
+            self.count_costly_entry()
         if self.loop is None:
             return
         if outcome is not None and outcome.queue and (call := outcome.call) and call.executed_index is not None:

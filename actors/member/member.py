@@ -74,6 +74,11 @@ APPLY_SLICE_BYTES = 48_000
 SENDING_PATIENCE = 4
 """While a follower receives a snapshot, the next one is delayed until the log has grown to this many times the usual
 size."""
+MIN_COSTLY_ENTRIES = 200
+BYTES_PER_COSTLY_ENTRY = 4096
+"""A restart applies every entry after the last snapshot again, so costly entries make the next snapshot due early. A
+large state waits for one of them per page of its last snapshot. A commit writes at least a page, too, so these
+snapshots write about as much as the log does at most."""
 APPLIED_AT_ONCE_BYTES = 500
 """A larger entry, such as a plan, is applied in a turn of its own, for which heartbeats do not wait."""
 EARLY_LIMIT = 1000
@@ -114,7 +119,7 @@ class Member(Proposer):
     checkers. `under` are the links that carry those of a nested cluster's member.
     """
 
-    # Python calls the methods of an object more slowly if its __dict__ has 30 attributes or more. A Node has 64.
+    # Python calls the methods of an object more slowly if its __dict__ has 30 attributes or more. A Node has over 60.
     __slots__ = (
         "_after_durable",
         "_answering",
@@ -123,6 +128,7 @@ class Member(Proposer):
         "_bytes_at_snapshot",
         "_committed",
         "_config",
+        "_costly_entries_left",
         "_due_bytes",
         "_due_index",
         "_early",
@@ -200,6 +206,8 @@ class Member(Proposer):
         self._bytes_at_snapshot = 0
         self._due_index = self._due_bytes = 0
         """No snapshot can be due before one of these is reached, because they only grow."""
+        self._costly_entries_left = MIN_COSTLY_ENTRIES
+        """After this many more, a snapshot is due in any case."""
         self._reads = PendingReads()
         self._answering = False
         self._timer: Timer | None = None
@@ -573,7 +581,7 @@ class Member(Proposer):
             self._answer_reads()
         committed = self._committed
         may_be_due = self.applied >= self._due_index or self._bytes_applied >= self._due_bytes
-        if may_be_due and self._is_snapshot_due():
+        if (may_be_due or self._costly_entries_left <= 0) and self._is_snapshot_due():
             self._take_snapshot()
         if committed and self._taking is None:
             self._applying = True
@@ -637,6 +645,15 @@ class Member(Proposer):
         """Encode a snapshot in steps. Between them, applying must be on hold."""
         return self._sessions.snapshot_slices()
 
+    def count_costly_entry(self) -> None:
+        """Note that the entry that was just applied would noticeably delay a restart."""
+        self._costly_entries_left -= 1
+
+    def _count_from(self, snapshot: Snapshot) -> None:
+        """Begin to count towards the snapshot after this one."""
+        self._bytes_at_snapshot = self._bytes_applied
+        self._costly_entries_left = max(MIN_COSTLY_ENTRIES, len(snapshot.data) // BYTES_PER_COSTLY_ENTRY)
+
     def _is_snapshot_due(self) -> bool:
         """Check whether the log has grown enough for a snapshot. A follower that is receiving one would have to start
         again with a newer one, so the next is delayed, but not forever, because the follower may be slow or fail
@@ -644,7 +661,7 @@ class Member(Proposer):
         config, raft = self._config, self.raft
         self._due_index = raft.snapshot_index + config.snapshot_entries
         self._due_bytes = self._bytes_at_snapshot + config.snapshot_bytes
-        if self.applied < self._due_index and self._bytes_applied < self._due_bytes:
+        if self.applied < self._due_index and self._bytes_applied < self._due_bytes and self._costly_entries_left > 0:
             return False
         grown = self.applied - raft.snapshot_index
         if grown <= 0 or self._taking is not None or self._saving or raft.installing:
@@ -687,7 +704,7 @@ class Member(Proposer):
     def _keep_snapshot(self, data: bytes) -> None:
         taken = self.raft.snapshot_at(self.applied)
         snapshot = Snapshot(index=taken.index, term=taken.term, membership=taken.membership, data=data)
-        self._bytes_at_snapshot = self._bytes_applied
+        self._count_from(snapshot)
         self.context.log.debug("snapshot index=%d bytes=%d", taken.index, len(data))
         if self._save_snapshot(snapshot, taken.keep_from, taken):
             self.step(taken)
@@ -746,7 +763,7 @@ class Member(Proposer):
     def _become(self, snapshot: Snapshot) -> None:
         self._sessions.restore(snapshot.data)
         self.applied = snapshot.index
-        self._bytes_at_snapshot = self._bytes_applied
+        self._count_from(snapshot)
         self.on_restored()
 
     # -- reads -----------------------------------------------------------------------------------------------

@@ -1,0 +1,66 @@
+"""Costly entries make a snapshot due early, so that a restart has little to apply again."""
+
+from random import Random
+
+import pytest
+from disk_yard import DiskYard
+from yard import History
+
+from raftyard.actors.member import member
+from raftyard.actors.requests import ChangeService
+
+pytestmark = pytest.mark.slow
+
+
+def call(yard, times):
+    for number in range(times):
+        assert yard.submit(web=2 + number % 2)["status"] == "executed"
+
+
+def snapshot_index(yard):
+    return yard.node(yard.leader()).raft.snapshot_index
+
+
+def test_a_used_cluster_restarts_from_a_recent_snapshot():
+    with DiskYard(seed=1) as yard:
+        call(yard, 80)
+        yard.settle()
+        agreed = yard.agreed()
+        for name in yard.names():
+            assert yard.disks.durable(name).snapshot.index > yard.node(name).applied / 2
+        yard.lose_power(*yard.names())
+        yard.settle(within_s=60)
+        assert yard.agreed() == agreed
+
+
+def test_entries_that_change_nothing_cause_no_snapshot(monkeypatch):
+    monkeypatch.setattr(member, "MIN_COSTLY_ENTRIES", 30)
+    with DiskYard(seed=1) as yard:
+        for _ in range(60):
+            yard.ask(ChangeService(service="web", body={"replicas": 1}))
+        yard.run(10)
+        assert yard.node(yard.leader()).applied > 60
+        assert snapshot_index(yard) == 0
+
+
+def test_a_large_state_waits_longer_for_its_next_snapshot(monkeypatch):
+    monkeypatch.setattr(member, "MIN_COSTLY_ENTRIES", 20)
+    monkeypatch.setattr(member, "BYTES_PER_COSTLY_ENTRY", 8)
+    with DiskYard(seed=1) as yard:
+        call(yard, 10)
+        first = snapshot_index(yard)
+        call(yard, 20)
+        assert snapshot_index(yard) == first > 0
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_power_cuts_between_early_snapshots_lose_nothing(monkeypatch, seed):
+    monkeypatch.setattr(member, "MIN_COSTLY_ENTRIES", 5)
+    random = Random(seed)
+    with DiskYard(seed=seed) as yard:
+        for _ in range(6):
+            call(yard, random.randint(1, 4))
+            yard.lose_power(*random.sample(yard.names(), random.randint(1, len(yard.names()))))
+            yard.settle(within_s=60)
+        assert snapshot_index(yard) > 0
+        assert History(yard.promises.raft()).state.digest() == yard.state().digest()
