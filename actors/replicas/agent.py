@@ -31,7 +31,7 @@ from ..messages.host import EngineStarted
 from ..messages.pools import PoolsReport
 from ..state.simulation.usage import usage_of_one
 from ..state.specs.service import Simulated
-from ..state.values.number_runs import REPORT, collect, expand, pack
+from ..state.values.number_runs import REPORT, are_among, collect, expand, pack
 from ..state.values.records import AssignedTasks, Assignments
 from ..state.values.task_states import TaskState
 from ..system import Actor
@@ -240,7 +240,7 @@ class Agent(Actor):
         """Pass real replicas on to their engines, and start and stop the simulated ones."""
         assignments = _with_started(assignments, self._running)
         wanted = _task_ids(assignments)
-        stopped = np.setdiff1d(self._running, wanted, assume_unique=True)
+        stopped = self._running[~are_among(self._running, wanted)]
         if self._on_engines:
             # Replicas on an engine have not ended until the engine says so.
             is_on_engine = [task in self._on_engines for task in stopped.tolist()]
@@ -253,7 +253,7 @@ class Agent(Actor):
         self._started += wanted.size - (self._running.size - stopped.size)
         self._stopped += stopped.size
         if stopped.size:
-            ended = np.setdiff1d(stopped, ends_later, assume_unique=True) if self._on_engines else stopped
+            ended = stopped[~are_among(stopped, ends_later)] if self._on_engines else stopped
             self._stopped_ids[assignments.version] = ended
             if self._states:
                 for task in stopped.tolist():

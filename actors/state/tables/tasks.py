@@ -16,13 +16,25 @@ Rules do not need to know the columns. The table returns `Tasks`, which are narr
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 import msgspec
 import numpy as np
 import numpy.typing as npt
 
-from ..values.number_runs import PLAN, REPORT, Ints, Mask, are_among, collect, distinct, expand, pack
+from ..values.number_runs import (
+    PLAN,
+    REPORT,
+    Ints,
+    Mask,
+    are_among,
+    collect,
+    distinct,
+    expand,
+    find_bounds,
+    pack,
+)
 from ..values.task_states import RUNNING, TaskState
 
 Column = npt.NDArray[Any]
@@ -249,7 +261,8 @@ class Tasks:
 
     def unused_slots(self, last: int) -> list[int]:
         """The slots from 1 to `last` that none of these tasks has."""
-        unused: list[int] = np.setdiff1d(np.arange(1, last + 1), self.slots).tolist()
+        slots = np.arange(1, last + 1)
+        unused: list[int] = slots[~are_among(slots, self.slots)].tolist()
         return unused
 
     # compact forms
@@ -272,21 +285,14 @@ class Tasks:
         if rows.size == 1:  # Calls start many services with one replica.
             slot, node = t.slot[rows], t.node[rows]
             return [(int(t.service[rows[0]]), 1, np.concatenate((node, slot, slot), dtype=PLAN).tobytes())]
-        tasks, services = self, self.services
-        if np.any(services != services[0]):
-            order = np.argsort(services, kind="stable")
-            tasks, services = self[order], services[order]
-        found = collect(tasks.slots, tasks.nodes, services)
-        packed = np.column_stack((found[:, 2], found[:, 0], found[:, 0] + found[:, 1] - 1)).astype(PLAN)
-        starts = np.flatnonzero(np.diff(found[:, 3], prepend=-1))
-        many = np.add.reduceat(found[:, 1], starts).tolist()
-        ends = [*starts[1:].tolist(), len(found)]
-        return [
-            (number, count, packed[first:end].tobytes())
-            for number, count, first, end in zip(
-                found[starts, 3].tolist(), many, starts.tolist(), ends, strict=True
-            )
-        ]
+        tasks = self[t.service[rows].argsort(kind="stable")]
+        slots, counts, nodes, services = collect(tasks.slots, tasks.nodes, tasks.services).T
+        packed = np.array((nodes, slots, slots + counts - 1), dtype=PLAN).T
+        bounds = find_bounds(services[1:] != services[:-1])
+        starts = bounds[:-1]
+        totals = np.add.reduceat(counts, starts)
+        parts = [packed[first:end].tobytes() for first, end in pairwise(bounds.tolist())]
+        return list(zip(services[starts].tolist(), totals.tolist(), parts, strict=True))
 
     def as_report(self, state: TaskState) -> bytes:
         """The `updates` of a report that says that all of them are in this state."""
@@ -546,15 +552,15 @@ class TaskTable:
         """The rows (first task ID, count, state) of a node's report that contain new information."""
         low, many = self.between(updates[:, 0], updates[:, 1])
         rows = expand(low, many)
-        is_new = (self.node[rows] == node) & (np.repeat(updates[:, 2], many) > self.state[rows])
-        of = np.repeat(np.arange(len(updates)), many)
+        is_new = (self.node[rows] == node) & (updates[:, 2].repeat(many) > self.state[rows])
+        of = np.arange(len(updates)).repeat(many)
         news: Ints = updates[np.bincount(of[is_new], minlength=len(updates)) > 0]
         return news
 
     def between(self, first: Ints, count: Ints) -> tuple[Ints, Ints]:
         """(first row, number of rows) of the ranges of IDs, without IDs that no longer exist, but including holes."""
-        low = np.searchsorted(self.id, first)
-        return low, np.searchsorted(self.id, first + count) - low
+        low = self.id.searchsorted(first)
+        return low, self.id.searchsorted(first + count) - low
 
     def columns(self) -> dict[str, bytes]:
         """All tasks as bytes for each column, ordered by ID and without holes. Equal tables give equal bytes."""

@@ -14,7 +14,7 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, is_completed
 from ..tables.tasks import Tasks, TaskTable
 from ..values.changes import Change
-from ..values.number_runs import Ints, Mask, are_among, expand
+from ..values.number_runs import Ints, Mask, are_among, expand, find_bounds
 from ..values.task_states import NUMBERS, RUNNING, STATES, TaskState
 from ..volumes import known_data, moves as volume_move_commands
 
@@ -51,19 +51,19 @@ def take_reports(tables: ClusterTables, change: Change, reports: list[tuple[int,
 
 def _newer_states(table: TaskTable, reports: list[tuple[int, Ints]]) -> tuple[Tasks, Ints]:
     """The nodes' own tasks that their reports advance, each once, with the latest reported state."""
-    numbers = np.repeat([number for number, _ in reports], [len(runs) for _, runs in reports])
+    numbers = np.array([number for number, _ in reports]).repeat([len(runs) for _, runs in reports])
     runs = np.concatenate([runs for _, runs in reports])
     told = runs[:, 2]
     usable = (told >= 0) & (told < _IS_STATE.size)
     usable[usable] = _IS_STATE[told[usable]]
     first, count, state = runs[usable].T
     low, many = table.between(first, count)
-    rows, states, numbers = expand(low, many), np.repeat(state, many), np.repeat(numbers[usable], many)
+    rows, states, numbers = expand(low, many), state.repeat(many), numbers[usable].repeat(many)
     forward = (table.node[rows] == numbers) & (states > table.state[rows])
     rows, states = rows[forward], states[forward]
     order = np.lexsort((states, rows))
     rows, states = rows[order], states[order]
-    last = np.append(np.diff(rows) != 0, True)[: rows.size]
+    last = find_bounds(rows[1:] != rows[:-1])[1 : rows.size + 1] - 1
     return Tasks(table, rows[last]), states[last]
 
 

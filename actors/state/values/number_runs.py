@@ -3,6 +3,9 @@ kB.
 
 A run is (first, count, …): the slots or task IDs first .. first + count - 1 share the other values. Runs are rows of
 little-endian integers, int32 in plans and int64 in reports.
+
+Most arrays here are short, and every member handles them for every entry. Functions such as `np.diff`, which are
+written in Python, then take several times as long as the methods and operators of an array.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ Mask = npt.NDArray[np.bool_]
 
 PLAN = np.dtype("<i4")
 REPORT = np.dtype("<i8")
+_EDGE = np.array([True])
 
 
 def pack(
@@ -34,9 +38,9 @@ def unpack(data: bytes, width: int, dtype: np.dtype[np.signedinteger]) -> Ints |
     if len(data) % (width * dtype.itemsize):
         return None
     rows = np.frombuffer(data, dtype=dtype).reshape(-1, width).astype(np.int64)
-    if rows.size and (rows[:, 0].min() < 0 or rows[:, 1].min() < 1 or rows[:, :2].max() >= 2**62):
-        return None
-    return rows
+    # Negative numbers have the highest bit, too.
+    is_out_of_range = np.count_nonzero(rows[:, :2] >> 62) or np.count_nonzero(rows[:, 1]) < len(rows)
+    return None if is_out_of_range else rows
 
 
 def as_lists(data: bytes, width: int, dtype: np.dtype[np.signedinteger]) -> list[list[int]]:
@@ -47,9 +51,8 @@ def as_lists(data: bytes, width: int, dtype: np.dtype[np.signedinteger]) -> list
 
 def expand(first: Ints, count: Ints) -> Ints:
     """All numbers in the runs, in order."""
-    total = int(count.sum())
-    ends = np.cumsum(count)
-    numbers: Ints = np.repeat(first - (ends - count), count) + np.arange(total, dtype=np.int64)
+    numbers: Ints = (first + count - count.cumsum()).repeat(count)
+    numbers += np.arange(numbers.size)
     return numbers
 
 
@@ -57,20 +60,26 @@ def overlap(first: Ints, count: Ints) -> bool:
     """Whether any number occurs twice."""
     if first.size < 2:
         return False
-    order = np.argsort(first, kind="stable")
-    return bool(np.any((first + count)[order][:-1] > first[order][1:]))
+    order = first.argsort(kind="stable")
+    return bool(((first + count)[order][:-1] > first[order][1:]).any())
 
 
 def collect(numbers: Ints, *others: Ints) -> Ints:
     """Runs (first, count, other…) of neighbours with equal values in all other columns, in the same order."""
     if not numbers.size:
         return np.zeros((0, 2 + len(others)), dtype=np.int64)
-    breaks = numbers[1:] != numbers[:-1] + 1
-    for other in others:
-        breaks |= other[1:] != other[:-1]
-    bounds = np.concatenate(([0], np.flatnonzero(breaks) + 1, [numbers.size]))
-    starts = bounds[:-1]
-    return np.column_stack((numbers[starts], np.diff(bounds), *(other[starts] for other in others)))
+    columns = np.array((numbers, numbers - np.arange(numbers.size), *others), dtype=np.int64)
+    # Within a run, the second column is constant, like the others after it.
+    bounds = find_bounds((columns[1:, 1:] != columns[1:, :-1]).any(axis=0))
+    runs: Ints = columns.T[bounds[:-1]]
+    runs[:, 1] = bounds[1:] - bounds[:-1]
+    return runs
+
+
+def find_bounds(differs_from_next: Mask) -> Ints:
+    """Return the position at which each group of equal neighbours begins, followed by the end of the last group."""
+    bounds: Ints = np.concatenate((_EDGE, differs_from_next, _EDGE)).nonzero()[0]
+    return bounds
 
 
 def distinct(numbers: npt.NDArray[np.integer]) -> list[int]:
