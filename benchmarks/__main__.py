@@ -20,9 +20,10 @@ from typing import Any
 from raftyard.actors.raft.config import RaftConfig
 
 from . import Options, UsageError, talk
+from ._beside import divide_figures, run_at_commit
 
 HERE = Path(__file__).parent
-USAGE = "usage: python -m benchmarks NAME [--option value] --json"
+USAGE = "usage: python -m benchmarks NAME [--option value] [--beside COMMIT] --json"
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -38,9 +39,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
             return 0
         options = parsed(given[1:])
         report = common(given[0], options)
+        own_options = {name: value for name, value in options.items() if name not in ("json", "beside")}
+        other = run_at_commit(str(options["beside"]), given[0], own_options) if "beside" in options else None
         # The library of a peer may print, but standard output must only contain the object.
         with contextlib.redirect_stdout(sys.stderr):
-            report |= module.run({name: value for name, value in options.items() if name != "json"})
+            figures = module.run(own_options)
+        report |= figures
+        if other is not None:
+            report |= {"beside": other, "ratios": divide_figures(figures, other)}
     except UsageError as error:
         talk(str(error))
         return 2

@@ -130,6 +130,11 @@ class Server:
         self._process.send_signal(signal.SIGINT)
         self._process.communicate(timeout=20)
 
+    def kill(self) -> None:
+        """As `kill -9` does."""
+        self._process.kill()
+        self._process.communicate()
+
     def cpu_s(self) -> float:
         """CPU seconds of the server so far, all its threads."""
         # The clock of another process's CPU time: Linux makes its id of the process's id (clock_getcpuclockid).
