@@ -1,9 +1,15 @@
 """Raftyard, a container orchestrator built as an actor system. To embed it in a program, see `raftyard.Yard`."""
 
 import importlib
+import os
 import typing
 
 __all__ = ["CannotStart", "Yard"]
+
+# In a clone, this folder hides an installed Raftyard, and actors/, api/ and cli/ are beside it instead of in it.
+_folder = os.path.dirname(__file__)
+if not os.path.isdir(os.path.join(_folder, "actors")):
+    __path__ = [_folder, os.path.dirname(_folder)]
 
 if typing.TYPE_CHECKING:
     from .embedded.yard import Yard

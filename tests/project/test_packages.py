@@ -3,6 +3,8 @@
 import ast
 import re
 import runpy
+import subprocess
+import sys
 from collections import Counter
 from importlib.metadata import version
 
@@ -58,3 +60,9 @@ def test_the_package_knows_its_version() -> None:
     assert names["__getattr__"]("__version__") == version("raftyard")
     with pytest.raises(AttributeError, match="has no attribute 'version'"):
         names["__getattr__"]("version")
+
+
+def test_a_clone_finds_its_packages_without_an_editable_installation() -> None:
+    code = "from importlib.util import find_spec; print(find_spec('raftyard.cli').origin)"
+    found = subprocess.check_output([sys.executable, "-ESc", code], cwd=ROOT, text=True)
+    assert found.strip() == str(ROOT / "cli" / "__init__.py")
