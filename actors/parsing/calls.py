@@ -179,9 +179,9 @@ def _replicas(container: Mapping[str, Any], path: str) -> int:
 
 def _whole(value: object, path: str, *, least: int) -> int:
     if isinstance(value, bool) or not isinstance(value, int):
-        raise InvalidCall(
-            path, f"expected a whole number, got {_kind(value)}", f"use {least} to {MAX_REPLICAS}"
-        )
+        quotes = ", without quotes" if isinstance(value, str) else ""
+        hint = f"use {least} to {MAX_REPLICAS}{quotes}"
+        raise InvalidCall(path, f"expected a whole number, got {_kind(value)}", hint)
     if not least <= value <= MAX_REPLICAS:
         shown = str(value) if abs(value) < 10**20 else "the number"
         problem = "is too small" if value < least else "is too large"

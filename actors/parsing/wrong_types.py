@@ -85,7 +85,9 @@ def _advise(text: str, wanted: Any) -> str:
     if found := _MISSING.fullmatch(text):
         return "; ".join(filter(None, (f'add "{found[1]}"', what_is_right(_field(wanted, found[1])))))
     if found := _WRONG_TYPE.fullmatch(text):
-        return what_is_right(wanted) or what_is_right(_TYPES.get(found[1].partition(" | ")[0]))
+        expected = _TYPES.get(found[1].partition(" | ")[0])
+        quotes = ", without quotes" if found[2] == "str" and expected in (int, float) else ""
+        return (what_is_right(wanted) or what_is_right(expected)) + quotes
     return "" if _PATTERN.fullmatch(text) else what_is_right(wanted)
 
 

@@ -17,6 +17,8 @@ The plugin is part of every pytest run where Raftyard is installed, so it import
 
 from __future__ import annotations
 
+import re
+import warnings
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -71,7 +73,17 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Col
     """A scenario file, which contains tests."""
     if not file_path.name.endswith(_END):
         return None
+    if not (parent.session.isinitpath(file_path) or _is_ours(file_path)):
+        warnings.warn(pytest.PytestCollectionWarning(f"{file_path} is not a Raftyard scenario"), stacklevel=1)
+        return None
     return ScenarioFile.from_parent(parent, path=file_path)
+
+
+def _is_ours(path: Path) -> bool:
+    """Other tools use the same ending. A file of ours may have a typo, so it need not have all required keys."""
+    content = path.read_bytes().replace(b"\0", b"")  # UTF-16 and UTF-32 have these between the letters.
+    keys = set(re.findall(rb"""\b(scenario|version|steps|chaos|cluster|always)["']?:""", content))
+    return len(keys) >= (2 if b"scenario" in keys else 3)
 
 
 def _seeds(config: pytest.Config) -> list[int | None]:

@@ -37,6 +37,7 @@ S = TypeVar("S", bound=msgspec.Struct)
 MAX_BYTES = 1 << 20
 LONGEST_KEY = 100
 JSON_HINT = "send JSON, with the header Content-Type: application/json"
+SYNTAX_HINT = 'put keys and strings in double quotes, as in {"replicas": 3}, and check that your shell keeps them'
 YAML = "application/yaml"
 BINARY = "application/octet-stream"
 YAML_HINT = "send the text of a Compose file"
@@ -137,7 +138,7 @@ def _json(req: Request) -> Any:
         except _LongNumber:
             _check_integers(value, "$")
     except (msgspec.DecodeError, RecursionError) as error:
-        raise Malformed(f"the body is not JSON: {error}", JSON_HINT) from None
+        raise Malformed(f"the body is not JSON: {error}", SYNTAX_HINT) from None
     return value
 
 

@@ -47,8 +47,9 @@ HISTORY = {
     **{name: {"type": "string"} for name in ("service", "stack", "host")},
     **PAGE,
 }
-WAIT = {"wait": {"type": "string", "enum": ["executed"]}, "timeout": _DURATION}
-VERDICT = {"wait": _DURATION | {"examples": ["5m"], "description": "Wait this long for the verdict, at most 1h."}}
+_UNTIL = {"type": "string", "pattern": f"^executed$|{DURATION}"}
+WAIT = {"wait": _UNTIL | {"examples": ["executed", "5s"]}, "timeout": _DURATION}
+VERDICT = WAIT | {"wait": _UNTIL | {"examples": ["5m"], "description": "Wait this long for the verdict, at most 1h."}}
 LOGS = {
     "tail": _WHOLE | {"maximum": MAX_TAIL, "default": DEFAULT_TAIL},
     "since": {"type": "string", "examples": ["10m", "2027-01-31T12:00:00Z"]},
@@ -82,8 +83,8 @@ def seconds(text: str, name: str) -> float:
     return length_ns / NS_PER_S
 
 
-def wait_seconds(req: Request) -> float | None:
-    """How long `?wait=executed&timeout=5s` waits, or None if the request does not wait."""
+def wait_seconds(req: Request, max_s: float = MAX_WAIT_S, default_s: float = DEFAULT_WAIT_S) -> float | None:
+    """Read `?wait=5s` or `?wait=executed&timeout=5s`. Returns None if the request does not wait."""
     wait, timeout = req.get_param("wait"), req.get_param("timeout")
     if wait is None:
         if timeout is not None:
@@ -92,23 +93,20 @@ def wait_seconds(req: Request) -> float | None:
                 f"add wait=executed: ?wait=executed&timeout={timeout}",
             )
         return None
-    if wait != "executed":
-        raise Malformed(f"wait={wait} is not supported", "use wait=executed, and timeout=5s to set the limit")
-    wanted = DEFAULT_WAIT_S if timeout is None else seconds(timeout, "timeout")
-    if wanted > MAX_WAIT_S:
-        raise Malformed(
-            f"timeout={timeout} is too long", f"wait for {MAX_WAIT_S:.0f}s at most, and repeat the request"
-        )
-    return wanted
-
-
-def verdict_wait_seconds(req: Request) -> float:
-    """Read `?wait=5m`."""
-    text = req.get_param("wait", required=True)
-    wait_s = seconds(text, "wait")
-    if wait_s > MAX_VERDICT_WAIT_S:
-        raise Malformed(f"wait={text} is too long", "wait for 1h at most")
+    if wait == "executed" and timeout is None:
+        return default_s
+    if wait != "executed" and (timeout is not None or wait.isalpha()):
+        raise Malformed(f"wait={wait} is not supported here", "use either wait=5s, or wait=executed&timeout=5s")
+    name, text = ("wait", wait) if timeout is None else ("timeout", timeout)
+    wait_s = seconds(text, name)
+    if wait_s > max_s:
+        raise Malformed(f"{name}={text} is too long", f"wait for {max_s:.0f}s at most, and repeat the request")
     return wait_s
+
+
+def verdict_wait_seconds(req: Request) -> float | None:
+    """Read how long a request waits for a verdict, which takes longer than a service call."""
+    return wait_seconds(req, MAX_VERDICT_WAIT_S, default_s=MAX_WAIT_S)
 
 
 def _names(req: Request, name: str) -> tuple[str, ...]:

@@ -146,3 +146,8 @@ def test_clients_cannot_declare_a_leader(ask):
     answer = ask("POST", "/clusters/0/leader", {"address": "localhost:8005"})
 
     assert answer.status_code == 404
+
+
+def test_a_call_waits_for_a_duration_like_other_changes(ask, clusters):
+    ask("POST", "/clusters/0/service?wait=7s", BODY)
+    assert clusters.asked[-1] == ("0", SubmitServiceCall(body=BODY, wait_s=7.0))

@@ -23,7 +23,10 @@ class Body(msgspec.Struct, forbid_unknown_fields=True):
 @pytest.mark.parametrize(
     ("body", "said"),
     [
-        ({"count": "3"}, "$.count: expected a whole number, got a string; write a whole number, for example 3"),
+        (
+            {"count": "3"},
+            "$.count: expected a whole number, got a string; write a whole number, for example 3, without quotes",
+        ),
         ({"count": 10}, "$.count: the number is too large; it must be at most 9; use at most 9"),
         ({"ports": []}, "$.ports: the list is too short; it must have at least 1 item; use at least 1 item"),
         ({"ports": [{}]}, '$.ports[0]: the field "target" is missing; add "target"; write a whole number'),

@@ -41,6 +41,7 @@ def test_scenario_files_are_tests_whose_failure_is_their_story(pytester: pytest.
     (folder / "one.scenario.yaml").write_text(PASSES)
     (folder / "two.scenario.yaml").write_text(FAILS)
     (folder / "wrong.scenario.yaml").write_text("scenario: x\nversion: 1\nsteps:\n  - heel: all\n")
+    (folder / "foreign.scenario.yaml").write_text("name: login\nsteps:\n  - visit: /\n")
     (folder / "plain.yaml").write_text("no scenario")
     ran = pytester.runpytest_inprocess("--scenario-seed", "7", "--junit-xml", "report.xml")
     ran.assert_outcomes(passed=1, failed=2)
