@@ -38,6 +38,8 @@ class Done(TypedDict):
     log_index: NotRequired[int]
     reason: NotRequired[str]
     """What a request in progress waits for."""
+    stored: NotRequired[bool]
+    """False if a request in progress has to be repeated after a restart of the server."""
     verdict: NotRequired["RolloutView"]
     """With `?wait`."""
 
@@ -54,6 +56,8 @@ class CallView(TypedDict):
     service_id: str
     status: str
     """`spreading pending`, `spreading`, `executed` or `failed`."""
+    stored: NotRequired[bool]
+    """Whether the call is committed to the log. Until then, it may be lost if the server stops."""
     reason: NotRequired[str]
     log_index: NotRequired[int | None]
     executed_index: NotRequired[int]

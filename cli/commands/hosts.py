@@ -85,7 +85,7 @@ def _remove_host(client: Client, name: str, accept_loss: bool) -> list[str]:
         volumes = client.ask("GET", "volumes")["results"]
     done = client.ask("DELETE", f"hosts/{name}", accept_loss="true" if accept_loss else None)
     reason = f": {done['reason']}" if "reason" in done else ""
-    waits = f"{name} is being removed{reason}; run the command again to wait for it"
+    waits = f"{name} is being removed{reason}; run the command again to wait for it, or if this server restarts"
     nodes = {node for host in hosts if host["id"] == done.get("id") for node in host["nodes"]}
     return [f"{name} removed" if done["status"] == "ok" else waits, *_describe_pools(volumes, nodes)]
 

@@ -13,7 +13,10 @@ from threading import Event, RLock, Thread
 from time import monotonic
 from typing import Any
 
+from msgspec.structs import replace
+
 from raftyard.actors.orchestrator import OrchestratorSettings, start_orchestrator
+from raftyard.actors.requests import SubmitServiceCall
 from raftyard.actors.system import Event as LogEvent, Promise, Virtual
 from raftyard.api.schemas import ClockView
 
@@ -70,6 +73,8 @@ class SimulatedTime:
 
     def ask_later(self, name: str, message: Any, *, is_waiting: bool = False) -> Promise:
         """See System.ask_later. Requests that take no simulated time are answered even while it is paused."""
+        if isinstance(message, SubmitServiceCall) and self._speed < 1:
+            message = replace(message, waits_for_log=False)  # The commit could take any amount of real time.
         with self._lock:
             promise = self._system.ask_later(name, message)
             if not type(message).__name__.startswith(QUESTIONS):

@@ -37,7 +37,7 @@ def list_events(command: str, kinds: str) -> list[tuple[str, str]]:
 
 def test_the_calls_of_the_readme_print_a_few_short_lines(yard: YardProcess) -> None:
     submit, (show, pipe), cut = CALLS[0], CALLS[1].split(" | "), CALLS[2]
-    assert len(repr(yard.curl(submit))) < 120
+    assert len(repr(yard.curl(submit))) < 130
     call = until(lambda: body if (body := yard.curl(show).body)["status"] == "executed" else None)
     assert list(call["load_distribution"].values()) == [5] * 5
     assert pipe == "python3 -m json.tool"

@@ -9,6 +9,7 @@ import os
 import random
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -72,6 +73,26 @@ def test_nothing_acknowledged_is_lost_or_applied_twice_when_the_program_is_kille
 def test_the_same_again_and_again(tmp_path: Path) -> None:
     """15 faults in the slice; 200 in all, which take 10 minutes, most of them waiting."""
     run(tmp_path, 200 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 15)
+
+
+@pytest.mark.release("real-time")
+@pytest.mark.timeout(900)
+def test_twenty_kills_under_eight_clients_lose_no_call_that_was_answered_as_stored(tmp_path: Path) -> None:
+    def submit(number: int) -> str | None:
+        status, call = it.call("POST", "/clusters/0/service", {"container": {"id": number % 8, "replicas": number % 5}})
+        if number == last_number:
+            it.kill()
+        return call["service_id"] if status == 202 and call["stored"] else None
+
+    chance = random.Random(0)
+    with program(tmp_path) as it, ThreadPoolExecutor(8) as clients:
+        it.start()
+        for _ in range(20):
+            last_number = chance.randrange(20, 40)
+            stored = list(filter(None, clients.map(submit, range(60))))
+            it.start()
+            assert stored
+            assert [call for call in stored if it.call("GET", f"/clusters/0/service/{call}")[0] != 200] == []
 
 
 def test_a_lost_or_doubled_or_late_answer_would_be_seen() -> None:

@@ -56,6 +56,9 @@ class Part:
     def started(self) -> None:
         """The front door has started."""
 
+    def stopped(self) -> None:
+        """The front door stops or has crashed, and forgets what is not in the log."""
+
     def viewed(self, view: LeaderView) -> None:
         """The leader has sent its view of the cluster, which it repeats every second, and every four at rest."""
 

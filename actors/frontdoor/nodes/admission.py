@@ -150,7 +150,7 @@ class Admission(Part):
         self._leaving.setdefault(host.id, []).append(promise)
         self._removers.setdefault(host.id, request.by)
         self._go_on_removing()
-        late = {"status": "removing", "id": host.id}
+        late = {"status": "removing", "id": host.id, "stored": False}
         moving = ", ".join(self._moving[host.id])
         others = dict.fromkeys(cluster for cluster, _ in self._further_nodes_of(host.id))
         if moving:
@@ -163,6 +163,10 @@ class Admission(Part):
                 "if it is lost, remove the cluster"
             )
         return self._door.within(promise, late)
+
+    def stopped(self) -> None:
+        for host in self._leaving:
+            self._door.context.log.warning("removal of a host interrupted, repeat it id=%s", host)
 
     @handles(DescribeJoining)
     def joining(self, request: DescribeJoining) -> JoinCommand | Promise:

@@ -20,9 +20,9 @@ from ...state.values import commands
 from ...system import Promise
 from ..base.part import Part, PartContext, handles
 
-KEY_S = 1.0
-"""How long a response waits for the log to confirm that an Idempotency-Key is new. After that, the call counts as
-new."""
+MAX_STORE_S = 2.0
+"""How long a response waits for its call to be committed. After that, it says that the call is not stored yet."""
+NOT_STORED = "not stored yet: no leader has committed the call, so it may be lost if this server stops"
 MAX_KEYS = 2000
 """The number of bodies that are stored here. The log also contains the newest 1,000 completed calls."""
 
@@ -41,33 +41,34 @@ class ServiceCalls(Part):
 
     @handles(SubmitServiceCall)
     def submit(self, request: SubmitServiceCall) -> Promise[CallView]:
-        """Queue a service call. The answer is the call, immediately or after it has been executed."""
+        """Queue a service call. The answer is the call, once it is stored or, with `wait_s`, executed."""
         promise: Promise[CallView] = self._door.context.promise()
         command = self._make_command(request)
         call = command.call
         self._sender.check_host(command)
         digest = self._digest(call)
+        answer = self._describe_accepted(request, call)
         is_waited_for = request.wait_s is not None
         self._sender.send(
             command,
-            lambda result, _: self._taken(call.id, result, promise, is_waited_for=is_waited_for),
+            lambda result, _: self._taken(answer, result, promise, is_waited_for=is_waited_for),
             by=request.by,
         )
-        is_new = digest is not None and call.id not in self._digests
         if digest is not None:
             self._remember(call.id, digest)
-        answer = cast(CallView, {**request.body, "status": "spreading pending", "service_id": call.id})
-        if nested := [service.name for service in call.services if service.cluster is not None]:
-            answer["clusters"] = {name: nested_cluster(self._door.id, name) for name in nested}
         self._held[call.id] = answer
         if request.wait_s is not None:
             self._wait_for(call.id, answer, promise, request.wait_s)
-        elif is_new and self._sender.has_leader:
-            # Only the log knows whether the key was used before. It will answer shortly.
-            self._questions.later(KEY_S, lambda: promise.keep(answer))
+        elif request.waits_for_log and self._sender.has_leader:
+            self._questions.later(MAX_STORE_S, lambda: promise.keep(answer))
         else:
             promise.keep(answer)
         return promise
+
+    def stopped(self) -> None:
+        for call_id, call in self._held.items():
+            body = msgspec.json.encode(call.get("container") or call["containers"]).decode()
+            self._door.context.log.warning("service call dropped, not stored yet id=%s for=%.200s", call_id, body)
 
     @handles(DescribeCall)
     def describe(self, question: DescribeCall) -> Promise[CallView] | CallView:
@@ -86,6 +87,12 @@ class ServiceCalls(Part):
                     promise.keep(cast(CallView, newest))
                 else:
                     self._show(call_id, promise, accepted)
+
+    def _describe_accepted(self, request: SubmitServiceCall, call: commands.ServiceCall) -> CallView:
+        answer = CallView(status="spreading pending", service_id=call.id, stored=False, reason=NOT_STORED)
+        if nested := [service.name for service in call.services if service.cluster is not None]:
+            answer["clusters"] = {name: nested_cluster(self._door.id, name) for name in nested}
+        return cast(CallView, {**request.body, **answer})
 
     def _make_command(self, request: SubmitServiceCall) -> commands.SubmitCall:
         call = self._read(request)
@@ -126,9 +133,10 @@ class ServiceCalls(Part):
         if len(self._digests) > MAX_KEYS:
             del self._digests[next(iter(self._digests))]
 
-    def _taken(self, call_id: str, result: Any, promise: Promise[CallView], *, is_waited_for: bool) -> None:
+    def _taken(self, accepted: CallView, result: Any, promise: Promise[CallView], *, is_waited_for: bool) -> None:
         """Answer a call that has reached the log or was rejected. Clients that wait only get a rejection."""
-        held = self._held.pop(call_id, None)
+        call_id = accepted["service_id"]
+        self._held.pop(call_id, None)
         if isinstance(result, RaftyardError):
             promise.fail(result)
         elif not result["ok"]:
@@ -138,8 +146,8 @@ class ServiceCalls(Part):
             self._digests.pop(call_id, None)
             promise.fail(_another_call(call_id))
         else:
-            if not is_waited_for and held is not None:
-                promise.keep(held)
+            if not is_waited_for:
+                promise.keep(_as_stored(accepted))
             if result["is_finished"]:
                 self.finished(CallsFinished(calls=(call_id,)))
 
@@ -149,9 +157,12 @@ class ServiceCalls(Part):
 
     def _show(self, call_id: str, promise: Promise[CallView], accepted: CallView) -> None:
         """Answer with the call according to the leader or, without a leader, as it was accepted."""
+
+        def answer(shown: Promise) -> None:
+            promise.keep(shown.value or (accepted if call_id in self._held else _as_stored(accepted)))
+
         if not promise.kept:
-            shown = self._questions.ask_leader(CALL(call_id))
-            shown.on_settled(lambda _: promise.keep(shown.value or accepted))
+            self._questions.ask_leader(CALL(call_id)).on_settled(answer)
 
     def _unknown(self, call_id: str | None) -> UnknownCall:
         cluster = self._door.id
@@ -159,8 +170,14 @@ class ServiceCalls(Part):
             return UnknownCall(f"cluster {cluster} has no service calls yet", hint="POST one to …/service")
         return UnknownCall(
             f"no service call {call_id!r} in cluster {cluster}",
-            hint="only the last 1,000 completed calls are stored",
+            hint="only the last 1,000 completed calls are stored; a call that was not stored yet ends with its server",
         )
+
+
+def _as_stored(accepted: CallView) -> CallView:
+    stored = accepted | {"stored": True}
+    del stored["reason"]
+    return stored
 
 
 def _another_call(call_id: str) -> InvalidRequest:

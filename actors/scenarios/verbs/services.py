@@ -375,10 +375,10 @@ class ServiceVerbs(Stage):
 
     def _post(self, body: dict[str, Any], wait_s: float | None) -> Promise:
         self.need_cluster()
+        # The next step may be a fault that is meant to hit the call on its way to the log. REST cannot do that.
+        request = SubmitServiceCall(body=body, wait_s=wait_s, waits_for_log=self.door is not None)
         try:
-            promise = self.system.ask_later(
-                cluster_actor(self.cluster), SubmitServiceCall(body=body, wait_s=wait_s)
-            )
+            promise = self.system.ask_later(cluster_actor(self.cluster), request)
         except ActorError as error:
             raise StepFailed(f"submit: {error}") from None
         history = self.history

@@ -174,7 +174,7 @@ def test_removing_a_host_says_what_it_waits_for() -> None:
         create(hosts, "a", NODE, NODE)
         hosts.kill("b")
         done = hosts.ask("a", RemoveHost(host=identity("b")))
-        assert done["status"] == "removing"
+        assert done["status"] == "removing" and done["stored"] is False
         assert "its nodes of cluster extra leave first, which needs a majority" in done["reason"]
         request(hosts, "a", RemoveClusterRequest(cluster="extra"))
         hosts.until(lambda: len(hosts.ask("a", DescribeHosts())["results"]) == 2)

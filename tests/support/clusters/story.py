@@ -147,7 +147,7 @@ class Story:
             wanted = {name: self.random.choice((0, 1, 3, 10, 30, 60)) for name in names}
             size = self.random.choice((1, 1, 1, 2, 3))
             body = {"containers": [{"name": n, "replicas": many, "slots": size} for n, many in wanted.items()]}
-            answer = self.yard.ask(SubmitServiceCall(body=body))
+            answer = self.yard.ask(SubmitServiceCall(body=body, waits_for_log=False))
             self._tell(f"submit {answer['service_id']} {wanted} slots={size}")
             self.promised[answer["service_id"]] = wanted
 

@@ -110,9 +110,9 @@ class Yard:
         return dict(self.ask(DescribeCluster(detail=detail), cluster))
 
     def submit(self, wait_s: float | None = 5.0, cluster: str = "0", **replicas: int) -> dict[str, Any]:
-        """A service call by names and numbers of replicas."""
+        """A service call by names and numbers of replicas. Without `wait_s`, it is still on its way to the log."""
         body = {"containers": [{"name": name, "replicas": count} for name, count in replicas.items()]}
-        return dict(self.ask(SubmitServiceCall(body=body, wait_s=wait_s), cluster))
+        return dict(self.ask(SubmitServiceCall(body=body, wait_s=wait_s, waits_for_log=False), cluster))
 
     def call(self, call_id: str, cluster: str = "0") -> dict[str, Any]:
         return dict(self.ask(DescribeCall(call=call_id), cluster))

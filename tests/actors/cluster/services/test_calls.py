@@ -319,3 +319,32 @@ def test_an_answer_follows_the_commit_without_another_question(yard: Yard):
     read = ["DescribeState", *committed, "NodeAnswer"]
     steps = steps_until_answered(yard, ChangeService(service="web", body={"replicas": 3}, is_patch=True))
     assert steps == ["ChangeService", *read, "Submit", *committed, "Outcome"]
+
+
+WEB = {"container": {"name": "web", "replicas": 3}}
+
+
+@pytest.mark.parametrize("key", [None, "k"])
+def test_a_call_is_answered_once_it_is_committed_even_if_it_is_sent_twice(yard: Yard, key: str | None):
+    answers = [yard.later(SubmitServiceCall(body=WEB, idempotency_key=key)) for _ in range(2)]
+    for answer in answers:
+        assert yard.system.run_until(lambda answer=answer: answer.kept, 1.0)
+        assert answer.value["stored"] and "reason" not in answer.value
+        assert yard.state().call(answer.value["service_id"]) is not None
+
+
+@pytest.mark.slow
+def test_calls_that_no_leader_commits_say_so_and_are_named_when_they_are_dropped(caplog):
+    with Yard(nodes=3) as yard:
+        yard.settle()
+        stored = yard.ask(SubmitServiceCall(body=WEB))
+        yard.cut(*[(a, b) for a in yard.names() for b in yard.names() if a != b])
+        late = yard.ask(SubmitServiceCall(body=WEB))
+        before = yard.now
+        without_leader = yard.ask(SubmitServiceCall(body=WEB))
+        assert yard.now == before
+
+    assert stored["service_id"] not in caplog.text
+    for call in (late, without_leader):
+        assert not call["stored"] and "not stored yet" in call["reason"]
+        assert f"dropped, not stored yet id={call['service_id']}" in caplog.text
