@@ -82,7 +82,7 @@ class Parts:
         releases = ReleaseChecks(shared, offer.cluster)
         events, recorder = Events(shared, home, metrics.happened, releases.happened), HistoryRecorder(shared)
         neighbours = Neighbours(shared)
-        rollouts, drains = Rollouts(shared, replicas, health, domains), Drains(shared, dns, neighbours)
+        rollouts, drains = Rollouts(shared, replicas, health, domains, releases), Drains(shared, dns, neighbours)
         self.links = LinkTable(shared)
         self.nodes = NodeChanges(shared, settings, removal_checks)
         self.nested = None if parent is None else NestedNodes(shared, parent)

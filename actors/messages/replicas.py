@@ -274,6 +274,8 @@ class AskAnswerCounts(Message, frozen=True, kw_only=True, gc=False):
     versions: tuple[tuple[int, int], ...]
     with_paths: bool = False
     """Earlier versions cannot read samples that have them."""
+    with_errors: bool = False
+    """The same for the errors of each path."""
 
 
 class RemoveEngineVolume(Message, frozen=True, kw_only=True, gc=False):

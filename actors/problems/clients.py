@@ -12,6 +12,8 @@ from .words import counted, some
 
 STARTS_S = 10.0
 """A replica may take this long to open its ports, because the proxy lets clients wait that long."""
+REOPENS_S = 120.0
+"""How long a release may take to open a port that would count as unused, had it not been open before."""
 
 
 class Listeners(TypedDict):
@@ -28,6 +30,8 @@ class Listeners(TypedDict):
     has_domain: NotRequired[bool]
     is_taken_over: NotRequired[bool]
     """Whether Docker has published it since a takeover. Compose does not mind if such a port is never used."""
+    was_open: NotRequired[bool]
+    """Whether an earlier version has listened on it."""
 
 
 class FailingRequests(TypedDict):
@@ -61,11 +65,11 @@ def client_problems(engines: Sequence[ClientFacts]) -> list[ProblemView]:
 
 
 def _closed_port(service: str, ports: dict[int, list[tuple[str, Listeners]]]) -> ProblemView | None:
-    """The problem of the port that matters most: one with a domain, then the one that is closed for longest."""
+    """The problem of the port that matters most: one in use, then the one that is closed for longest."""
     closed = [(kind, one) for reports in ports.values() for kind, one in reports if one["closed"]]
     if not closed:
         return None
-    kind, worst = max(closed, key=lambda item: (item[1].get("has_domain", False), item[1].get("closed_s", 0.0)))
+    kind, worst = max(closed, key=lambda item: _rank_port(item[1]))
     port = worst["port"]
     if worst.get("closed_s", 0.0) < STARTS_S:
         return problem("port-pending", service=service, port=port)
@@ -74,16 +78,23 @@ def _closed_port(service: str, ports: dict[int, list[tuple[str, Listeners]]]) ->
     reason = say_where_it_listens(port, sockets, ports) or _guess_cause(kind, port)
     serving, failing = sum(one["open"] for _, one in ports[port]), sum(one["closed"] for _, one in ports[port])
     has_other = any(one["open"] for number, reports in ports.items() if number != port for _, one in reports)
-    if (has_other or worst.get("is_taken_over")) and not (serving or is_local or worst.get("has_domain")):
+    may_be_unused = (has_other or worst.get("is_taken_over")) and not (serving or is_local or worst.get("has_domain"))
+    if may_be_unused and not worst.get("was_open"):
         return problem("port-unused", service=service, port=port)
     which = f"{failing:,} of {counted(serving + failing, 'replica')} of {service}" if serving else service
     is_elsewhere = is_local or any(number not in ports for _, number in sockets)
     name = "listens-elsewhere" if is_elsewhere else "not-listening"
     found = problem(name, service=service, replicas=which, port=port, reason=reason)
+    if may_be_unused:
+        found["fails_after_s"] = min(found["fails_after_s"], REOPENS_S)
     if serving:
         found["severity"] = "warning"
         del found["stops"]
     return found
+
+
+def _rank_port(port: Listeners) -> tuple[bool, bool, float]:
+    return port.get("has_domain", False), port.get("was_open", False), port.get("closed_s", 0.0)
 
 
 def is_only_local(port: int, sockets: Sequence[tuple[str, int]]) -> bool:

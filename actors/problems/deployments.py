@@ -15,7 +15,7 @@ from .allowing import refused, with_joint_setting
 from .kinds import problem
 from .loopback import is_loopback
 from .visitors import checks_client_addresses
-from .words import answering_at, some
+from .words import describe_addresses, some
 
 Service = tuple[str, ServiceSpec]
 _AT_LOCALHOST = ("", "0.0.0.0", "::", "127.0.0.1", "::1")
@@ -50,7 +50,7 @@ def notes_on(
         if addresses:
             kind = "answers-here" if is_local else "answers-others"
             reason = _advise_on_opening(real, published_at, domains_at[0]) if is_local else ""
-            found.append(problem(kind, ports=answering_at(addresses), reason=reason) | {"addresses": addresses})
+            found.append(problem(kind, ports=describe_addresses(addresses), reason=reason) | {"addresses": addresses})
     return found + [note for name, spec in real if (note := _hidden_clients_note(name, spec, published_at))]
 
 

@@ -35,7 +35,7 @@ from ..state.tables import restarts
 from ..state.tables.exit_history import KEPT, Exit
 from ..state.tables.tasks import Tasks
 from ..state.tables.volumes import name_nodes
-from ..state.values.records import ServiceRecord
+from ..state.values.records import ServiceRecord, UpdateStatus
 from ..state.values.task_states import TaskState
 from ..state.volumes.problems import DataProblem
 from .allowing import refused, with_joint_setting
@@ -427,7 +427,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         pending=record.pending,
         given_up=record.done - record.completed,
         version=record.version,
-        update="" if update is None else update.state,
+        update=_describe_update(update),
         update_message="" if update is None else update.message,
         previous_ran=update is None or update.previous_ran,
         is_job=record.spec.is_job,
@@ -449,6 +449,13 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
     if record.pending and explains and not facts.is_rejected:
         facts = msgspec.structs.replace(facts, obstacle=obstacle(state, record, now_ms))
     return facts
+
+
+def _describe_update(update: UpdateStatus | None) -> str:
+    """Return the state of an update. A user's rollback runs as an update, but fails as a rollback."""
+    if update is None:
+        return ""
+    return "rollback_paused" if update.state == "paused" and update.restored_version is not None else update.state
 
 
 def _with_versions(facts: ServiceFacts, state: ClusterState, record: ServiceRecord) -> ServiceFacts:

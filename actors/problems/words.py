@@ -37,9 +37,9 @@ def some(names: Sequence[str], noun: str = "node") -> str:
     return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
 
 
-def answering_at(addresses: Mapping[str, Sequence[str]]) -> str:
-    """`web answers at localhost:80 and localhost:443, db answers at localhost:5432`"""
-    return ", ".join([f"{service} answers at {' and '.join(places)}" for service, places in addresses.items()])
+def describe_addresses(addresses: Mapping[str, Sequence[str]]) -> str:
+    """`web is published at localhost:80 and localhost:443, db is published at localhost:5432`"""
+    return ", ".join([f"{service} is published at {' and '.join(places)}" for service, places in addresses.items()])
 
 
 def sentence(text: str) -> str:

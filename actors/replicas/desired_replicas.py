@@ -123,6 +123,8 @@ def _replicas(
             listening=template.listening,
             attempt=template.attempt,
             has_docker_networks=template.has_docker_networks,
+            must_reopen_ports=template.must_reopen_ports,
+            port_aliases=template.port_aliases,
         )
         for offset in range(run.count)
     ]

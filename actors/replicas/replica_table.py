@@ -8,6 +8,7 @@ import msgspec
 
 from ..causes.kinds import Cause
 from ..runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
+from ..state.specs.service import HostPort
 from ..state.values.commands import Ended
 from ..state.values.task_states import TaskState
 from .engine_messages import RunReplicas
@@ -43,6 +44,9 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     """Which container of another program writes to its data while it runs."""
     late_port: int = 0
     """A port on which it has to listen before it gets clients, once that is worth a notice."""
+    port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
+    aliases_end_ns: int = 0
+    """The last aliases that it was assigned, and when they close if it no longer is."""
     requested_ns: int | None = None
     """When this program last asked the engine to create or start it."""
     started_ns: int | None = None

@@ -71,3 +71,11 @@ class RolloutFacts(TypedDict):
     """Whether its new replicas wait for another service."""
     stack_rollback: NotRequired[str]
     """The command that undoes the change, if that is a deployment which has left anything to undo."""
+    is_changed: NotRequired[bool]
+    """Whether the change has given it a new version."""
+    compared: NotRequired[list[tuple[int, int]]]
+    """If it has ports: the current and the previous version, as proxies know them."""
+    has_answered: NotRequired[bool]
+    """While most of its requests fail: whether any request to the current version has succeeded."""
+    was_failing: NotRequired[bool]
+    """At the same time: whether the previous version had errors, too."""

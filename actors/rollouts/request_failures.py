@@ -39,6 +39,7 @@ class PathCounts(NamedTuple):
     """Those of them that are overdue."""
     answer_s: float = 0.0
     """How long the slowest good answer took. 0 if none was recorded."""
+    errors: int = 0
 
 
 class Sample(NamedTuple):
@@ -82,12 +83,37 @@ class Judgement(NamedTuple):
 
     failure: str = ""
     is_in_doubt: bool = False
+    may_be_warming_up: bool = False
+    """Whether it has failed from its first requests on."""
 
 
 def read_sample(fields: Sequence[Any]) -> Sample:
     """Decode a sample of another host. Earlier versions send no paths."""
     age_s, good, errors, *more = fields
     return Sample(age_s, good, errors, tuple([PathCounts(*counts) for counts in more[0]]) if more else ())
+
+
+def write_sample(sample: Sample, *, with_paths: bool, with_errors: bool) -> Sequence[Any]:
+    """Encode a sample with the fields that the asking host can read."""
+    if not with_paths:
+        return sample[:3]
+    return *sample[:3], tuple([counts if with_errors else counts[:5] for counts in sample.paths])
+
+
+def is_judged(max_failure_ratio: float) -> bool:
+    """Check whether failing requests can fail an update. A maintenance page needs a way past that."""
+    return max_failure_ratio < 1
+
+
+def advise_on_failures(*, may_be_warming_up: bool) -> str:
+    """Say how to deploy a version whose requests fail for a good reason."""
+    warm_up = "If it needs time to warm up, give it a health check. " if may_be_warming_up else ""
+    return f"{warm_up}To deploy it anyway, set `max_failure_ratio: 1` in its update_config."
+
+
+def was_failing(old: Iterable[Sample]) -> bool:
+    """Check whether a version had errors among its last requests."""
+    return any(sample.errors for sample in _take_requests(sorted(old)))
 
 
 def find_failures(samples: Iterable[Sample], previous: Sequence[Sample] = ()) -> Tally | None:
@@ -106,12 +132,19 @@ def find_failures(samples: Iterable[Sample], previous: Sequence[Sample] = ()) ->
 def judge_release(new: Iterable[Sample], old: Iterable[Sample]) -> Judgement:
     """Compare what the visitors of two versions get. The lack of an answer only counts for requests that the old
     version has answered: others may be a new kind of long polling, or come from a port scanner."""
-    old = sorted(old)
-    new = _keep_paths(_drop_usual_waits(sorted(new), old), _list_answered(old).__contains__)
+    new, old = sorted(new), sorted(old)
+    # Whoever is to blame, the verdict must not come before the status knows that all answers are errors.
+    answers = _keep_paths(new, lambda _: False)
+    may_be_down = not _add_up(answers).good and _has_begun_to_fail(answers) and not _find_lasting_failures(answers)
+    broken = _list_broken(old)
+    new, old = _drop_errors(new, broken), _drop_errors(old, broken)
+    new = _keep_paths(_drop_usual_waits(new, old), _list_answered(old).__contains__)
     failures = _find_lasting_failures(new) or _find_stuck_requests(new)
     if failures is not None and _mostly_fail(_take_requests(new, 1.0)):
-        return Judgement(_describe_failures(failures) if _is_to_blame(new, old, failures) else "")
-    return Judgement(is_in_doubt=_has_begun_to_fail(new) or _keeps_visitors_waiting(new))
+        if not _is_to_blame(new, old, failures):
+            return Judgement()
+        return Judgement(_describe_failures(failures), may_be_warming_up=_mostly_fail(_take_requests(new[::-1])))
+    return Judgement(is_in_doubt=may_be_down or _has_begun_to_fail(new) or _keeps_visitors_waiting(new))
 
 
 # -- whether most requests fail. From here on, the latest sample comes first.
@@ -177,6 +210,23 @@ def _add_up(samples: list[Sample]) -> Tally:
 
 
 # -- whether a release is to blame
+
+
+def _list_broken(samples: list[Sample]) -> set[int]:
+    """Return the paths that have had nothing but errors lately, such as that of a webhook."""
+    has_worked: dict[int, list[bool]] = {}
+    for sample in samples:
+        for counts in sample.paths:
+            if counts.errors or counts.answer_s:
+                has_worked.setdefault(counts.path, []).append(bool(counts.answer_s))
+    return {path for path, results in has_worked.items() if not any(results[:FEW])}
+
+
+def _drop_errors(samples: Iterable[Sample], paths: set[int]) -> list[Sample]:
+    return [
+        sample._replace(errors=sample.errors - sum(counts.errors for counts in sample.paths if counts.path in paths))
+        for sample in samples
+    ]
 
 
 def _find_stuck_requests(samples: list[Sample]) -> Tally | None:

@@ -18,6 +18,7 @@ from .progress import (
     update_state,
 )
 from .removals import RemovalFacts, judge_ending, judge_removed_service
+from .request_failures import advise_on_failures, is_judged
 
 _NOT_LISTENING = ("port-pending", "not-listening", "listens-elsewhere")
 _OF_UPDATES = ("update-failed", "rollback-failed", "rolled-back")
@@ -55,6 +56,7 @@ class Rollout:
     ) -> RolloutView:
         """Return the verdict on these services. Those without facts no longer exist."""
         self.judged_s = now_s
+        problems = [_weigh_requests(problem, services.get(problem.get("service", ""))) for problem in problems]
         by_service: dict[str | None, list[ProblemView]] = {}
         for problem in problems:
             by_service.setdefault(problem.get("service"), []).append(problem)
@@ -131,6 +133,22 @@ class Rollout:
         return worst if self.judged_s - since_s >= worst["fails_after_s"] else None
 
 
+def _weigh_requests(problem: ProblemView, facts: RolloutFacts | None) -> ProblemView:
+    """Let failing requests only fail a change if none succeeds. `judge_release` has compared the versions already."""
+    if problem["kind"] != "requests-fail" or facts is None:
+        return problem
+    problem, spec = problem.copy(), facts["service"].get("spec", {})
+    is_changed = facts.get("is_changed", True)
+    is_older = not is_changed or facts.get("was_failing", False)
+    if is_older:
+        problem["reason"] += " Requests were already failing before this release."
+    if not is_changed or facts.get("has_answered") or not is_judged(spec.get("update", {}).get("max_failure_ratio", 0)):
+        problem.pop("fails_after_s", None)
+    elif "fails_after_s" in problem:
+        problem["reason"] += " " + advise_on_failures(may_be_warming_up=not (is_older or spec.get("healthcheck")))
+    return problem
+
+
 def _with_outcomes(view: RolloutView, services: Mapping[str, RolloutFacts | None]) -> RolloutView:
     """Complete a failed verdict with what has become of each service. It is only final once the others have come as far
     as they can, unless another change has taken over."""
@@ -185,7 +203,7 @@ def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure |
     if service["mode"] in JOBS and (service["given_up"] or state == "paused"):
         kinds = ("update-failed", "not-allowed", "cannot-start", *_OF_RUNS)
         return failure("job-failed", f"The job {name} failed.", *kinds)
-    if state == "rollback_paused":
+    if state == "rollback_paused" or (state == "paused" and "restored_version" in service["update"]):
         return failure("rollback-failed", f"The rollback of {name} failed{why}.", "rollback-failed")
     has_continued = message and (state == "updating" or (state == "completed" and facts["began_update"]))
     if state == "paused" or has_continued:

@@ -17,7 +17,7 @@ from ..messages import ChannelTarget, ReadOutput, VolumeSettings
 from ..messages.drills import HostOutage
 from ..state.specs.backups import VolumeBackup
 from ..state.specs.containers import Healthcheck
-from ..state.specs.service import ServiceSpec
+from ..state.specs.service import HostPort, ServiceSpec
 from ..state.values.like_compose import LikeCompose
 from ..state.values.records import Listening
 from ..state.values.registry_logins import RegistryLogin
@@ -78,7 +78,9 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     listening: Listening = ""
     attempt: int = 0
     has_docker_networks: bool = False
-    """For both, see `Template`."""
+    must_reopen_ports: bool = False
+    port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
+    """For these, see `Template`."""
 
     @property
     def is_kept(self) -> bool:

@@ -14,7 +14,7 @@ from raftyard.actors.causes.older_texts import read_addresses
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.loopback import is_loopback
-from raftyard.actors.problems.words import answering_at
+from raftyard.actors.problems.words import describe_addresses
 from raftyard.api.client import Client
 
 from .health import described
@@ -71,7 +71,7 @@ def seen_from_here(note: ProblemView, url: str) -> ProblemView:
         service: [instead + port if (port := _local_port(place)) else place for place in places]
         for service, places in (note.get("addresses") or read_addresses(note["sentence"])).items()
     }
-    return note | {"sentence": answering_at(addresses) + (f", but only on {host} itself." if is_local else ".")}
+    return note | {"sentence": describe_addresses(addresses) + (f", but only on {host} itself." if is_local else ".")}
 
 
 def _local_port(address: str) -> str:

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from raftyard.actors.problems.loopback import is_loopback
-from raftyard.actors.problems.words import answering_at
+from raftyard.actors.problems.words import describe_addresses
 from raftyard.actors.state.specs.service import HostPort, ServiceSpec, has_docker_ports
 from raftyard.api.client import Client
 from raftyard.projects.server_facts import describe_host
@@ -68,7 +68,9 @@ class HostFirewall:
         if not blocked:
             return [note]
         parts = (reachable, "also from other machines"), (blocked, "but ufw blocks other machines")
-        return [note | {"sentence": f"{answering_at(some)}, {how}.", "addresses": some} for some, how in parts if some]
+        return [
+            note | {"sentence": f"{describe_addresses(some)}, {how}.", "addresses": some} for some, how in parts if some
+        ]
 
     def _is_blocked(self, place: str, spec: ServiceSpec) -> bool:
         """`place` is the URL of a domain, or an address such as `localhost:53/udp`."""

@@ -11,12 +11,12 @@ from raftyard.cli.output.deployment_notes import seen_from_here
 @pytest.mark.parametrize(
     ("published_at", "url", "sentence"),
     [
-        ("0.0.0.0", "http://localhost:8000", "web answers at localhost:8080, also from other machines."),
-        ("0.0.0.0", "https://shop.example.com:8000", "web answers at shop.example.com:8080."),
-        ("::", "https://[2001:db8::1]:8000", "web answers at [2001:db8::1]:8080."),
-        ("2001:db8::2", "https://10.0.0.1:8000", "web answers at [2001:db8::2]:8080."),
-        ("127.0.0.1", "https://10.0.0.1:8000", "web answers at port 8080, but only on 10.0.0.1 itself."),
-        ("127.0.0.2", "http://127.0.0.1:8000", "web answers at 127.0.0.2:8080, on this machine only."),
+        ("0.0.0.0", "http://localhost:8000", "web is published at localhost:8080, also from other machines."),
+        ("0.0.0.0", "https://shop.example.com:8000", "web is published at shop.example.com:8080."),
+        ("::", "https://[2001:db8::1]:8000", "web is published at [2001:db8::1]:8080."),
+        ("2001:db8::2", "https://10.0.0.1:8000", "web is published at [2001:db8::2]:8080."),
+        ("127.0.0.1", "https://10.0.0.1:8000", "web is published at port 8080, but only on 10.0.0.1 itself."),
+        ("127.0.0.2", "http://127.0.0.1:8000", "web is published at 127.0.0.2:8080, on this machine only."),
     ],
 )
 def test_localhost_is_only_printed_on_the_machine_of_the_server(published_at, url, sentence):

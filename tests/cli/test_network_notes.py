@@ -119,8 +119,8 @@ def test_only_proxied_ports_are_blocked_or_unguarded(tmp_path, monkeypatch):
     assert "DOCKER-USER do not apply to port 8080" in unguarded and "sudo ufw allow 9000/tcp" in blocked
     notes = notes_on([*specs.items()], ("container",), "0.0.0.0", ())
     assert [part["sentence"] for part in firewall.correct_addresses(notes[1], specs)] == [
-        "web answers at localhost:8080 and localhost:9002, also from other machines.",
-        "web answers at localhost:9000, but ufw blocks other machines.",
+        "web is published at localhost:8080 and localhost:9002, also from other machines.",
+        "web is published at localhost:9000, but ufw blocks other machines.",
     ]
 
 

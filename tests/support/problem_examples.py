@@ -249,8 +249,8 @@ EXAMPLES = {
         n1="", n2="the kernel has no WireGuard"
     ),
     "The token ci expires in 14 days.": problem("token-expires", name="ci", when="expires in 14 days"),
-    "web answers at localhost:8080, on this machine only.": note(),
-    "web answers at 10.0.0.1:8080, also from other machines.": note(published_at="10.0.0.1"),
+    "web is published at localhost:8080, on this machine only.": note(),
+    "web is published at 10.0.0.1:8080, also from other machines.": note(published_at="10.0.0.1"),
     "mail sees a private address instead of each client's address.": notes_on(
         [("mail", ServiceSpec(image="mail", ports=(HostPort(published=25, mode="ingress"),)))], ("container",), "", ()
     )[1],

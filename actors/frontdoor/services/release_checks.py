@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import NamedTuple
+
 from ...leader.answers.rollouts import RELEASES, Release
 from ...messages import NOBODY, PORT_PUBLISHER, AskAnswerCounts, LeaderView
-from ...rollouts.request_failures import Sample, judge_release, read_sample
+from ...rollouts.request_failures import Sample, advise_on_failures, judge_release, read_sample
 from ...state.rules import Rules
 from ...state.values.commands import FailUpdate, HoldUpdate
 from ...state.values.records import StateEvent
@@ -17,6 +20,14 @@ ANSWER_S = 0.5
 HOLD_MS, RENEW_MS = 3_000, 2_000
 """A hold ends by itself, so that no update depends on this part. It is renewed when less than the second time is
 left."""
+
+
+class Samples(NamedTuple):
+    """What visitors got, by the number of a service and its template."""
+
+    of_version: dict[tuple[int, int], list[Sample]]
+    is_complete: bool
+    """Whether all hosts have sent theirs."""
 
 
 class ReleaseChecks(Part):
@@ -63,32 +74,48 @@ class ReleaseChecks(Part):
         if not releases:
             return None
         self._may_have_releases = True
-        versions = tuple(
-            [(release["number"], template) for release in releases for template in (release["new"], release["old"])]
-        )
+
+        def compare(samples: Samples) -> None:
+            for release in releases:
+                new = samples.of_version[release["number"], release["new"]]
+                old = samples.of_version[release["number"], release["old"]]
+                self._steer_release(release, new, old, is_complete=samples.is_complete)
+
+        versions = [(one["number"], template) for one in releases for template in (one["new"], one["old"])]
+        return self.collect_samples(versions).then(compare)
+
+    def collect_samples(self, versions: Sequence[tuple[int, int]]) -> Promise[Samples]:
+        """Ask the proxies of all hosts what the visitors of these versions got."""
         publishers = {host: f"{PORT_PUBLISHER}@{host}" for host in self._directory.hosts.connected}
 
         def message(ref: int, host: str) -> AskAnswerCounts:
-            me, cluster = self._door.context.name, self._cluster
-            return AskAnswerCounts(ref=ref, reply_to=me, host=host, cluster=cluster, versions=versions, with_paths=True)
+            return AskAnswerCounts(
+                ref=ref,
+                reply_to=self._door.context.name,
+                host=host,
+                cluster=self._cluster,
+                versions=tuple(versions),
+                with_paths=True,
+                with_errors=True,
+            )
 
-        def compare(answers: Answers) -> None:
-            samples = {
+        def read(answers: Answers) -> Samples:
+            of_version = {
                 version: [read_sample(fields) for answer in answers.values() for fields in answer.value[place]]
                 for place, version in enumerate(versions)
             }
-            for release in releases:
-                new, old = samples[release["number"], release["new"]], samples[release["number"], release["old"]]
-                self._steer_release(release, new, old, is_complete=len(answers) > len(publishers))
+            return Samples(of_version, is_complete=len(answers) > len(publishers))
 
-        return self._questions.ask_actors(publishers | {"": PORT_PUBLISHER}, message, ANSWER_S).then(compare)
+        return self._questions.ask_actors(publishers | {"": PORT_PUBLISHER}, message, ANSWER_S).then(read)
 
     def _steer_release(self, release: Release, new: list[Sample], old: list[Sample], *, is_complete: bool) -> None:
         """Fail, hold or release an update. `is_complete`: whether all hosts have sent their samples."""
         judgement = judge_release([sample for sample in new if sample.age_s < release["age_s"]], old)
         name, template, held_ms = release["service"], release["new"], release["held_until_ms"] - release["now_ms"]
         if judgement.failure:
-            failure = FailUpdate(name=name, template=template, reason=judgement.failure, may_continue=True)
+            advice = advise_on_failures(may_be_warming_up=judgement.may_be_warming_up and not release.get("has_check"))
+            reason = f"{judgement.failure}. {advice}"
+            failure = FailUpdate(name=name, template=template, reason=reason, may_continue=True)
             self._sender.change(failure, NOBODY)
         elif judgement.is_in_doubt:
             if held_ms < RENEW_MS and self._sender.has_rules(Rules.DOUBTS_HOLD_UPDATES):

@@ -16,6 +16,7 @@ from ...responses import ProblemView, RolloutView, ServiceDetail
 from ...rollouts.facts import RolloutFacts
 from ...rollouts.progress import update_state
 from ...rollouts.removals import RemovalFacts
+from ...rollouts.request_failures import was_failing
 from ...rollouts.verdicts import Rollout, judge_removal
 from ...system import Promise
 from ..base.part import Part, PartContext, handles
@@ -23,20 +24,24 @@ from ..base.refusals import HOW_TO_PERMIT, check_has_verdicts, unknown_stack
 from ..domains.domains import Domains
 from ..replicas.details import ReplicaDetails
 from ..status.health import Health
+from .release_checks import ReleaseChecks, Samples
 
 MAX_FOLLOWED = 256
 FORGET_S = 120.0
 """If nobody has asked about a change for this long, its problems get their time to pass again."""
 
 Facts = dict[str, RolloutFacts | None]
+Problems = list[ProblemView]
 
 
 class Rollouts(Part):
     """The changes that clients of this host are waiting for."""
 
-    def __init__(self, shared: PartContext, replicas: ReplicaDetails, health: Health, domains: Domains) -> None:
+    def __init__(
+        self, shared: PartContext, replicas: ReplicaDetails, health: Health, domains: Domains, checks: ReleaseChecks
+    ) -> None:
         super().__init__(shared)
-        self._replicas, self._health, self._domains = replicas, health, domains
+        self._replicas, self._health, self._domains, self._checks = replicas, health, domains, checks
         self._followed: dict[tuple[str, ...], Rollout] = {}
         """The most recently used comes last."""
 
@@ -79,7 +84,25 @@ class Rollouts(Part):
     def _find_problems(self, by: Author, facts: Facts) -> Promise[list[ProblemView]]:
         """List the problems of the status, and then the guards and certificates that are not in effect yet."""
         problems, pending = self._health.own_problems(by), self._domains.list_pending(facts)
-        return problems.then(lambda first: pending.then(lambda last: [*first, *last]))
+        found = problems.then(lambda first: pending.then(lambda last: [*first, *last]))
+        return found.then(partial(self._examine_failing, facts))
+
+    def _examine_failing(self, services: Facts, problems: Problems) -> Promise[Problems] | Problems:
+        """Add what visitors got to the facts of the services whose requests fail, and pass the problems on."""
+        named = [services.get(problem["service"]) for problem in problems if problem["kind"] == "requests-fail"]
+        failing = [facts for facts in named if facts is not None and "compared" in facts]
+        if not failing:
+            return problems
+
+        def add(samples: Samples) -> Problems:
+            for facts in failing:
+                new, old = [samples.of_version[number, template] for number, template in facts["compared"]]
+                facts["has_answered"] = any(sample.good for sample in new)
+                facts["was_failing"] = old is not new and was_failing(old)
+            return problems
+
+        versions = [(number, template) for facts in failing for number, template in facts["compared"]]
+        return self._checks.collect_samples(versions).then(add)
 
     def _follow_change(self, key: tuple[str, ...]) -> Rollout:
         now_s = self._door.context.now()

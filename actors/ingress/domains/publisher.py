@@ -153,6 +153,8 @@ class DomainPublisher(Actor):
         self._before: dict[tuple[str, str], Route] = {}
         """What was served before a restart and is not known again yet."""
         self._known_ns = 0
+        self._site_ports: dict[tuple[str, str, str, str], HostPort] = {}
+        """By cluster, service, domain and path."""
         self._owners: dict[str, str] = {}
         """The cluster that has each domain."""
         self._problems: dict[str, str] = {}
@@ -294,6 +296,7 @@ class DomainPublisher(Actor):
             self._before = {}
         found: dict[tuple[str, str], Route] = {}
         self._owners = {}
+        last_ports, self._site_ports = self._site_ports, {}
         strict: set[tuple[str, str]] = set()
         for cluster, sites in sorted(self._sites.items()):
             sites = (*sites, *inherited_sites(sites))
@@ -301,7 +304,8 @@ class DomainPublisher(Actor):
             for site in sites:
                 key = site.domain, site.path
                 self._owners.setdefault(f"{site.domain}{site.path}", cluster)
-                port = self._find_port(cluster, site)
+                name = cluster, site.service, *key
+                port = self._site_ports[name] = self._find_port(cluster, site, last_ports.get(name, site.port))
                 number = self._ports.get((cluster, site.service, port), 0)
                 if number:
                     self._before.pop(key, None)
@@ -312,10 +316,11 @@ class DomainPublisher(Actor):
         routes = with_strictness(of_services, strict)
         return tuple(sorted(routes if self._settings.dashboard is None else [*routes, self._settings.dashboard]))
 
-    def _find_port(self, cluster: str, site: Site) -> HostPort:
-        """Return the published port of a site, or its substitute while Docker Compose has that."""
-        substitute = substitute_for(site.port)
-        return substitute if self._ports.get((cluster, site.service, substitute)) else site.port
+    def _find_port(self, cluster: str, site: Site, last: HostPort) -> HostPort:
+        """Return the published port of a site, or its substitute while Docker Compose has that. If the port has
+        changed, the site keeps its `last` one until the proxy has opened the new one."""
+        ports = substitute_for(site.port), site.port, last
+        return next((port for port in ports if self._ports.get((cluster, site.service, port))), site.port)
 
     # -- who has the web ports
 

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -31,6 +32,7 @@ from ...messages import (
     OfferPorts,
 )
 from ...messages.host import EngineStarted
+from ...rollouts.request_failures import write_sample
 from ...system import Actor, Timer
 from ...transport.host_table import HostTable
 from ...transport.interface import split
@@ -341,9 +343,9 @@ class PortPublisher(Actor):
         now_s = self.context.now()
         if now_s >= self._sampled_s + _RELEASE_SAMPLE_S and self._state.ports and not self._has_problem:
             self._read_traffic()
-        fields = slice(4 if question.with_paths else 3)
+        write = partial(write_sample, with_paths=question.with_paths, with_errors=question.with_errors)
         versions = [self._requests.list_samples(question.cluster, version, now_s) for version in question.versions]
-        samples = [[sample[fields] for sample in of_version] for of_version in versions]
+        samples = [[write(sample) for sample in of_version] for of_version in versions]
         self.context.send(question.reply_to, NodeAnswer(ref=question.ref, node=question.host, value=samples))
 
     def _judge_ports(self) -> None:

@@ -37,11 +37,10 @@ def published_ports(
             cut_off.add((wanted.key.cluster, wanted.service))
         if seen is not None and (rank := ranks.get(seen.id)):
             primaries[wanted.key.cluster, wanted.service] = rank
-        for port in wanted.spec.ports:
-            if port.mode != "ingress":
-                continue
+        own = [(port, address_of(port)) for port in wanted.spec.ports if port.mode == "ingress"]
+        for port, address in (*own, *wanted.port_aliases):
             inside = port.target or port.published
-            backends = found.setdefault((wanted.key.cluster, wanted.service, address_of(port)), [])
+            backends = found.setdefault((wanted.key.cluster, wanted.service, address), [])
             outside = 0 if seen is None else dict(seen.ports).get(inside, inside)
             if seen is not None and seen.address and outside:
                 backend = Backend(host=seen.address, port=outside, proxy_protocol=port.proxy_protocol)

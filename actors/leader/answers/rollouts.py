@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import cache
 from itertools import pairwise
-from typing import TypedDict, cast
+from typing import NotRequired, TypedDict, cast
 
 from msgspec.structs import replace
 
@@ -15,6 +15,7 @@ from ...messages import Question
 from ...responses import ChangedService, ServiceDetail
 from ...rollouts.facts import Delays, Fate, RolloutFacts, Versions
 from ...rollouts.guards import guard_digests
+from ...rollouts.request_failures import is_judged
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
@@ -40,6 +41,7 @@ class Release(TypedDict):
     age_s: float
     now_ms: int
     held_until_ms: int
+    has_check: NotRequired[bool]
 
 
 def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
@@ -56,7 +58,11 @@ def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFa
         # Several services only change together in a deployment, which restarts may have followed.
         return source.state.list_undoable(stack, log_index if len(changes) == 1 else 0)
 
-    return {name: _gather_facts(source, name, *change, list_undoable) for name, change in changes.items()}
+    services = {name: _gather_facts(source, name, *change, list_undoable) for name, change in changes.items()}
+    for name, facts in services.items():
+        if facts is not None:
+            facts["is_changed"] = source.state.service_table().known(name).updated_index >= changes[name][1]
+    return services
 
 
 def _gather_facts(
@@ -105,6 +111,10 @@ def _gather_facts(
         facts["conversion"] = conversion
     if guards := guard_digests(sites_of([(name, record.spec)])).get(name):
         facts["guards"] = guards
+    if record.spec.ports:
+        service = state.service_table().known(name)
+        before = service.template if service.previous is None else service.previous[0]
+        facts["compared"] = [(service.data_number, service.template), (service.data_number, before)]
     if record.spec.domains:
         nodes = state.node_table()
         facts["engine_hosts"] = sorted({node.host_id for node in nodes.among(nodes.is_present & nodes.is_real)})
@@ -202,10 +212,12 @@ def _list_releases(source: Source, _: Question) -> list[Release]:
             "age_s": 0.0 if update.monitors_again else (source.now_ms - update.started_ms) / 1_000,
             "now_ms": source.now_ms,
             "held_until_ms": update.held_until_ms,
+            "has_check": service.spec.healthcheck is not None and not service.spec.healthcheck.disable,
         }
         for service in source.state.service_table().unsettled()
         if (update := service.update) is not None and service.previous is not None
         if update.state == "updating" and update.previous_ran and not update.message
+        if update.restored_version is None and is_judged(service.spec.update.max_failure_ratio)
         if service.spec.ports or service.spec.domains
     ]
 

@@ -30,10 +30,10 @@ _DIGIT = re.compile(rb"\d")
 class PathCounts:
     """What has become of a replica's requests for similar paths. `rollouts/request_failures.py` explains the fields."""
 
-    __slots__ = ("answer_s", "overdue", "unanswered", "waiting")
+    __slots__ = ("answer_s", "errors", "overdue", "unanswered", "waiting")
 
     def __init__(self) -> None:
-        self.unanswered = self.waiting = self.overdue = 0
+        self.unanswered = self.waiting = self.overdue = self.errors = 0
         self.answer_s = 0.0
 
 
@@ -78,6 +78,7 @@ class Traffic:
         counts = self.by_replica[address]
         if head[_CLASS] == _SERVER_ERROR:
             counts[1] += 1
+            self.counts_for(address, request).errors += 1
             return
         counts[0] += 1
         if (counts[0] <= MAX_QUICK_ANSWERS or took_s >= SLOW_S) and not head.startswith(_NOT_FOUND, _CLASS):
@@ -102,7 +103,7 @@ class Traffic:
             rows["replicas"] = [(*address, good, errors) for address, (good, errors) in self.by_replica.items()]
         if self.by_path:
             rows["paths"] = [
-                (*key, counts.unanswered, counts.waiting, counts.overdue, counts.answer_s)
+                (*key, counts.unanswered, counts.waiting, counts.overdue, counts.answer_s, counts.errors)
                 for key, counts in self.by_path.items()
             ]
         self.by_replica.clear()

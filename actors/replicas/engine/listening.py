@@ -2,6 +2,7 @@
 
 A replica is checked from its start until it does, and again whenever the proxy could not connect to one of its service.
 Without a health check, the new replicas of a service with a canary only get clients once they listen.
+A published port that an earlier version had open is never taken for an unused one.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ _SOON_S, _LATER_S = 0.5, 5.0
 """The time between two checks of a replica, in its first minute and afterwards."""
 _EARLY_S = 60.0
 _MAX_SOCKETS = 10
+_MAX_SERVICES = 1_000
 _MIN_PAUSE_S, _PAUSE_SHARE = 0.05, 0.05
 """While a replica is awaited, the time between two checks is this share of its age, up to `_SOON_S`."""
 MAX_START_S = 120.0
@@ -61,6 +63,8 @@ class ListeningReplicas:
         self._refresh = refresh
         self._watched: dict[str, _Watched] = {}
         """By the engine's ID."""
+        self._opened_by: dict[tuple[str, int], dict[int, int]] = {}
+        """By the cluster and number of a service: its published ports, each with the first version that listened."""
 
     def receive(self, message: object) -> bool:
         """Handle its own timer. Returns False for all other messages."""
@@ -74,9 +78,13 @@ class ListeningReplicas:
         if not self._is_awaited(wanted) or not _has_ports(seen):
             return 0
         watched = self._watched.get(seen.id)
+        closed = _tcp_ports(wanted, seen) if watched is None else watched.last_check.closed
+        lost = [port for port in closed if wanted.must_reopen_ports and self._was_open(wanted, port)]
+        if lost or not wanted.listening:
+            return next(iter(lost), 0)
         if watched is None:
-            return next(iter(_tcp_ports(wanted, seen)), 0)
-        closed, age_s = watched.last_check.closed, self._age_s(watched)
+            return next(iter(closed), 0)
+        age_s = self._age_s(watched)
         if not closed or (age_s >= MAX_START_S and wanted.listening != "required"):
             return 0
         are_all_closed = len(closed) == len(watched.ports)
@@ -87,7 +95,7 @@ class ListeningReplicas:
     def why_too_late(self, seen: ObservedReplica) -> str:
         """Say why a replica that is still awaited has failed. Empty while it has time."""
         watched, port = self._watched.get(seen.id), self.find_awaited_port(seen)
-        if watched is None or not watched.is_known or self._table.wanted[seen.key].listening != "required":
+        if watched is None or not watched.is_known or self._table.wanted[seen.key].listening == "awaited":
             return ""
         sockets = watched.last_check.sockets
         limit_s = MAX_OTHER_PORTS_S if is_only_local(port, sockets) else MAX_START_S
@@ -98,9 +106,24 @@ class ListeningReplicas:
         return f"nothing listened on port {port} within {limit_s:.0f} s. {where or advice}"
 
     def _is_awaited(self, wanted: DesiredReplica) -> bool:
-        if not wanted.listening or wanted.key not in self._table.wanted:
+        if not (wanted.listening or wanted.must_reopen_ports) or wanted.key not in self._table.wanted:
             return False
         return not (self._table.tracked[wanted.key].was_healthy or self._gets_clients(wanted))
+
+    def _was_open(self, wanted: DesiredReplica, port: int) -> bool:
+        """Check whether an earlier version listened behind the published port that leads to this one."""
+        opened_by = self._opened_by.get((wanted.key.cluster, wanted.number), {})
+        return opened_by.get(_published_as(wanted, port), wanted.version) < wanted.version
+
+    def _remember_open_ports(self, wanted: DesiredReplica, watched: _Watched) -> None:
+        service = wanted.key.cluster, wanted.number
+        opened_by = self._opened_by.pop(service, {})
+        for port in watched.ports:
+            if port not in watched.last_check.closed:
+                opened_by.setdefault(_published_as(wanted, port), wanted.version)
+        self._opened_by[service] = opened_by
+        if len(self._opened_by) > _MAX_SERVICES:
+            del self._opened_by[next(iter(self._opened_by))]
 
     def _age_s(self, watched: _Watched) -> float:
         return (self._context.now_ns() - watched.began_ns) / NS_PER_S
@@ -187,6 +210,8 @@ class ListeningReplicas:
                     listeners["has_domain"] = _gets_visitors(wanted, seen, port)
                     if wanted.has_docker_networks and all(own.mode == "host" for own in wanted.spec.ports):
                         listeners["is_taken_over"] = True
+                    if self._was_open(wanted, port):
+                        listeners["was_open"] = True
         return list(by_port.values())
 
     def _gets_clients(self, wanted: DesiredReplica) -> bool:
@@ -200,6 +225,7 @@ class ListeningReplicas:
             if result.problem:
                 return
             watched.last_check, watched.is_known = result.value, True
+            self._remember_open_ports(wanted, watched)
             if not result.value.closed:
                 watched.closed_ns = None
                 if seen.key in self._table.tracked:
@@ -233,6 +259,11 @@ def _tcp_ports(wanted: DesiredReplica, seen: ObservedReplica) -> tuple[int, ...]
         return ()
     published = [port.target or port.published for port in wanted.spec.ports if port.protocol == "tcp"]
     return tuple(dict.fromkeys([*published, *seen.traefik_ports]))
+
+
+def _published_as(wanted: DesiredReplica, target: int) -> int:
+    """Return the number under which clients know a port of a replica. It stays when a release changes the target."""
+    return next((port.published for port in wanted.spec.ports if port.target == target and port.published), target)
 
 
 def _gets_visitors(wanted: DesiredReplica, seen: ObservedReplica, port: int) -> bool:

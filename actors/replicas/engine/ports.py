@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from msgspec.structs import replace
+
 from ...ingress.ports.proxy_interface import PortKey, PublishedPort, ServiceRanks, port_key
 from ...ingress.ports.publisher import PORT_PUBLISHER, PortsServed, PortStatus, ServePorts
 from ...ingress.ports.request_samples import FailingPort
@@ -20,6 +22,8 @@ KNOWN_S = 5.0
 """After a start, how long published ports wait for the other nodes once the first has reported what it should run."""
 FIRST_KNOWN_S = 60.0
 """How long ports wait for the first report, which needs a leader. Until then, other engines cannot close theirs."""
+ALIAS_S = 5.0
+"""After a rollback, how long the port of the failed version stays open, until the web servers have left it."""
 
 
 class EnginePorts:
@@ -67,7 +71,7 @@ class EnginePorts:
         ranks = {cluster: known for cluster, known in self._table.service_ranks().items() if known}
         of_rivals = self._habits.list_rival_ports(wanted, ranks)
         wanted = [replica for replica in wanted if not self._habits.yields_ports(replica)]
-        servers = [(replica, self._find_server(replica)) for replica in wanted]
+        servers = [(self._keep_aliases(replica), self._find_server(replica)) for replica in wanted]
         ports = published_ports(servers, self._table.member_ranks, ranks) + self._list_kept_ports(ranks)
         self._opened = tuple(map(port_key, ports))
         ports += of_rivals
@@ -93,6 +97,19 @@ class EnginePorts:
         self._table.visits = message.clients.visits
         self.listening.doubt(message.clients.refusing)
         self._refresh()
+
+    def _keep_aliases(self, wanted: DesiredReplica) -> DesiredReplica:
+        """Return the replica with the aliases of its ports, even if it has lost them a moment ago."""
+        tracked = self._table.tracked[wanted.key]
+        if wanted.port_aliases:
+            tracked.port_aliases, tracked.aliases_end_ns = wanted.port_aliases, 0
+        if wanted.port_aliases == tracked.port_aliases:
+            return wanted
+        now_ns = self._context.now_ns()
+        tracked.aliases_end_ns = tracked.aliases_end_ns or now_ns + ns_from_s(ALIAS_S)
+        if now_ns >= tracked.aliases_end_ns:
+            tracked.port_aliases = ()
+        return replace(wanted, port_aliases=tracked.port_aliases)
 
     def _list_kept_ports(self, ranks: ServiceRanks) -> tuple[PublishedPort, ...]:
         """List the ports whose last replica here has left, but whose service is meant to run. Their clients wait for

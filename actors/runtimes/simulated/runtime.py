@@ -273,7 +273,8 @@ class SimulatedEngine:
 
     def _check_ports(self, seen: ObservedReplica, ports: tuple[int, ...], default: int) -> Steps[PortCheck]:
         replica = self._replicas.get(seen.id)
-        if replica is not None and replica.wanted.listening and (yield Step(kind="test", id=seen.id)):
+        is_awaited = replica is not None and (replica.wanted.listening or replica.wanted.must_reopen_ports)
+        if is_awaited and (yield Step(kind="test", id=seen.id)):
             return PortCheck(closed=ports)
         check = self.ports.get(seen.service, PortCheck())
         return PortCheck(closed=(DEFAULT_PORT.target,)) if check.instead and not default else check

@@ -173,7 +173,12 @@ class ServiceQueries:
         """For how much longer the first new replica of an update is monitored, while the remaining old ones keep
         running. Infinite until it runs, and None if the update does not wait for that."""
         update, spec = record.update, record.spec
-        if update is None or update.state != "updating" or spec.update.failure_action == "continue":
+        if update is None or not update.is_active:
+            return None
+        if update.state == "rollback_started" and not (record.like_compose and update.restored_version is not None):
+            return None  # What ran a moment ago has nothing to prove.
+        policy = spec.update if update.state == "updating" else spec.rollback
+        if policy.failure_action == "continue":
             return None
         can_crash = self.runtime_of(record) != "simulated" or (record.like_compose and spec.simulate.run_s is not None)
         if spec.is_job or spec.standbys or not can_crash:
@@ -181,7 +186,7 @@ class ServiceQueries:
         service = self._tables.services.all[record.number]
         running = self._tables.replicas_of(service).on(self._tables.nodes.ready).running()
         new = running.of_version(record.template)
-        left_ms = new.first_change_ms() + spec.update.monitor_s * 1_000 - now_ms if new else math.inf
+        left_ms = new.first_change_ms() + policy.monitor_s * 1_000 - now_ms if new else math.inf
         left_ms = max(left_ms, update.held_until_ms - now_ms)
         return left_ms if left_ms > 0 and len(new) < len(running) else None
 

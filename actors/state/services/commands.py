@@ -397,6 +397,7 @@ def set_spec(
     is_scaling = bool(tables.rules) and _only_scales(service.spec, spec)
     is_newer = tables.rules >= Rules.PAUSED_UPDATES_STOP
     served.remember_if_served(tables, service)
+    keeps_previous = updates.stays_previous(tables, service)
     is_new_policy = (spec.restart, spec.time_limit_s) != (service.spec.restart, service.spec.time_limit_s)
     if is_newer and is_new_policy and not spec.is_cron:
         completed = restarts.slots_of(service.restarts, restarts.COMPLETED)
@@ -404,7 +405,7 @@ def set_spec(
     remember_image(service, tables.rules)
     if keeps_template:
         service.become(spec, change.index, keeps_template=True, scales=scales)
-    elif updates.become(service, spec, change.index, scales=scales, skips_failed=is_newer):
+    elif updates.become(service, spec, change.index, scales=scales, keeps_previous=keeps_previous):
         updates.begin(service, change, "updating", tables.clock_ms)
         updates.record_previous(service, tables, *replaced)
     elif not is_scaling:

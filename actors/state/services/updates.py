@@ -17,8 +17,8 @@ from ..domains.kept_guards import spec_before_release
 from ..rules import Rules
 from ..specs.kept_settings import keep_in_rollback
 from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
-from ..specs.update_defaults import has_canary, rollback_policy, update_policy
-from ..tables.services import Service, UpdateStatus, with_count_of
+from ..specs.update_defaults import has_canary, is_undone_without_canary, rollback_policy, update_policy
+from ..tables.services import Service, UpdateStatus, is_completed, with_count_of
 from ..tables.tasks import Tasks
 from ..values.changes import Change
 from ..values.records import Listening, ServiceRecord
@@ -56,6 +56,11 @@ def need_to_listen(service: Service) -> Listening:
     return "awaited" if (is_updating or service.misplaced) and has_canary(service) else ""
 
 
+def must_reopen_ports(service: Service, rules: int) -> bool:
+    """Check whether new replicas fail without the ports that were open. That helps if the old ones would return."""
+    return _is_undone_on_failure(service, rules) and _is_undone_by_default(service, rules)
+
+
 def begin(
     service: Service,
     change: Change,
@@ -76,7 +81,9 @@ def record_previous(service: Service, tables: ClusterTables, template: int, comp
     """An update has begun. Until then, the service had this template, and so many replicas had completed."""
     is_way_back = service.previous is not None and service.previous[0] == template
     if is_way_back and service.update is not None and tables.rules >= Rules.UPDATES_KNOW_WHAT_RAN:
-        has_run = (completed and not has_canary(service)) or tables.replicas_of(service).of_version(template).running()
+        is_undone = _is_undone_by_default(service, tables.rules)
+        # What has completed may be a migration, which must not run again unasked.
+        has_run = (completed and not is_undone) or tables.replicas_of(service).of_version(template).running()
         service.update = msgspec.structs.replace(service.update, previous_ran=bool(has_run))
 
 
@@ -129,7 +136,7 @@ def count_failures(
     if failed <= policy.max_failure_ratio * update.total or policy.failure_action == "continue":
         return
     failure = ReplicasFailed(failed=failed, total=update.total)
-    if policy.failure_action == "rollback" and update.state == "updating" and served.has_way_back(service):
+    if _is_undone_on_failure(service, change.rules):
         roll_back(service, change, clock_ms, UpdateRolledBack(failure), keeps_count=keeps_count)
         return
     pause(service, change, UpdatePaused(failure))
@@ -140,14 +147,33 @@ def fail(service: Service, change: Change, reason: str, clock_ms: int, *, may_co
     update, failure = service.update, Quote(reason)
     assert update is not None, "only an update can fail"
     service.update = msgspec.structs.replace(update, failures=update.failures + 1)
-    is_back = policy_of(service).failure_action == "rollback" and update.state == "updating"
-    if is_back and served.has_way_back(service):
+    if _is_undone_on_failure(service, change.rules):
         roll_back(service, change, clock_ms, UpdateRolledBack(failure), keeps_count=True)
     elif may_continue and policy_of(service).failure_action == "continue":
         service.update = msgspec.structs.replace(service.update, message=encode(UpdateContinues(failure)))
     else:
         service.update = msgspec.structs.replace(service.update, monitors_again=may_continue)
         pause(service, change, UpdatePaused(failure))
+
+
+def _is_undone_by_default(service: Service, rules: int) -> bool:
+    return has_canary(service) or (rules >= Rules.UPDATES_RETURN_TO_WHAT_RAN and is_undone_without_canary(service))
+
+
+def _is_undone_on_failure(service: Service, rules: int) -> bool:
+    """Check whether a failure of the current update would bring the previous version back."""
+    update, action = service.update, policy_of(service).failure_action
+    if update is None or update.state != "updating" or service.previous is None:
+        return False
+    if rules < Rules.UPDATES_RETURN_TO_WHAT_RAN:
+        return action == "rollback" and served.has_way_back(service)
+    if update.restored_version is not None:
+        return False  # The user has rejected the previous version.
+    if action:
+        return action == "rollback" and (update.previous_ran or served.has_way_back(service))
+    (template, spec), images = service.previous, dict(service.images)
+    is_restart = is_same_template(spec, service.spec) and images.get(template) == images.get(service.template)
+    return update.previous_ran and is_undone_without_canary(service) and not is_restart
 
 
 def roll_back(
@@ -182,13 +208,12 @@ def roll_back(
 
 
 def become(
-    service: Service, spec: ServiceSpec, index: int, *, scales: bool = False, skips_failed: bool = False
+    service: Service, spec: ServiceSpec, index: int, *, scales: bool = False, keeps_previous: bool = False
 ) -> bool:
     """Set a spec, and return whether running replicas have to be replaced. If its template existed before, it keeps
-    its number, so that replicas from that time count as up to date. skips_failed: a rollback never leads to a version
-    whose update has failed."""
+    its number, so that replicas from that time count as up to date. keeps_previous: see `stays_previous`."""
     before = (service.template, service.spec)
-    is_new, keeps_previous = not service.version, _keeps_previous(service, skips_failed=skips_failed)
+    is_new = not service.version
     service.become(spec, index, scales=scales)
     if is_new or service.template == before[0]:
         return False
@@ -204,7 +229,7 @@ def renew(service: Service, change: Change, tables: ClusterTables, image: str = 
     """Begin an update to the same spec, with this image or the current one."""
     before, completed = (service.template, service.spec), service.completed
     served.remember_if_served(tables, service)
-    keeps_previous, is_unproven = _keeps_previous(service), service.template in service.unproven
+    keeps_previous, is_unproven = stays_previous(tables, service), service.template in service.unproven
     remember_image(service, tables.rules)
     service.renew(change.index, image)
     if not keeps_previous:
@@ -215,10 +240,24 @@ def renew(service: Service, change: Change, tables: ClusterTables, image: str = 
     record_previous(service, tables, before[0], completed)
 
 
-def _keeps_previous(service: Service, *, skips_failed: bool = True) -> bool:
-    """Check whether the previous version stays the target of a rollback when the current one is replaced."""
-    is_doubtful = service.template in service.unproven or _is_on_trial(service)
-    return (is_doubtful or (skips_failed and has_failed(service))) and served.has_way_back(service)
+def stays_previous(tables: ClusterTables, service: Service) -> bool:
+    """Check whether the next update would return to the previous version, because the current one has not taken its
+    place."""
+    if tables.rules < Rules.UPDATES_RETURN_TO_WHAT_RAN:
+        is_doubtful = service.template in service.unproven or _is_on_trial(service)
+        is_skipped = tables.rules >= Rules.PAUSED_UPDATES_STOP and has_failed(service)
+        return (is_doubtful or is_skipped) and served.has_way_back(service)
+    update = service.update
+    if update is None or service.previous is None or update.restored_version is not None:
+        return False
+    if not (update.previous_ran or served.has_way_back(service)):
+        return False
+    if service.spec.is_job:
+        return not is_completed(service)
+    if update.state != "paused":
+        return update.state == "updating"
+    has_crashed = has_failed(service) and not update.monitors_again
+    return has_crashed or bool(tables.replicas_of(service).of_version(service.previous[0]).running())
 
 
 def has_failed(service: Service) -> bool:
@@ -243,7 +282,8 @@ def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
         return False
     nodes, monitor_ms = tables.nodes, monitored_ms(policy_of(service))
     # If a canary has failed, the replicas that remain have run for long enough.
-    since_ms = 0 if service.update.state == "rollback_started" and has_canary(service) else service.update.started_ms
+    is_back = service.update.state == "rollback_started" and _is_undone_by_default(service, tables.rules)
+    since_ms = 0 if is_back else service.update.started_ms
     if now_ms < max(since_ms + monitor_ms, service.update.held_until_ms):
         return False
     placed = tables.replicas_of(service).on(nodes.ready)

@@ -17,6 +17,7 @@ HIDDEN = "<hidden>"
 """Stands for a credential."""
 Places = tuple[tuple[int, int], ...]
 """The start and the end of each credential in a text, in order."""
+_NameCheck = Callable[[str], bool]
 
 _LONG = 2_000
 
@@ -94,15 +95,20 @@ def places_in(text: str, name: str = "", *, with_addresses: bool = True) -> Plac
     return (_of_long_text if len(text) > _LONG else _of_short_text)(text, name, with_addresses)
 
 
-def _places(text: str, name: str, with_addresses: bool) -> Places:
+def _places(text: str, name: str, with_addresses: bool, is_telling: _NameCheck = names_credential) -> Places:
     places, end = [], 0
-    for start, stop in sorted({*_found(text)}):
+    for start, stop in sorted({*_found(text, is_telling)}):
         if start >= end and text[start:stop] != HIDDEN:
             places.append((start, stop))
             end = stop
     addresses = find_secret_addresses(text, name) if with_addresses else ()
     visible = [(start, stop) for start, stop in addresses if text[start:stop] != HIDDEN]
     return join_places([*places, *visible]) if visible else tuple(places)
+
+
+def places_in_message(text: str) -> Places:
+    """Where credentials are in the output of a program, in which `KeyError: 'HOST'` is no setting."""
+    return _places(text, "", True, lambda name: names_credential(name) and not name.endswith(("Error", "Exception")))
 
 
 def join_places(places: Iterable[tuple[int, int]]) -> Places:
@@ -120,7 +126,7 @@ def join_places(places: Iterable[tuple[int, int]]) -> Places:
 _of_long_text, _of_short_text = lru_cache(256)(_places), lru_cache(8_192)(_places)
 
 
-def _found(text: str) -> Iterator[tuple[int, int]]:
+def _found(text: str, is_telling: _NameCheck) -> Iterator[tuple[int, int]]:
     yield from (found.span() for found in _ITSELF.finditer(text))
     for part in re.finditer(r"://[^\s\0]*", text):
         # Up to the last @. Otherwise, every URL without one would be compared with the whole rest of a long line.
@@ -129,8 +135,8 @@ def _found(text: str) -> Iterator[tuple[int, int]]:
                 yield found.span("password")
             elif found["password"] is None and len(found["user"]) >= 16:
                 yield found.span("user")  # Tokens need no name.
-    yield from _named_values(text)
-    yield from (found.span("value") for found in _LINE.finditer(text) if names_credential(found["name"]))
+    yield from _named_values(text, is_telling)
+    yield from (found.span("value") for found in _LINE.finditer(text) if is_telling(found["name"]))
     for program, option in _OPTIONS:
         if program.search(text):
             for found in option.finditer(text):
@@ -138,10 +144,10 @@ def _found(text: str) -> Iterator[tuple[int, int]]:
                     yield found.span("value")
 
 
-def _named_values(text: str) -> Iterator[tuple[int, int]]:
+def _named_values(text: str, is_telling: _NameCheck) -> Iterator[tuple[int, int]]:
     word_end = 0
     for found in _GIVEN.finditer(text):
-        if not names_credential(found["name"].strip("-")):
+        if not is_telling(found["name"].strip("-")):
             continue
         at = found.end()
         value = (_ARGUMENT if found["sign"] == "\0" else _QUOTED).match(text, at)

@@ -79,6 +79,19 @@ def address_of(port: HostPort) -> HostPort:
     )
 
 
+def list_port_aliases(before: ServiceSpec, spec: ServiceSpec) -> tuple[tuple[HostPort, HostPort], ...]:
+    """Pair the ports to which domains led before with the new ports that they lead to now."""
+    former = {(domain.name, domain.path): port_of(before, domain) for domain in before.domains if not domain.redirect}
+    existing = [address_of(port) for port in before.ports if port.mode == "ingress"]
+    replaced: dict[HostPort, list[HostPort]] = {}
+    for domain in spec.domains:
+        old, new = former.get((domain.name, domain.path)), port_of(spec, domain)
+        if old is not None and new is not None and address_of(new) not in existing:
+            replaced.setdefault(address_of(new), []).append(old)
+    # If two ports are merged, the visitors of one domain must not reach the other's program, which may have a guard.
+    return tuple([(olds[0], new) for new, olds in replaced.items() if len(set(olds)) == 1])
+
+
 def url_of(name: str, https_port: int) -> str:
     """`https://shop.example.com/api`, with the port unless it is the usual one."""
     domain, slash, path = name.partition("/")

@@ -7,7 +7,7 @@ import re
 from base64 import b64decode
 from collections.abc import Iterable, Iterator
 
-from .credentials import HIDDEN, join_places, places_in, replaced
+from .credentials import HIDDEN, join_places, places_in_message, replaced
 from .service import ServiceSpec
 from .texts import texts_of
 
@@ -55,7 +55,7 @@ def hidden_message(text: str) -> str:
 
     Remove known secrets first, because one could be a word of such an error. Specs use `hidden_text`, which makes no
     exception."""
-    places = tuple([place for place in places_in(text) if not _SYSTEM_ERROR.match(text, place[0])])
+    places = tuple([place for place in places_in_message(text) if not _SYSTEM_ERROR.match(text, place[0])])
     return replaced(text, places, lambda _: HIDDEN)
 
 

@@ -1,8 +1,8 @@
 """How the services of stacks that `raftyard up` deploys are updated if their files do not say.
 
 A service that gets requests and can run twice has a canary: its first new replica runs beside the old ones, and is
-removed if it fails. The others are updated like the services of any stack. These functions decide what log entries
-mean, so a change needs new rules (`state/rules.py`).
+removed if it fails. The others stop first, and are rolled back unless they have data. These functions decide what log
+entries mean, so a change needs new rules (`state/rules.py`).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from .service import ServiceSpec, UpdatePolicy, has_docker_networks, tidied
-from .volumes import Owner, is_exclusive, is_written_alone, volumes_of
+from .volumes import Owner, has_anonymous_volumes, is_exclusive, is_written_alone, volumes_of, written_mounts
 
 
 class Updated(Protocol):
@@ -45,6 +45,16 @@ def why_no_canary(service: Updated) -> str:
     if has_docker_networks(spec) and not spec.update.order:
         return "it was taken over from Docker Compose, and its update_config does not say start-first"
     return "" if spec.update.order or spec.ports else "it has no domain or published port"
+
+
+def is_undone_without_canary(service: Updated) -> bool:
+    """Check whether a service stops first, and still returns to its previous version if the new one fails."""
+    spec = service.spec
+    if not service.like_compose or has_canary(service):
+        return False
+    # An old program may damage what a new one has migrated. Whoever asks for stop-first may have the same reason.
+    has_data = spec.standbys or spec.cluster or written_mounts(spec) or has_anonymous_volumes(spec, service.owner)
+    return not (spec.is_job or has_data or spec.update.order == "stop-first")
 
 
 def why_runs_once(spec: ServiceSpec, owner: Owner) -> str:

@@ -8,9 +8,9 @@ from ..rules import Rules
 from ..services.earlier_images import may_be_local_image
 from ..services.image_lookups import lookups_of
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
-from ..services.updates import need_to_listen
+from ..services.updates import must_reopen_ports, need_to_listen
 from ..services.volume_sharing import VolumeSharing
-from ..specs.domains import address_of, domain_ports
+from ..specs.domains import address_of, domain_ports, list_port_aliases
 from ..specs.service import HostPort, ServiceSpec, Simulated, has_docker_networks, runtime_of, wanted_runtime
 from ..tables import gpus
 from ..tables.cluster_tables import ClusterTables
@@ -115,10 +115,26 @@ def _templates(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun], tas
             if template.like_compose and (numbers := number_additional_slots(tables, services[number], version)):
                 likeness = msgspec.structs.replace(template.like_compose, numbers=numbers)
                 template = msgspec.structs.replace(template, like_compose=likeness)
+            if version != services[number].template:
+                template = _with_current_domains(template, services[number])
+            elif must_reopen_ports(services[number], tables.rules):
+                template = msgspec.structs.replace(template, must_reopen_ports=True)
             allowed = sharing.allowed_writers(services[number], template.spec)
             volumes = tuple(dict.fromkeys(expected.get(number, ())))
             found.append(msgspec.structs.replace(template, allowed_writers=allowed, expected_volumes=volumes))
     return tuple(found)
+
+
+def _with_current_domains(template: Template, service: Service) -> Template:
+    """Let the replicas of another version keep serving the domains that now lead to another port."""
+    # An update replaces its previous version, and a rollback the last one.
+    version, before = service.previous or (service.earlier or ((0, service.spec),))[-1]
+    if service.previous is not None and version != template.version:
+        return template
+    aliases = tuple([pair for pair in list_port_aliases(before, service.spec) if pair[0] in template.spec.ports])
+    if aliases:
+        return msgspec.structs.replace(template, port_aliases=aliases, domain_ports=domain_ports(before))
+    return template
 
 
 def template_of_version(services: dict[int, Service], service: Service, version: int) -> Template:

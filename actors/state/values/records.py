@@ -314,6 +314,10 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """See `Service`. Earlier refusals of the image say nothing about a new attempt."""
     has_docker_networks: bool = False
     """It is no part of the `spec`, because all versions of all services of a stack have the same networks."""
+    must_reopen_ports: bool = False
+    """Whether listening is `required` for the ports that an earlier version had open."""
+    port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
+    """Its own ports, each with the one to which their domains lead in the current version."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -78,3 +78,19 @@ def test_an_error_of_the_system_after_a_path_is_not_hidden(text: str) -> None:
 )
 def test_credentials_that_resemble_such_an_error_are_hidden(text: str, secrets: tuple[str, ...], expected: str) -> None:
     assert without_secrets(text, secrets) == expected
+
+
+@pytest.mark.parametrize(
+    ("output", "shown"),
+    [
+        ("KeyError: 'SMTP_HOST'", ""),
+        ("botocore.NoCredentialsError: Unable to locate credentials", ""),
+        ("java.security.InvalidKeyException: Illegal size", ""),
+        ("TokenError: password=hunter22", "TokenError: password=<hidden>"),
+        ("KeyError: 'postgres://shop:hunter22@db'", "KeyError: 'postgres://shop:<hidden>@db'"),
+        ("KeyError: 'known-secret'", "KeyError: '<hidden>'"),
+        ("ErrorToken: hunter22", "ErrorToken: <hidden>"),
+    ],
+)
+def test_the_name_of_an_exception_is_not_that_of_a_credential(output, shown):
+    assert without_secrets(output, ["known-secret"]) == (shown or output)

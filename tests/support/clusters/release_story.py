@@ -127,8 +127,8 @@ class ReleaseStory:
         shop.wait(5)
         restarts = Counter(shop.started[starts_before:])
         assert ("new version" in told["shop_web"]) == (self.last in shop.running("web")), told
-        assert ("is broken" in told["shop_worker"]) == (shop.flaws[self.last] in ("worker", "crashes")), told
-        assert "is broken" in told["shop_worker"] or not restarts["worker", self.last], told
+        assert ("new version" in told["shop_worker"]) == (self.last in shop.running("worker")), told
+        assert "is broken" not in told["shop_worker"] and not restarts["worker", self.last], told
         assert verdict["command"] == "raftyard rollback -p shop"
 
     def check_only_served_return(self, started: list[tuple[str, int]], expected: int) -> None:

@@ -26,8 +26,8 @@ def outcomes(verdict):
 @pytest.mark.parametrize(
     ("flaw", "expected"),
     [
-        ("crashes", [f"has completed with {NEW}", "runs version 1", f"is broken with {NEW}"]),
-        ("worker", [f"has completed with {NEW}", f"runs {NEW}", f"is broken with {NEW}"]),
+        ("crashes", [f"has completed with {NEW}", "runs version 1", "runs version 1"]),
+        ("worker", [f"has completed with {NEW}", f"runs {NEW}", "runs version 1"]),
         ("migration", [f"has failed with {NEW}", "runs version 1, and waits for another service", f"runs {NEW}"]),
     ],
 )

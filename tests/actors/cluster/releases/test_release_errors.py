@@ -21,6 +21,8 @@ SECONDS = {
     ".": (10, 0, (PathCounts(PAGE, answer_s=0.01),)),
     "X": (0, 10),
     "x": (0, 1),
+    "H": (0, 10, (PathCounts(POLL, errors=10),)),
+    "E": (0, 10, (PathCounts(PAGE, errors=10),)),
     "4": (6, 4),
     "6": (4, 6),
     "w": (0, 0, (PathCounts(PAGE, waiting=3),)),
@@ -54,6 +56,8 @@ def samples(seconds: str) -> list[Sample]:
         pytest.param("..X   ", "   XXX", False, id="database failed before"),
         pytest.param(".     ", " .XXXX", False, id="database fails afterwards"),
         pytest.param("444444", "   666", False, id="hardly worse"),
+        pytest.param("H.H...", "   HHH", False, id="only gets the path that has always failed"),
+        pytest.param("H.H.HH", "   EEE", True, id="breaks pages beside that path"),
     ],
 )
 def test_a_release_is_only_blamed_for_its_own_errors(old, new, fails):

@@ -130,7 +130,7 @@ def test_a_failed_job_does_not_run_its_old_image_again_while_the_corrected_one_i
 @pytest.mark.parametrize("restart", ["no", "on-failure:1", "always"])
 @pytest.mark.parametrize("is_update", [False, True], ids=["first", "update"])
 def test_a_service_that_has_crashed_until_now_starts_again(yard, restart, is_update):
-    web = {"image": "web:2", "restart": restart}
+    web = {"image": "web:2", "restart": restart, "deploy": {"update_config": {"failure_action": "pause"}}}
     if is_update:
         deploy(yard, web=web | {"image": "old:1"})
     yard.ask(ChangeStack(stack="shop", body={"services": {"web": web}, "x-raftyard": {"like_compose": True}}))

@@ -44,7 +44,7 @@ def test_a_failed_release_does_not_return_with_the_second_rollback(shop):
     shop.release(2, "worker")
     for _ in range(2):
         assert (shop.roll_back()["state"], releases(shop)) == ("succeeded", ({1}, {1}))
-    with pytest.raises(StepFailed, match="has never served"):
+    with pytest.raises(StepFailed, match="no previous spec"):
         shop.roll_back("worker")
     shop.sim.ask(RollBackService(service="shop_worker", to_version=2), "roll back")
     shop.wait(2)

@@ -38,7 +38,7 @@ def test_a_deployment_says_at_once_which_setting_it_needs():
         assert clients["kind"] == "clients-hidden"
         assert refused["sentence"] == "shop_web cannot start: mounting /srv/app/data is not allowed."
         assert refused["reason"].startswith("Restart the server with ALLOW_MOUNTS=/srv/app/data to allow this.")
-        assert port["sentence"] == "shop_web answers at localhost:8080, also from other machines."
+        assert port["sentence"] == "shop_web is published at localhost:8080, also from other machines."
 
 
 def test_what_a_setting_now_allows_starts_as_soon_as_the_server_has_restarted():
