@@ -76,6 +76,6 @@ class RolloutFacts(TypedDict):
     compared: NotRequired[list[tuple[int, int]]]
     """If it has ports: the current and the previous version, as proxies know them."""
     has_answered: NotRequired[bool]
-    """While most of its requests fail: whether any request to the current version has succeeded."""
+    """After an update, and while most requests fail: whether any request to the current version has succeeded."""
     was_failing: NotRequired[bool]
-    """At the same time: whether the previous version had errors, too."""
+    """Whether it has errors, and the previous version had some, too."""

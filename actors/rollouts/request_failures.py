@@ -111,9 +111,9 @@ def advise_on_failures(*, may_be_warming_up: bool) -> str:
     return f"{warm_up}To deploy it anyway, set `max_failure_ratio: 1` in its update_config."
 
 
-def was_failing(old: Iterable[Sample]) -> bool:
+def has_errors(samples: Iterable[Sample]) -> bool:
     """Check whether a version had errors among its last requests."""
-    return any(sample.errors for sample in _take_requests(sorted(old)))
+    return any(sample.errors for sample in _take_requests(sorted(samples)))
 
 
 def find_failures(samples: Iterable[Sample], previous: Sequence[Sample] = ()) -> Tally | None:

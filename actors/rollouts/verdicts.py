@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from ..causes.kinds import PausedByRequest
 from ..causes.stored import decode, decode_failure
@@ -35,6 +35,7 @@ _AWAITED = dict.fromkeys(_NOT_LISTENING, "not listening yet") | {
     "requests-fail": "most requests fail",
 }
 """What the progress says about an obstacle."""
+_ALREADY_FAILING = "Requests were already failing before this release."
 
 Failure = tuple[str, ProblemView]
 """The cause, and its description."""
@@ -72,7 +73,7 @@ class Rollout:
             for problem in problems
             if problem["severity"] != "notice" and ("service" not in problem or problem["service"] in services)
         ]
-        view = _sum_up(verdicts, warnings)
+        view = _sum_up(verdicts, [*warnings, *_warn_of_older_errors(services, warnings)])
         return _with_outcomes(view, services) if view["state"] == "failed" else view
 
     def _judge_service(
@@ -141,12 +142,23 @@ def _weigh_requests(problem: ProblemView, facts: RolloutFacts | None) -> Problem
     is_changed = facts.get("is_changed", True)
     is_older = not is_changed or facts.get("was_failing", False)
     if is_older:
-        problem["reason"] += " Requests were already failing before this release."
+        problem["reason"] += f" {_ALREADY_FAILING}"
     if not is_changed or facts.get("has_answered") or not is_judged(spec.get("update", {}).get("max_failure_ratio", 0)):
         problem.pop("fails_after_s", None)
     elif "fails_after_s" in problem:
         problem["reason"] += " " + advise_on_failures(may_be_warming_up=not (is_older or spec.get("healthcheck")))
     return problem
+
+
+def _warn_of_older_errors(
+    services: Mapping[str, RolloutFacts | None], known: list[ProblemView]
+) -> Iterator[ProblemView]:
+    """Point out the errors that a release has inherited, if they are too few for the status."""
+    reported = [problem["service"] for problem in known if problem["kind"] == "requests-fail"]
+    for name, facts in services.items():
+        if facts is not None and facts.get("was_failing") and name not in reported:
+            warning = _describe_failure("errors-continue", name, f"Some requests to {name} fail with status 5xx.")
+            yield warning | {"severity": "warning", "reason": _ALREADY_FAILING}
 
 
 def _with_outcomes(view: RolloutView, services: Mapping[str, RolloutFacts | None]) -> RolloutView:

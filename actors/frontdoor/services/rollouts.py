@@ -10,13 +10,13 @@ from msgspec.structs import replace
 from ...errors import InvalidRequest, NotPermitted
 from ...leader.answers.removals import REMOVAL
 from ...leader.answers.rollouts import ROLLOUT, STACK_CHANGE, encode_changes
-from ...messages import Author
+from ...messages import PORT_PUBLISHER, Author
 from ...requests import DescribeRemoval, DescribeRollout
 from ...responses import ProblemView, RolloutView, ServiceDetail
 from ...rollouts.facts import RolloutFacts
 from ...rollouts.progress import update_state
 from ...rollouts.removals import RemovalFacts
-from ...rollouts.request_failures import was_failing
+from ...rollouts.request_failures import has_errors
 from ...rollouts.verdicts import Rollout, judge_removal
 from ...system import Promise
 from ..base.part import Part, PartContext, handles
@@ -85,23 +85,24 @@ class Rollouts(Part):
         """List the problems of the status, and then the guards and certificates that are not in effect yet."""
         problems, pending = self._health.own_problems(by), self._domains.list_pending(facts)
         found = problems.then(lambda first: pending.then(lambda last: [*first, *last]))
-        return found.then(partial(self._examine_failing, facts))
+        return found.then(partial(self._examine_requests, facts))
 
-    def _examine_failing(self, services: Facts, problems: Problems) -> Promise[Problems] | Problems:
-        """Add what visitors got to the facts of the services whose requests fail, and pass the problems on."""
-        named = [services.get(problem["service"]) for problem in problems if problem["kind"] == "requests-fail"]
-        failing = [facts for facts in named if facts is not None and "compared" in facts]
-        if not failing:
+    def _examine_requests(self, services: Facts, problems: Problems) -> Promise[Problems] | Problems:
+        """Add what visitors got to the facts of the services that fail or were updated, and pass the problems on."""
+        failing = [problem["service"] for problem in problems if problem["kind"] == "requests-fail"]
+        visited = {name: facts for name, facts in services.items() if facts is not None and "compared" in facts}
+        examined = [facts for name, facts in visited.items() if name in failing or _is_updated(facts)]
+        if not examined or not self._door.context.is_alive(PORT_PUBLISHER):
             return problems
 
         def add(samples: Samples) -> Problems:
-            for facts in failing:
+            for facts in examined:
                 new, old = [samples.of_version[number, template] for number, template in facts["compared"]]
                 facts["has_answered"] = any(sample.good for sample in new)
-                facts["was_failing"] = old is not new and was_failing(old)
+                facts["was_failing"] = old is not new and has_errors(old) and has_errors(new)
             return problems
 
-        versions = [(number, template) for facts in failing for number, template in facts["compared"]]
+        versions = [(number, template) for facts in examined for number, template in facts["compared"]]
         return self._checks.collect_samples(versions).then(add)
 
     def _follow_change(self, key: tuple[str, ...]) -> Rollout:
@@ -129,6 +130,10 @@ class Rollouts(Part):
         for name, facts in tuple(starting.items()):
             self._replicas.add_to_service(cast(ServiceDetail, facts["service"])).on_settled(partial(add, name))
         return promise
+
+
+def _is_updated(facts: RolloutFacts) -> bool:
+    return facts.get("is_changed", False) and update_state(facts["service"]) == "completed"
 
 
 def _is_starting(facts: RolloutFacts) -> bool:

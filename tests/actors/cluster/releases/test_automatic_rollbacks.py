@@ -61,8 +61,8 @@ def test_errors_that_were_there_before_are_a_warning():
     with released_shop() as shop:
         shop.visited, shop.habit = shop.hosts, "failing webhook"
         release_web(shop, 1)
-        shop.wait(4)
         for _ in range(2):
+            shop.wait(4)
             verdict = release_web(shop, 2)
             assert verdict["state"] == "succeeded"
             assert "already failing" in verdict["problems"][0]["reason"]

@@ -86,6 +86,7 @@ def test_the_verdict_says_what_an_update_waits_for(yard):
 def test_a_missing_login_fails_the_update_at_once_and_names_the_command(yard):
     web = {"image": "hub.example:5000/web:2", "restart": "always", "deploy": QUICK}
     deploy(yard, web=web | {"image": "web:1"})
+    yard.run(5)  # A rollback only completes once the old replica has run for its monitor time.
     yard.engine.images.registry.needs_login, began_s = True, yard.now
     problem = deploy(yard, web=web)["services"][0]["problem"]
     assert yard.now - began_s < 3
