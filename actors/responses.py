@@ -273,6 +273,21 @@ class ProblemView(TypedDict):
     """An image that its registry refuses to send, perhaps for lack of a login."""
 
 
+class PublishedPortView(TypedDict):
+    """Where a port is published, and by whom."""
+
+    address: str
+    """0.0.0.0 stands for all addresses of the host."""
+    published: int
+    """0 for a free port. Only the answers about a single service and about tasks have its number."""
+    target: int
+    protocol: str
+    publisher: Literal["docker", "proxy", "process"]
+    """The container engine, Raftyard's proxy, or the replica itself."""
+    is_closed: NotRequired[bool]
+    """Only if Docker does not publish it, because all networks of the service are internal."""
+
+
 class ServiceSummary(TypedDict):
     """A service, with the desired and the current number of replicas."""
 
@@ -315,6 +330,7 @@ class ServiceSummary(TypedDict):
     image_has_volumes: NotRequired[bool]
     """Only if its image declares volumes, which is known once that has been pulled."""
     stack: NotRequired[str]
+    published_ports: NotRequired[list[PublishedPortView]]
     domains: NotRequired[list[DomainView]]
     standbys: NotRequired[StandbysView]
     """Only for a database with standbys. They count as its replicas."""
@@ -526,6 +542,8 @@ class TaskView(TypedDict):
     address: NotRequired[str | None]
     """The address of the replica on its machine."""
     ports: NotRequired[list[dict[str, int]] | None]
+    published_ports: NotRequired[list[PublishedPortView]]
+    """The ports that Docker has bound for this container."""
     health: NotRequired[Literal["starting", "healthy", "unhealthy"] | None]
     """Only if the service has a health check."""
     health_problem: NotRequired[str | None]
@@ -693,7 +711,8 @@ class Danger(TypedDict):
 
     kind: str
     """`service-removed`, `data-left`, `starts-empty`, `other-data`, `backups-removed`, `copies-removed`,
-    `replicas-stop`, `domain-removed`, `guard-removed`, `tie-removed`, `direct-ports-removed` or `networks-replaced`.
+    `replicas-stop`, `domain-removed`, `guard-removed`, `tie-removed`, `direct-ports-removed`, `port-opened`,
+    `visitors-trusted`, `network-edited` or `networks-replaced`.
     `more` counts those after the first 100. New versions can add kinds."""
     service: str
     sentence: str
@@ -709,6 +728,10 @@ class StackDetail(StackSummary):
     warnings: NotRequired[list[StackWarning]]
     notes: NotRequired[list[ProblemView]]
     """After a deployment: what a setting of the server refuses, where ports answer, and that replicas are simulated."""
+    docker_networks: NotRequired[bool]
+    """Only if Docker publishes its ports by default: whether it also has Docker's networks."""
+    missing_settings: NotRequired[dict[str, Any]]
+    """After a deployment: what the file needs to give the same ports and networks on a new server, as an override."""
     shown_notes: NotRequired[list[str]]
     """For a stack that `raftyard up` has deployed: the digests of the notes that it need not show again."""
     log_index: NotRequired[int]
@@ -1081,6 +1104,10 @@ class PlanView(TypedDict):
     """Nodes that were not checked, because too many are nearly full."""
     notes: NotRequired[list[ProblemView]]
     """What the deployment of the stack or service will say."""
+    published_ports: NotRequired[dict[str, list[PublishedPortView]]]
+    """The ports after the change, by service."""
+    missing_settings: NotRequired[dict[str, Any]]
+    """As after the deployment of the stack."""
     dangers: NotRequired[list[Danger]]
     warnings: NotRequired[list[StackWarning]]
     """Only for a stack."""

@@ -69,7 +69,7 @@ class Parts:
     def __init__(self, shared: PartContext, home: Home, settings: ClusterSettings, salt: int) -> None:
         offer, parent, is_first = settings.offer, home.spec.parent, home.spec.cluster == "0"
         engines = tuple([engine_actor(kind) for kind in offer.kinds])
-        replicas = ReplicaDetails(shared, engines, offer.cluster)
+        replicas = ReplicaDetails(shared, engines, offer.cluster, offer.published_at)
         certificates = Certificates(shared) if is_first else None
         notes = DeploymentNotes(shared, offer, certificates)
         domains, kept = Domains(shared, offer), KeptSettings(shared)
@@ -101,7 +101,7 @@ class Parts:
             AwaitedVerdicts(shared, rollouts, drains),
             WaitingServices(shared),
             PastUsage(shared, home),
-            Stacks(shared, others, notes, kept, web_ports, domains),
+            Stacks(shared, others, notes, kept, web_ports, domains, offer.published_at),
             MountChecks(shared, offer),
             PlanPreviews(shared, others, notes, kept, web_ports, domains),
             Rebalancing(shared),

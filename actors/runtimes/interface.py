@@ -129,6 +129,8 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     ports: tuple[tuple[int, int], ...] = ()
     """(port in the replica, port at `address`) for each published port, in the order of the spec, and for that of the
     health check."""
+    bindings: tuple[tuple[str, int, int, str], ...] = ()
+    """(address, published port, port in the replica, protocol) for each port that the engine itself has bound."""
     healthcheck: Healthcheck | None = None
     """The health check of the image, for a replica whose spec has none."""
     grace_s: float = 10.0

@@ -20,6 +20,7 @@ from ...system import Promise
 from ..base.part import Part, PartContext, handles, kept
 from ..base.questions import Answers
 from ..base.refusals import unknown_service
+from .port_views import show_ports, with_free_numbers
 
 OUTPUT_S = 5.0
 """Output that is not read by then is omitted."""
@@ -30,10 +31,12 @@ MEASURE_S = 2.0
 class ReplicaDetails(Part):
     """Asks the actors in `engines`, where the cluster is called `cluster`."""
 
-    def __init__(self, shared: PartContext, engines: tuple[str, ...], cluster: str) -> None:
+    def __init__(self, shared: PartContext, engines: tuple[str, ...], cluster: str, published_at: str) -> None:
         super().__init__(shared)
         self._engines = engines
         self._cluster = cluster
+        self.published_at = published_at
+        """The address of this host for ports without one."""
 
     @property
     def has_engines(self) -> bool:
@@ -111,6 +114,9 @@ class ReplicaDetails(Part):
                 detailed["pull_problem"] = refusals[0]
             if ports:
                 detailed["ports"] = ports
+            if published := show_ports(service, self.published_at):
+                reports = [answer.value for answer in answers.values()]
+                detailed["published_ports"] = with_free_numbers(published, reports)
             if problems:
                 detailed["reason"] = "; ".join(filter(None, [*problems, service.get("reason")]))
             return detailed

@@ -40,6 +40,7 @@ from ..base.part import Part, PartContext, handles
 from ..base.refusals import check_not_nested, conflict, unknown_service
 from ..domains.domains import Domains
 from ..replicas.details import ReplicaDetails
+from ..replicas.port_views import with_published_ports
 from .deployment_notes import DeploymentNotes, Notes
 from .kept_settings import KeptSettings
 
@@ -73,8 +74,11 @@ class Services(Part):
 
     @handles(DescribeServices)
     def list(self, question: DescribeServices) -> Promise[ServiceList]:
+        def add_ports(page: ServiceList) -> ServiceList:
+            return page | {"results": with_published_ports(page["results"], self._replicas.published_at)}
+
         asked = SERVICES(offset=question.offset, limit=question.limit)
-        return self._questions.ask_leader(asked).then(self._domains.add_links)
+        return self._questions.ask_leader(asked).then(self._domains.add_links).then(add_ports)
 
     @handles(DescribeService)
     def describe(self, question: DescribeService) -> Promise[ServiceDetail]:

@@ -44,6 +44,7 @@ from ..base.part import Part, PartContext, handles, kept
 from ..base.refusals import refusal, unknown_stack
 from ..domains.domains import Domains
 from ..domains.web_ports import WebPorts
+from ..replicas.port_views import with_published_ports
 from .deployment_notes import DeploymentNotes, Notes
 from .kept_settings import KeptSettings
 
@@ -64,10 +65,12 @@ class Stacks(Part):
         settings: KeptSettings,
         web_ports: WebPorts,
         domains: Domains,
+        published_at: str,
     ) -> None:
         super().__init__(shared)
         self._others, self._notes, self._settings, self._web_ports = others, notes, settings, web_ports
         self._domains = domains
+        self._published_at = published_at
 
     # -- reading
 
@@ -78,7 +81,10 @@ class Stacks(Part):
     @handles(DescribeStack)
     def describe(self, question: DescribeStack) -> Promise[StackDetail]:
         missing = unknown_stack(question.stack, self._door.id)
-        return self._questions.ask_leader(STACK(question.stack), missing)
+        return self._questions.ask_leader(STACK(question.stack), missing).then(self._add_ports)
+
+    def _add_ports(self, stack: StackDetail) -> StackDetail:
+        return stack | {"services": with_published_ports(stack["services"], self._published_at)}
 
     @handles(DescribeStackDocument)
     def document(self, question: DescribeStackDocument) -> Promise[StackDocument]:
@@ -174,7 +180,7 @@ class Stacks(Part):
 
     def _add_warnings_and_notes(self, detail: StackDetail, stack: StackSpec) -> Promise[StackDetail]:
         def answer(notes: Notes) -> StackDetail:
-            warned = detail | {"warnings": list_warnings(stack.ignored)}
+            warned = self._add_ports(detail) | {"warnings": list_warnings(stack.ignored)}
             return warned | {"notes": notes} if notes else warned
 
         return self._notes.find_notes(detail["name"], stack.services, detail["services"]).then(answer)

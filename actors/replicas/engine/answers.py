@@ -200,6 +200,11 @@ def replica_view(
     if seen is None:
         return view
     view |= {"replica": seen.id, "address": seen.address}
+    if seen.bindings:
+        view["published_ports"] = [
+            {"address": address, "published": published, "target": target, "protocol": protocol, "publisher": "docker"}
+            for address, published, target, protocol in seen.bindings
+        ]
     if seen.ports:
         view["ports"] = [{"target": inside, "published": outside} for inside, outside in seen.ports]
     if seen.state == "running" and (wanted.spec.healthcheck or seen.healthcheck) is not None:

@@ -92,6 +92,7 @@ class ReplicaObserver:
             stack=labels["stack"],
             address=address,
             ports=ports,
+            bindings=_list_bindings(row),
             healthcheck=msgspec.json.decode(check, type=Healthcheck) if check else None,
             grace_s=time_to_stop_s(row["Labels"]),
             start_problem=self._hooks.problem(id),
@@ -160,6 +161,16 @@ def progress_since_created(state: Mapping[str, Any], *, could_start: bool) -> Pr
     if state.get("Error") or not could_start:
         return Progress("ended", state["ExitCode"] or 127)
     return Progress("created", has_run=False)
+
+
+def _list_bindings(row: Row) -> tuple[tuple[str, int, int, str], ...]:
+    """Sort them, because the engine's order changes with each list."""
+    bindings = [
+        (port.get("IP") or "0.0.0.0", port["PublicPort"], port["PrivatePort"], port.get("Type", "tcp"))
+        for port in row.get("Ports") or ()
+        if port.get("PublicPort")
+    ]
+    return tuple(sorted(bindings))
 
 
 def _listed_progress(row: Row) -> Progress:

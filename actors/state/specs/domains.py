@@ -59,6 +59,16 @@ def port_of(spec: ServiceSpec, domain: Domain) -> HostPort | None:
     return None
 
 
+def is_for_domain(port: HostPort, spec: ServiceSpec) -> bool:
+    """Check whether a port only exists for the web server (`with_ports`)."""
+    return bool(spec.domains) and msgspec.structs.replace(port, target=DEFAULT_PORT.target) == DEFAULT_PORT
+
+
+def list_own_ports(spec: ServiceSpec) -> list[HostPort]:
+    """List the ports that the user has published."""
+    return [port for port in spec.ports if not is_for_domain(port, spec)]
+
+
 def domain_ports(spec: ServiceSpec) -> tuple[int, ...]:
     """The ports in the replicas that domains lead to. 0 stands for the default port if no domain names it."""
     is_named = any(domain.target == DEFAULT_PORT.target for domain in spec.domains)
