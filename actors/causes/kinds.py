@@ -146,6 +146,13 @@ class BrokenCheck(Cause, frozen=True):
     sentence = "its health check does not work, and is ignored: {problem}"
 
 
+class StartOverdue(Cause, frozen=True):
+    """A replica has not been healthy since its start, which cannot be repeated."""
+
+    problem: str
+    sentence = "unhealthy, but left running in case it is importing, migrating or recovering: {problem}"
+
+
 class VolumeVanished(Cause, frozen=True, kw_only=True):
     volume: str
     node: str

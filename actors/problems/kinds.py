@@ -778,6 +778,12 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard certificate list",
         about="{name}",
     ),
+    "start-overdue": Kind(
+        severity="error",
+        sentence="A replica of {service} has been unhealthy since it started.",
+        reason="It is left running, because it may be importing, migrating or recovering data. {problem}",
+        command=LOGS,
+    ),
     "unhealthy": Kind(
         severity="error",
         sentence="{replicas} unhealthy.",

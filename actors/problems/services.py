@@ -20,6 +20,7 @@ from ..causes.kinds import (
     ReplicasFailed,
     RunByCompose,
     SecondWriter,
+    StartOverdue,
     VolumeVanished,
     Wait,
     WaitsForPort,
@@ -276,6 +277,12 @@ def _other_writer(service: ServiceFacts) -> Found:
     return problem("volume-in-use", service=service.name, problem=notice.conflict, reason=advice)
 
 
+def _overdue(service: ServiceFacts) -> Found:
+    if not isinstance(service.notice, StartOverdue):
+        return None
+    return problem("start-overdue", service=service.name, problem=sentence(service.notice.problem))
+
+
 def _habit(service: ServiceFacts) -> Found:
     """What somebody has done with Docker's own commands."""
     match service.notice:
@@ -346,6 +353,7 @@ FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
     _restored_job,
     _update,
     _blocked,
+    _overdue,
     _start,
     _loop,
     _given_up,

@@ -10,6 +10,7 @@ from ..runtimes.interface import DesiredReplica, Kind, ReplicaKey
 from ..state.specs.constraints import Machine
 from ..state.specs.placeholders import of_replica
 from ..state.specs.service import TEMPLATE, ServiceSpec, runtime_of
+from ..state.specs.volumes import writes_data
 from ..state.values.records import AssignedTasks, Assignments, Template
 
 
@@ -125,6 +126,7 @@ def _replicas(
             has_docker_networks=template.has_docker_networks,
             must_reopen_ports=template.must_reopen_ports,
             port_aliases=template.port_aliases,
+            has_data=template.has_volumes or writes_data(spec),
         )
         for offset in range(run.count)
     ]

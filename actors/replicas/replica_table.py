@@ -25,6 +25,12 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     has_run: bool = False
     was_healthy: bool = False
     """According to the log. After a restart of this program, it keeps serving until a check says otherwise."""
+    passed_ns: int | None = None
+    """When this program last saw its health check pass."""
+    has_restarted: bool | None = None
+    """Whether somebody has started its container again since then. None until the engine has answered."""
+    overdue: str = ""
+    """Why it is not healthy, if its time to start is over but it must not be interrupted."""
     refusal: str | None = None
     """Why it cannot be created or started."""
     waits_for_disk: bool = False
@@ -53,6 +59,11 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     """When it was first seen running. None if it was ready before this program started."""
     ready_after_ns: dict[str, int] = {}
     """How long after the request its health check first passed, and its ports were first open."""
+
+    def note_passed_check(self, now_ns: int) -> None:
+        """Record that its health check has passed."""
+        self.passed_ns, self.has_restarted, self.overdue = now_ns, None, ""
+        self.note_ready("health", now_ns)
 
     def note_ready(self, sign: str, now_ns: int) -> None:
         """Record the first time of a sign that the replica is ready."""
@@ -114,7 +125,9 @@ class ReplicaTable:
     def is_ready(self, key: ReplicaKey) -> bool:
         """Check whether the replica of an assigned task may get clients, as long as it runs."""
         state = self.states.get((key.cluster, self.wanted[key].node), {}).get(key.task)
-        return state == TaskState.RUNNING or (state == TaskState.STARTING and self.tracked[key].was_healthy)
+        if state == TaskState.STARTING:
+            return self.tracked[key].was_healthy and not self.tracked[key].overdue
+        return state == TaskState.RUNNING
 
     def upcoming(self) -> list[DesiredReplica]:
         """List one replica of each version that will run here soon."""

@@ -81,6 +81,9 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     must_reopen_ports: bool = False
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
     """For these, see `Template`."""
+    """For both, see `Template`."""
+    has_data: bool = False
+    """Whether it can write to a directory or volume that outlives it, including those that its image declares."""
 
     @property
     def is_kept(self) -> bool:
@@ -582,6 +585,10 @@ class Runtime(Protocol):
 
     def is_stopping(self, id: str) -> bool:
         """Check whether a client of the engine has paused a replica, or has recently begun to stop it."""
+        ...
+
+    def uptime_s(self, id: str) -> float | None:
+        """Return the time since the last start of a replica. None if it is gone, or nobody can start it again."""
         ...
 
     def is_healthy(self, seen: ObservedReplica, check: Healthcheck) -> str:

@@ -5,7 +5,7 @@ fewest others have to stop, then to the one where those with the lowest priority
 the fewest replicas of its own service. No more are stopped than necessary. Displaced replicas wait until there is
 room again. A plan is a single log entry that stops these replicas and starts the others, so no other service can take
 the room in between. Nodes of nested clusters are never displaced: each remains until its cluster releases it, which
-may never happen.
+may never happen. Neither is a service while one of its replicas with data is starting.
 
 A stop-first update that has no room for its new replicas displaces others as well, one for each old replica that it
 replaces.
@@ -32,6 +32,7 @@ from ..state.values.settings import PRIORITY_GAP
 from .reasons import Displaced, Displacing, Reasons
 from .reconcile import starts_in, target_of
 from .rolling_update import next_step
+from .unfinished_starts import has_unfinished_start
 
 MOST_AT_ONCE = 12
 """The number of replicas for which one plan makes room. The next plan continues."""
@@ -95,6 +96,7 @@ class _Preemption:
             one.number: one
             for one in state.services()
             if one.spec.priority <= highest and one.placed and one.spec.cluster is None
+            if not has_unfinished_start(state, one)
         }
         self._replaced = NO_TASKS
         """The old replica that an update replaces, if there is one."""

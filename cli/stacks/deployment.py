@@ -127,7 +127,7 @@ def _apply_deployment(
         if deployment.force_recreate:
             names = [f"{name}_{service}" for service in deployment.choice.names or active_services(document)]
         else:
-            names = _list_failed_hooks(client, deployment, document)
+            names = _list_failed_hooks(client, deployment, document, before)
         if names:
             deployed |= _restart_unchanged(client, before, deployed, names)
     if deployment.choice.names:
@@ -136,7 +136,9 @@ def _apply_deployment(
     return deployed
 
 
-def _list_failed_hooks(client: Client, deployment: Deployment, document: dict[str, Any]) -> list[str]:
+def _list_failed_hooks(
+    client: Client, deployment: Deployment, document: dict[str, Any], before: StackDetail
+) -> list[str]:
     """List the services whose `post_start` has failed. It only runs again in a new replica."""
     services = active_services(document)
     hooked = [f"{deployment.name}_{name}" for name, service in services.items() if service.get("post_start")]
@@ -145,7 +147,9 @@ def _list_failed_hooks(client: Client, deployment: Deployment, document: dict[st
     with suppress(RaftyardError):  # Older servers cannot say.
         problems = cast("RolloutView", client.ask("POST", "rollout", {"stack": deployment.name}))["problems"]
         failed = {problem["service"] for problem in problems if problem["kind"] == "start-command-failed"}
-        return [name for name in hooked if name in failed]
+        # The hook may have failed because its database is still importing.
+        started = {service["name"] for service in before["services"] if service["running"] >= service["replicas"]}
+        return [name for name in hooked if name in failed and name in started]
     return []
 
 

@@ -5,17 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
+from typing import cast
 
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
 from raftyard.actors.state.specs.service import ServiceSpec
+from raftyard.api.calling.polling import poll
 from raftyard.projects.local_engine import LocalEngine
 
 from .container_differences import Inspected
 
 MAX_LINES = 5
 MAX_LINE_CHARACTERS = 300
+MAX_START_S = 35.0
+"""By default, Docker runs the first health check after 30 s."""
 STABLE_S = 10.0
 """Docker also considers a container to have recovered once it has run for this long."""
 
@@ -28,16 +32,36 @@ def describe_failing(
         spec = specs.get(container.service)
         if spec is None or not spec.replicas or spec.is_job:
             continue
-        with engine.docker() as docker:
-            details = docker.inspect_container(container.id)
+        details = _inspect_once_started(engine, container.id)
         if is_crashing(details, datetime.now(UTC)):
             yield f"{container.name} keeps crashing"
             yield from _quote(_read_output(engine, container.id))
             yield f"repair it under Compose, or give {container.service} `deploy: {{replicas: 0}}`"
+        elif is_starting_with_data(details) and details["State"]["Health"].get("Log"):
+            yield f"{container.name} is still starting, and may be importing or recovering data"
+            yield "repeat this command once `docker compose ps` shows it as healthy"
         elif stays_unhealthy(details, spec):
-            yield f"{container.name} is unhealthy, and Raftyard replaces such containers"
+            yield f"{container.name} is unhealthy"
             yield from _quote((details["State"]["Health"].get("Log") or [{}])[-1].get("Output", ""))
-            yield f"correct the check of {container.service}, or give it `healthcheck: {{disable: true}}`"
+            yield "if it is still importing or recovering data, let it finish"
+            yield f"otherwise, correct the check of {container.service}, or give it `healthcheck: {{disable: true}}`"
+
+
+def _inspect_once_started(engine: LocalEngine, id: str) -> Inspected:
+    """Inspect a container. If it has data, give its health check some time to reach a verdict."""
+    with engine.docker() as docker:
+        for details in poll(lambda: docker.inspect_container(id), MAX_START_S):
+            if not is_starting_with_data(details):
+                break
+    return cast(Inspected, details)
+
+
+def is_starting_with_data(container: Inspected) -> bool:
+    """Check whether a container may be importing, migrating or recovering, which a takeover must not interrupt."""
+    state = container["State"]
+    if state.get("Status") != "running" or (state.get("Health") or {}).get("Status") != "starting":
+        return False
+    return any(mount.get("RW") for mount in container.get("Mounts") or ())
 
 
 def is_crashing(container: Inspected, now: datetime) -> bool:

@@ -20,7 +20,7 @@ from .options import AccessOptions
 from .project_home import load_with_project_home
 from .server_facts import deployed_services
 from .server_port import free_server_port
-from .service_choice import ALL_SERVICES, ServiceChoice
+from .service_choice import ALL_SERVICES, ServiceChoice, keep_orphans
 from .unset_variables import check_unset_variables
 
 
@@ -52,6 +52,7 @@ def compose_document(
     if access.is_up:
         publish_directly(client, name, loaded.document)
     deployed = deployed_services(client, name)
+    keep_orphans(loaded.document, choice, deployed)
     repeat_takeover(loaded.document, deployed)
     if access.is_up and not choice.names:
         extend_networks(client, loaded.document, deployed)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from raftyard.actors.parsing.compose.profiles import INACTIVE
@@ -14,11 +14,13 @@ from .ordering import add_dependencies
 
 
 class ServiceChoice(NamedTuple):
-    """Without `names`, all enabled services are deployed. `replicas` overrides the numbers in the files."""
+    """Without `names`, all enabled services are deployed. `replicas` overrides the numbers in the files.
+    `removes_orphans`: services that have left the files are removed even if there are `names`."""
 
     names: tuple[str, ...] = ()
     with_dependencies: bool = True
     replicas: Mapping[str, int] = {}
+    removes_orphans: bool = False
 
 
 ALL_SERVICES = ServiceChoice()
@@ -43,6 +45,13 @@ def load_chosen(sources: Sources, stack: str, choice: ServiceChoice) -> Loaded:
             chosen = add_dependencies(chosen, lambda name: _list_dependencies(services.get(name)))
         document[INACTIVE] = [*document.get(INACTIVE, ()), *[name for name in services if name not in chosen]]
     return loaded
+
+
+def keep_orphans(document: dict[str, Any], choice: ServiceChoice, deployed: Iterable[str]) -> None:
+    """If the user has named services, also leave the deployed services alone that the files no longer have."""
+    if choice.names and not choice.removes_orphans:
+        described = {*document["services"], *document[INACTIVE]}
+        document[INACTIVE] += [name for name in deployed if name not in described]
 
 
 def _list_dependencies(service: Any) -> list[str]:

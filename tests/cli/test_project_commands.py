@@ -134,6 +134,14 @@ def test_up_changes_only_the_named_services(client: Client) -> None:
     assert "expected SERVICE=N" in run("up --scale web", 2)
 
 
+def test_up_with_names_only_removes_other_services_on_request(client: Client) -> None:
+    Path("compose.yaml").write_text("name: shop\nservices: {web: {image: 'nginx:2'}}")
+    assert "removed" not in run("up --dry-run web") + run("up --no-wait web")
+    assert set(replicas(client)) == {"shop_web", "shop_db"}
+    run("up --no-wait --remove-orphans web")
+    assert set(replicas(client)) == {"shop_web"}
+
+
 def test_run_says_how_to_use_a_service_whose_profile_is_off(client: Client) -> None:
     run(run("run --rm tool env", 4).rpartition("run: raftyard ")[2])
     assert replicas(client) == {"shop_web": 2, "shop_db": 1, "shop_tool": 0}

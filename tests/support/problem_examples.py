@@ -9,6 +9,7 @@ from raftyard.actors.causes.kinds import (
     OtherWriter,
     RunByCompose,
     SecondWriter,
+    StartOverdue,
     VolumeVanished,
 )
 from raftyard.actors.messages import conditions
@@ -261,6 +262,7 @@ EXAMPLES = {
         [{"name": "web", "mode": "replicated", "replicas": 1, "spec": {"image": "nginx"}}]
     ),
     "web is simulated: nothing really runs and no port is opened.": note(runtimes=()),
+    "A replica of web has been unhealthy since it started.": service(notice=StartOverdue("the check ended with 2")),
     "The health check of web does not work, and is ignored.": service(
         running=3, notice=BrokenCheck(CheckFailed(code=127, output="sh: curl: not found"))
     ),

@@ -10,6 +10,7 @@ from collections import deque
 from typing import Any
 
 from ...scheduling.autoscaling import Stabilizer, level_of, verdict
+from ...scheduling.unfinished_starts import has_unfinished_start
 from ...state.values.commands import Command, ScaleService
 from ...units import NS_PER_MS
 from ..controller import Controller
@@ -76,7 +77,9 @@ class Autoscaler(Controller):
         decision = verdict(record.spec, self._stabilizers[name], now_ms, record.replicas, used.replicas, level)
         self._why[name] = decision.why
         self._wanted.pop(name, None)
-        if decision.replicas != record.replicas:
+        if decision.replicas < record.replicas and has_unfinished_start(self.leader.state, record):
+            self._why[name] = "a replica with data is still starting"
+        elif decision.replicas != record.replicas:
             self.term.explain(f"scale {name} from {record.replicas} to {decision.replicas}", decision.why, service=name)
             self._wanted[name] = ScaleService(
                 name=name,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ...causes.stored import describe
 from ...messages import Message
 from ...runtimes.interface import Kind, ObservedReplica, Pauses, ReplicaKey, Runtime
 from ...state.specs.containers import Healthcheck
@@ -20,6 +21,7 @@ from .health import HealthChecks
 from .listening import ListeningReplicas
 from .output_secrets import without_own_secrets
 from .slow_starts import SlowStarts
+from .start_guard import StartGuard
 
 LATE_S = 1.0
 """Most programs listen by then, and need no notice in the log."""
@@ -55,6 +57,7 @@ class ReplicaMonitor:
         self._refresh = refresh
         self._pauses = pauses
         self._slow_starts = SlowStarts()
+        self._guard = StartGuard(context, table, calls, refresh)
         self._disk_waits = DiskWaits(context, table, refresh)
         self._timer: Timer | None = None
         self._asking: set[str] = set()
@@ -126,7 +129,7 @@ class ReplicaMonitor:
             if problem:
                 problem = without_own_secrets(problem, ": ", self._table.wanted.get(replica.key))
             if problem == "" and replica.key in self._table.tracked:
-                self._table.tracked[replica.key].note_ready("health", self._context.now_ns())
+                self._table.tracked[replica.key].note_passed_check(self._context.now_ns())
             if self.checks.answered(replica.id, problem, self._context.now_ns()):
                 self._refresh()
             self._run_due_checks()
@@ -143,23 +146,7 @@ class ReplicaMonitor:
             # It was unhealthy before, or somebody has started it again.
             return TaskState.SHUTDOWN if tracked.was_interrupted else TaskState.FAILED
         if state == TaskState.RUNNING and tracked.current is not None:
-            if tracked.current.has_lost_network and self._has_network_again(key):
-                tracked.has_ended = tracked.was_interrupted = True
-                tracked.end = Ended(task=key.task, reason="the service whose network it shares has restarted")
-                return TaskState.SHUTDOWN
-            if tracked.current.is_member:
-                return state if self._has_served(tracked.current.id) else TaskState.STARTING
-            is_healthy = self.checks.is_healthy(tracked.current.id)
-            if is_healthy:
-                tracked.is_stopping = None
-            elif is_healthy is False and self._may_be_stopping(tracked.current):
-                return None
-            elif is_healthy is False:
-                tracked.has_ended, tracked.end = True, self._unhealthy(tracked.current)
-                return TaskState.FAILED
-            if is_healthy and not self.checks.has_working_check(tracked.current.id):
-                return self._state_by_ports(tracked.current)
-            return state if is_healthy else TaskState.STARTING
+            return self._state_of_running(tracked.current)
         if state in (TaskState.COMPLETE, TaskState.FAILED):
             # The reason is reported with the end, after which the leader forgets the task.
             if not tracked.has_ended:
@@ -170,12 +157,42 @@ class ReplicaMonitor:
         # For `reconcile`, a replica that has to be started is starting.
         return TaskState.READY if state == TaskState.STARTING else state
 
+    def _state_of_running(self, replica: ObservedReplica) -> TaskState | None:
+        """Decide the state of a replica whose program runs."""
+        tracked, is_healthy = self._table.tracked[replica.key], self.checks.is_healthy(replica.id)
+        is_protected = False if is_healthy else self._guard.protects(replica)
+        if is_protected is None:
+            return None
+        if replica.has_lost_network and not is_protected and self._has_network_again(replica.key):
+            tracked.has_ended = tracked.was_interrupted = True
+            tracked.end = Ended(task=replica.key.task, reason="the service whose network it shares has restarted")
+            return TaskState.SHUTDOWN
+        if replica.is_member:
+            return TaskState.RUNNING if self._has_served(replica.id) else TaskState.STARTING
+        if is_healthy is None:
+            return TaskState.STARTING
+        if is_healthy:
+            tracked.is_stopping = None
+            return TaskState.RUNNING if self.checks.has_working_check(replica.id) else self._state_by_ports(replica)
+        if is_protected:
+            # The first text stays, because every change of a notice is a log entry.
+            tracked.overdue = tracked.overdue or describe(self.checks.problem(replica.id))
+            return TaskState.STARTING
+        if self._may_be_stopping(replica):
+            return None
+        tracked.has_ended, tracked.end = True, self._unhealthy(replica)
+        return TaskState.FAILED
+
     def _state_by_ports(self, replica: ObservedReplica) -> TaskState:
         """Decide the state of a running replica that has no health check."""
         tracked, port = self._table.tracked[replica.key], self._listening.find_awaited_port(replica)
         is_late = self._context.now_ns() - (tracked.started_ns or 0) >= ns_from_s(LATE_S)
         tracked.late_port = port if is_late else 0
+        tracked.overdue = ""
         if port and (reason := self._listening.why_too_late(replica)):
+            if self._guard.protects(replica):
+                tracked.overdue = reason
+                return TaskState.STARTING
             tracked.has_ended, tracked.end = True, Ended(task=replica.key.task, reason=reason)
             return TaskState.FAILED
         return TaskState.STARTING if port else TaskState.RUNNING

@@ -9,6 +9,7 @@ from ...causes.kinds import (
     Cause,
     Quote,
     RunByCompose,
+    StartOverdue,
     WaitsForDisk,
     WaitsForImage,
     WaitsForPort,
@@ -129,6 +130,8 @@ class AgentReports:
                 yield _notice(task, tracked.data_obstacle)
         elif current.state == "running" and tracked.second_writer:
             yield _notice(task, tracked.second_writer)
+        elif current.state == "running" and tracked.overdue:
+            yield _notice(task, StartOverdue(tracked.overdue))
         elif current.state == "running" and tracked.late_port:
             yield _notice(task, WaitsForPort(tracked.late_port))
         elif current.state == "running" and self._checks.is_broken(current.id):

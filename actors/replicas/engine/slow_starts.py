@@ -1,7 +1,7 @@
 """Gives replicas more time to start if earlier ones were stopped before their first health check had passed.
 
 With Docker Compose, an application that starts more slowly than its health check allows becomes healthy in the end,
-because nothing stops it.
+because nothing stops it. Replicas with data are not stopped here either (`start_guard.py`).
 """
 
 from __future__ import annotations

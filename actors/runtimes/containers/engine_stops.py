@@ -77,6 +77,11 @@ def ended_ns(state: Mapping[str, Any]) -> int:
     return 0 if finished.startswith(_NEVER) else round(_seconds(finished) * 1e9)
 
 
+def seconds_since_start(state: Mapping[str, Any]) -> float:
+    """Return the time since the last start of a container."""
+    return time.time() - _seconds(state["StartedAt"])
+
+
 def started_before(state: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     """Compare the last starts of two containers."""
     return _seconds(state["StartedAt"]) < _seconds(other["StartedAt"])

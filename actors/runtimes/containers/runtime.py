@@ -63,7 +63,7 @@ from .copies.access import PoolAccess
 from .creation import create_container
 from .disk_usage import EngineDisks
 from .endpoints import networks_of
-from .engine_stops import ended_ns, ended_with_engine, has_started, is_being_stopped, stopped_by_client
+from .engine_stops import ended_ns, ended_with_engine, has_started, is_being_stopped, seconds_since_start, stopped_by_client
 from .host_outage import block_traffic
 from .images.identity import ImageIdentity, identify_image
 from .images.store import Images
@@ -512,6 +512,10 @@ class DockerRuntime:
     def is_stopping(self, id: str) -> bool:
         with refusing(self._api) as client:
             return is_being_stopped(self._api, client.inspect_container(id))
+
+    def uptime_s(self, id: str) -> float | None:
+        state = inspect_state(self._api, id)
+        return None if state is None else seconds_since_start(state)
 
     def is_healthy(self, seen: ObservedReplica, check: Healthcheck) -> str:
         with self.volumes.backups.pauses.checking(seen.id) as may_run:

@@ -401,6 +401,9 @@ class ProcessRuntime:
         """Processes have no engine that others could ask to stop them."""
         return False
 
+    def uptime_s(self, id: str) -> float | None:
+        return None
+
     def is_stopping(self, id: str) -> bool:
         return False
 

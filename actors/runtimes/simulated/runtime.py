@@ -212,6 +212,8 @@ class SimulatedEngine:
                 return _single(Step(kind="why", id=arguments[0]))
             case "was_stopped":
                 return _single(Step(kind="stopped", id=arguments[0]))
+            case "uptime_s":
+                return _single(Step(kind="uptime", id=arguments[0]))
             case "is_stopping":
                 return _single(Step(kind="stopping", id=arguments[0]))
             case "resume":
@@ -407,6 +409,8 @@ class SimulatedEngine:
                 replica.shown_health = step.kind == "pass"
             case "why":
                 return replica.why
+            case "uptime":
+                return (self._now_ns - replica.started_ns) / NS_PER_S
             case "stopping":
                 return replica.is_stopped
             case "stopped":

@@ -33,6 +33,7 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
         "interrupted",
         "stopped",
         "stopping",
+        "uptime",
         "logs",
         "usage",
     ]

@@ -147,6 +147,11 @@ def written_mounts(spec: ServiceSpec) -> list[Mount]:
     ]
 
 
+def writes_data(spec: ServiceSpec) -> bool:
+    """Check whether a spec gives replicas any place for data that outlives them."""
+    return bool(written_mounts(spec)) or any(map(_has_no_name, spec.volumes))
+
+
 def allows_outsiders(mount: Mount) -> bool:
     """Check whether the user has declared that containers outside of the stack may write to the same data."""
     return mount.external or mount.shared or not is_on_one_engine(mount)

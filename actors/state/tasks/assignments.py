@@ -155,6 +155,7 @@ def template_of_version(services: dict[int, Service], service: Service, version:
         listening=need_to_listen(service),
         attempt=service.attempt,
         has_docker_networks=has_docker_networks(service.spec),
+        has_volumes=service.has_volumes,
     )
 
 

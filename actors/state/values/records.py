@@ -318,6 +318,8 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Whether listening is `required` for the ports that an earlier version had open."""
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
     """Its own ports, each with the one to which their domains lead in the current version."""
+    has_volumes: bool = False
+    """Whether the image declares volumes where the spec mounts nothing."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

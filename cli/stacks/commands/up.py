@@ -43,15 +43,15 @@ from .deployment_options import with_deployment_options
     help="Time limit for waiting.",
 )
 @click.option("-d", "--detach", is_flag=True, expose_value=False, help="Ignored: replicas always run detached.")
-@click.option(
-    "--remove-orphans", "--quiet-pull", "--quiet-build", "--no-color", is_flag=True, expose_value=False, hidden=True
-)
+@click.option("--remove-orphans", is_flag=True, help="With SERVICE, also remove services that have left the files.")
+@click.option("--quiet-pull", "--quiet-build", "--no-color", is_flag=True, expose_value=False, hidden=True)
 @as_json
 @with_client
 def up(
     client: Client,
     services: tuple[str, ...],
     no_deps: bool,
+    remove_orphans: bool,
     scale: tuple[str, ...],
     pull: str,
     is_dry_run: bool,
@@ -67,7 +67,8 @@ def up(
     from ..deployment import UP_MONITOR_S, deploy_stack
     from ..deployment_request import Deployment
 
-    choice = ServiceChoice(services, with_dependencies=not no_deps, replicas=dict(map(_parse_scale, scale)))
+    replicas = dict(map(_parse_scale, scale))
+    choice = ServiceChoice(services, with_dependencies=not no_deps, replicas=replicas, removes_orphans=remove_orphans)
     deployment = Deployment(is_up=True, max_monitor_s=UP_MONITOR_S, choice=choice, pull=pull == "always", **options)
     if is_dry_run:
         from .preview import preview_deployment

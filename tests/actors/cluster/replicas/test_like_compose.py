@@ -172,8 +172,9 @@ def test_a_slow_stop_does_not_count_as_unhealthy_but_a_failing_check_does():
         yard.engine.stop_container(yard.system.now_ns, first)
         yard.run(3)
         assert (containers(yard.engine), problems(yard)) == ([(first, "ended")], ["stopped"])
-        yard.engine.start_times_s = {"shop_db": 3_600}
         yard.ask(StartService(service="shop_db"))
+        yard.run(3)
+        yard.engine.start_times_s = {"shop_db": 3_600}
         yard.until(lambda: first not in dict(containers(yard.engine)))
 
 

@@ -1,0 +1,88 @@
+"""A replica with data is not interrupted before it has been healthy."""
+
+import pytest
+from cluster_hosts import ClusterHosts
+from engine_yard import EngineYard
+
+from raftyard.actors.requests import ChangeSettings, ChangeStack, DescribeHealth, DescribeService
+
+pytestmark = pytest.mark.slow
+
+CHECK = {"test": "true", "interval": "1s", "retries": 2}
+DATA = {"volumes": ["data:/data"]}
+
+
+def deploy(yard, **keys):
+    services = {"db": {"image": "db", "restart": "always", "healthcheck": CHECK} | keys}
+    document = {"services": services, "volumes": {"data": None}, "x-raftyard": {"like_compose": True}}
+    yard.ask(ChangeStack(stack="shop", body=document))
+
+
+def problems(yard):
+    return [problem["kind"] for problem in yard.ask(DescribeHealth())["problems"] if problem["severity"] != "notice"]
+
+
+@pytest.mark.parametrize(
+    "keys", [DATA, {"volumes": ["/srv/db:/data"]}, {"volumes": ["/data"]}, {"image": "declares-volume"}]
+)
+def test_an_import_outlasts_its_check_a_deployment_and_a_restart_of_the_server(keys):
+    with EngineYard(nodes=1) as yard:
+        yard.engine.start_times_s = {"shop_db": 25}
+        deploy(yard, **keys)
+        yard.run(8)
+        assert problems(yard) == ["start-overdue"]
+        assert "left running" in yard.ask(DescribeService(service="shop_db"))["reason"]
+        deploy(yard, **keys)
+        yard.kill_program()
+        yard.start_program()
+        yard.run(25)
+        assert (len(yard.engine.starts), problems(yard)) == (1, [])
+
+
+@pytest.mark.parametrize("restarts_server", [False, True])
+def test_a_replica_that_was_healthy_and_hangs_is_replaced(restarts_server):
+    with EngineYard(nodes=1) as yard:
+        deploy(yard, **DATA)
+        yard.run(4)
+        [first] = yard.running_ids()
+        yard.engine.start_times_s = {"shop_db": 3_600}
+        if restarts_server:
+            yard.kill_program()
+            yard.start_program()
+        yard.until(lambda: yard.running_ids() not in ([], [first]), 20)
+
+
+def test_a_recovery_after_an_unnoticed_docker_restart_is_left_running():
+    with EngineYard(nodes=1) as yard:
+        deploy(yard, **DATA)
+        yard.run(4)
+        [first] = yard.running_ids()
+        yard.engine.start_times_s = {"shop_db": 12}
+        yard.engine.stop_container(yard.system.now_ns, first)
+        yard.engine.start_container(yard.system.now_ns, first)
+        yard.run(8)
+        assert problems(yard) == ["start-overdue"]
+        yard.run(8)
+        assert (yard.running_ids(), problems(yard)) == ([first], [])
+
+
+def test_a_slow_migration_is_not_rolled_back():
+    with EngineYard(nodes=1) as yard:
+        keys = DATA | {"deploy": {"update_config": {"failure_action": "rollback"}}}
+        deploy(yard, **keys)
+        yard.run(8)
+        deploy(yard, image="db:2", **keys, **{"x-raftyard": {"simulate": {"start_s": 12}}})
+        yard.run(22)
+        assert yard.ask(DescribeService(service="shop_db"))["update"]["state"] == "completed"
+
+
+def test_preemption_waits_for_the_end_of_an_import():
+    with EngineYard(nodes=1, capacity=1) as yard:
+        yard.ask(ChangeSettings(body={"preemption": True}))
+        yard.engine.start_times_s = {"shop_db": 12}
+        deploy(yard, **DATA)
+        yard.run(3)
+        yard.serve("urgent", priority=100)
+        yard.run(6)
+        assert yard.there() == ["shop_db on node_0"]
+        yard.until(lambda: yard.there() == ["urgent on node_0"], 20)
