@@ -464,6 +464,8 @@ class ServiceDetail(ServiceSummary):
     load_distribution: dict[str, int]
     history: list[PastTask]
     earlier: list[EarlierSpec]
+    dangers: NotRequired[list["Danger"]]
+    """After a change of a service with data."""
     verdict: NotRequired["RolloutView"]
     """With `?wait`."""
     waiting: NotRequired[Waiting]
@@ -707,7 +709,7 @@ class StackWarning(TypedDict):
 
 
 class Danger(TypedDict):
-    """Something that a deployment, or the choice of a volume's copy, destroys or exposes."""
+    """Something that a deployment, scaling, or the choice of a volume's copy, destroys or exposes."""
 
     kind: str
     """`service-removed`, `data-left`, `starts-empty`, `other-data`, `backups-removed`, `copies-removed`,

@@ -185,6 +185,14 @@ class SecondWriter(Cause, frozen=True, kw_only=True):
     sentence = "it is not alone with its data: the container {writer} also writes to {volume}"
 
 
+class SecondDatabase(Cause, frozen=True, kw_only=True):
+    """A replica of this `service`, which may be the same one, serves the files that a database replica would open."""
+
+    service: str
+    volume: str
+    sentence = "a second database server would destroy the files in {volume}, which {service} has open"
+
+
 class RunByCompose(Cause, frozen=True, kw_only=True):
     container: str
     sentence = "Docker Compose runs it, as {container}"

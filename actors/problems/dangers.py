@@ -1,12 +1,14 @@
-"""Lists what a deployment, or the choice of a volume's copy, would destroy or expose."""
+"""Lists what a deployment, scaling, or the choice of a volume's copy, would destroy or expose."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import islice
+from collections.abc import Container, Iterator, Mapping, Sequence
+from itertools import chain, islice
+
+from msgspec.structs import replace
 
 from ..responses import Danger, VolumeSummary
-from ..scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
+from ..scheduling.preview.plan_requests import CallPlanRequest, ServicePlanRequest, StackPlanRequest
 from ..state.machine import ClusterState
 from ..state.rules import Rules
 from ..state.specs.containers import Mount
@@ -26,6 +28,7 @@ from ..state.specs.volumes import (
     written_mounts,
 )
 from ..state.values.records import ServiceRecord
+from .second_writers import list_second_writers
 from .words import some, span
 
 MAX_DANGERS = 100
@@ -42,11 +45,14 @@ def list_dangers(state: ClusterState, deployment: StackPlanRequest) -> list[Dang
         return []
     before = {record.name: record for record in stack.services if not is_temporary(record.spec)}
     comparison = _Comparison(state, before, deployment)
-    dangers = (
+    losses = (
         Danger(kind=kind, service=name, sentence=sentence)
         for name, record in before.items()
         for kind, sentence in dict.fromkeys(comparison.list_effects(record))
     )
+    kept = {name: before[name].spec for name in deployment.keeps if name in before}
+    specs = kept | dict(deployment.services)
+    dangers = chain(losses, _compare_writers(deployment.name, before, specs, frozenset(deployment.keeps_replicas)))
     listed = [*_compare_networks(deployment, before), *islice(dangers, MAX_DANGERS)]
     if omitted := sum(1 for _ in dangers):
         listed.append(Danger(kind="more", service="", sentence=f"And {omitted:,} more."))
@@ -65,10 +71,40 @@ def _compare_networks(deployment: StackPlanRequest, before: Mapping[str, Service
 
 
 def list_service_dangers(state: ClusterState, change: ServicePlanRequest) -> list[Danger]:
-    """List the settings that a single service would not keep."""
+    """List the settings that a single service would not keep, and the data to which it adds a second writer."""
     record = state.service(change.name)
     effects = () if record is None else _compare_kept_settings(state, record, change.spec, change.keeps_replicas)
-    return [Danger(kind=kind, service=change.name, sentence=sentence) for kind, sentence in effects]
+    dangers = [Danger(kind=kind, service=change.name, sentence=sentence) for kind, sentence in effects]
+    if written_mounts(change.spec):
+        stack = "" if record is None else record.stack
+        services = [service for service in state.service_table() if service.stack == stack and service.spec.volumes]
+        before = {service.name: service.record() for service in services}
+        specs = {service.name: service.spec for service in services} | {change.name: change.spec}
+        dangers += _compare_writers(stack, before, specs, [change.name] if change.keeps_replicas else [])
+    return dangers
+
+
+def list_call_dangers(state: ClusterState, call: CallPlanRequest) -> list[Danger]:
+    """List the dangers of a service call, which can scale existing services."""
+    dangers = []
+    for request in call.services:
+        record = state.service(request.name)
+        if record is not None and record.spec.volumes:
+            scaled = ServicePlanRequest(name=request.name, spec=replace(record.spec, replicas=request.replicas))
+            dangers += list_service_dangers(state, scaled)
+    return dangers
+
+
+def _compare_writers(
+    stack: str, before: Mapping[str, ServiceRecord], specs: Mapping[str, ServiceSpec], uncounted: Container[str]
+) -> Iterator[Danger]:
+    """The `uncounted` services keep their number of replicas, whatever their new specs say."""
+    old = {name: record.spec for name, record in before.items()}
+    new = dict(specs)
+    for name in old:
+        if name in uncounted and name in new:
+            new[name] = replace(new[name], replicas=old[name].replicas)
+    return list_second_writers(stack, old, new)
 
 
 def list_choice_dangers(volume: VolumeSummary, node: str) -> list[Danger]:

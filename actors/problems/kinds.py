@@ -381,6 +381,12 @@ KINDS: Mapping[str, Kind] = {
     "volume-in-use": Kind(
         severity="error", sentence="{service} cannot start: {problem}.", command=INSPECT, fails_after_s=10
     ),
+    "second-database": Kind(
+        severity="error",
+        sentence="A replica of {service} does not start: {problem}.",
+        command="raftyard scale {service}=1",
+        fails_after_s=3,
+    ),
     "second-writer": Kind(
         severity="error",
         sentence="The data of {service} is at risk: the container {container} also writes to {volume}.",

@@ -19,6 +19,7 @@ from ..causes.kinds import (
     Quote,
     ReplicasFailed,
     RunByCompose,
+    SecondDatabase,
     SecondWriter,
     StartOverdue,
     VolumeVanished,
@@ -277,6 +278,20 @@ def _other_writer(service: ServiceFacts) -> Found:
     return problem("volume-in-use", service=service.name, problem=notice.conflict, reason=advice)
 
 
+def _second_database(service: ServiceFacts) -> Found:
+    notice = service.notice
+    if not isinstance(notice, SecondDatabase):
+        return None
+    if notice.service != service.name:
+        advice = "Give each of these services its own volume."
+    elif service.replicas == 1:
+        advice = "Remove `shared` from the volume, so that the old replica stops first."
+    else:
+        advice = "Run one replica. For a failover, give PostgreSQL standbys, or give the stack copies."
+    found = problem("second-database", service=service.name, problem=str(notice), reason=advice)
+    return found if service.replicas > 1 else found | {"command": INSPECT.format(service=quote(service.name))}
+
+
 def _overdue(service: ServiceFacts) -> Found:
     if not isinstance(service.notice, StartOverdue):
         return None
@@ -350,6 +365,7 @@ FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
     _vanished,
     _habit,
     _other_writer,
+    _second_database,
     _restored_job,
     _update,
     _blocked,

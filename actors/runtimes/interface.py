@@ -81,7 +81,6 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     must_reopen_ports: bool = False
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
     """For these, see `Template`."""
-    """For both, see `Template`."""
     has_data: bool = False
     """Whether it can write to a directory or volume that outlives it, including those that its image declares."""
 

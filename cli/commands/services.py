@@ -26,6 +26,7 @@ from ..output.standbys import describe_upgrade, standbys_of
 from ..output.tables import SERVICES, TASKS
 from ..stacks.commands.logs import logs
 from ..stacks.commands.rollback import undo_service_changes
+from ..stacks.dangers import confirm_service_change, echo_dangers
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
 from .standbys import rebuild_standby, revert_upgrade, switchover, upgrade
 
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from raftyard.actors.responses import TaskList
 
 _SCALED = re.compile(r"(?P<name>.+)=(?P<replicas>\d{1,9})", re.ASCII)
+_yes_option = click.option("-y", "--yes", "is_agreed", is_flag=True, help="Do not ask about dangerous changes.")
 
 
 @click.group("service", cls=Commands)
@@ -110,9 +112,10 @@ service.add_alias(logs)
 
 @click.command("scale")
 @click.argument("sizes", nargs=-1, required=True, metavar="NAME=REPLICAS...")
+@_yes_option
 @with_wait
 @with_client
-def scale(client: Client, sizes: tuple[str, ...], is_waiting: bool, timeout_s: float) -> None:
+def scale(client: Client, sizes: tuple[str, ...], is_agreed: bool, is_waiting: bool, timeout_s: float) -> None:
     """Set the number of replicas of services."""
     wanted = []
     for size in sizes:
@@ -120,9 +123,15 @@ def scale(client: Client, sizes: tuple[str, ...], is_waiting: bool, timeout_s: f
         if found is None:
             raise Invalid(f"{size}: expected NAME=REPLICAS, for example web=5")
         wanted.append((full_service_name(client, found["name"]), int(found["replicas"])))
+    confirmed = []
+    for name, replicas in wanted:
+        if not is_agreed and confirm_service_change(client, name, {"patch": {"replicas": replicas}}, "Scale"):
+            confirmed.append(name)
     scaled = []
     for name, replicas in wanted:
         scaled += client.scale({name: replicas})
+        if name not in confirmed:
+            echo_dangers(scaled[-1].get("dangers", ()))
         bounds = scaled[-1].get("autoscale", {"min": replicas, "max": replicas})
         allowed = min(max(replicas, bounds["min"]), bounds["max"])
         why = "" if allowed == replicas else f", because it is autoscaled from {bounds['min']} to {bounds['max']}"
@@ -155,6 +164,7 @@ def _create(client: Client, name: str, spec: Answer, is_waiting: bool, timeout_s
         made = client.ask("PUT", f"services/{name}", spec, version=0)
     except StaleVersion:
         raise Failed(f"{name} already exists; change it with `raftyard service update {name}`") from None
+    echo_dangers(made.get("dangers", ()))
     click.echo(f"{name} created with {counted(made['replicas'], 'replica')}")
     _point_out_missing_image(name, spec)
     finish(client, made, (lambda: follow_services(client, [made], timeout_s)) if is_waiting else None)
@@ -174,6 +184,7 @@ def _point_out_missing_image(name: str, spec: Answer) -> None:
 @with_change
 @click.option("--pull", is_flag=True, help="Check the registry for a newer image with the same tag.")
 @version_option
+@_yes_option
 @with_wait
 @with_client
 def _update(
@@ -181,6 +192,7 @@ def _update(
     name: str,
     change: ServiceChange,
     pull: bool,
+    is_agreed: bool,
     version: int | None,
     is_waiting: bool,
     timeout_s: float,
@@ -189,7 +201,11 @@ def _update(
     change = change.on(client, name)
     method, body = ("PATCH", change.patch) if change.spec is None else ("PUT", change.spec)
     version = change.version if version is None else version
+    planned = {"patch" if change.spec is None else "spec": body}
+    is_confirmed = not is_agreed and confirm_service_change(client, name, planned, "Update")
     changed = client.ask(method, f"services/{name}", body, version=version, pull="true" if pull else None)
+    if not is_confirmed:
+        echo_dangers(changed.get("dangers", ()))
     click.echo(f"{name} updated, version {changed['version']}")
     finish(client, changed, (lambda: follow_services(client, [changed], timeout_s)) if is_waiting else None)
 

@@ -1,14 +1,16 @@
-"""Shows what a deployment destroys, and asks first if somebody is there to answer."""
+"""Shows what a change destroys, and asks first if somebody is there to answer."""
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, cast
 
 import click
 
+from raftyard.actors.errors import InvalidRequest, NotFound, NotPermitted
 from raftyard.actors.parsing.printable import printable
+from raftyard.api.client import Client
 
 from ..errors import Failed
 
@@ -27,8 +29,21 @@ def echo_dangers(dangers: Iterable[Danger], *, err: bool = True) -> None:
         click.echo(f"warning: {printable(danger['sentence'])}", err=err)
 
 
-def confirm_dangers(planned: PlanView, stack: str) -> None:
+def confirm_dangers(planned: PlanView, name: str, verb: str = "Deploy") -> None:
     """Print the dangers of a plan. Raises Failed unless the user accepts them."""
     echo_dangers(planned["dangers"])
-    if not click.confirm(f"Deploy {stack} anyway?", err=True):
+    if not click.confirm(f"{verb} {name} anyway?", err=True):
         raise Failed("nothing was changed")
+
+
+def confirm_service_change(client: Client, name: str, change: dict[str, Any], verb: str) -> bool:
+    """On a terminal, have the user accept the dangers of a `patch` or `spec`. Returns whether any were shown."""
+    if not is_attended():
+        return False
+    try:
+        planned = cast("PlanView", client.ask("POST", "plan", {"service": {"name": name} | change}))
+    except (InvalidRequest, NotFound, NotPermitted):
+        return False  # The answer to the change itself has the better error, or else its dangers.
+    if "dangers" in planned:
+        confirm_dangers(planned, name, verb)
+    return "dangers" in planned

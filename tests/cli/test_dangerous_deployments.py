@@ -9,7 +9,7 @@ import pytest
 from served_simulation import served_simulation
 
 from raftyard.actors.projects import loader
-from raftyard.cli.stacks import deployment
+from raftyard.cli.stacks import dangers as questions, deployment
 
 pytestmark = pytest.mark.slow
 
@@ -56,6 +56,9 @@ OFFICE = {"name": "shop.test", "allow": ["10.0.0.0/8"]}
         (db("data:/a", "other:/b"), db("data:/b", "other:/a"), "other-data other-data", "other data at /a"),
         (db("/srv/a:/data"), db("/srv/b:/data"), "data-left starts-empty", "may start empty"),
         (db("/data"), db("data:/data"), "starts-empty", "replaces its anonymous volume"),
+        (db("data:/data"), db("data:/data") | db("data:/data", name="pg"), "second-writer", "shop_db and shop_pg"),
+        (db("data:/data"), db("data:/data") | db("data:/data:ro", name="pg"), "", ""),
+        (db("/srv/a:/data"), {"db": db("/srv/a:/data")["db"] | {"scale": 2}}, "second-writer", "directory /srv/a"),
         (web("shop.test"), web(), "domain-removed", "The domain shop.test of shop_web is removed"),
         (web(GUARDED), web(OFFICE), "guard-removed", "shop.test loses its password"),
         (web(OFFICE), web("shop.test", name="app"), "service-removed guard-removed", "list of allowed addresses"),
@@ -94,6 +97,18 @@ def test_a_terminal_is_asked_and_a_script_is_told(served, monkeypatch, is_termin
     assert ("Deploy shop anyway?" in ran.stderr) == bool(answer)
     assert ran.exit_code == (remaining == "shop_db")
     assert [service["name"] for service in served.client.services()] == [remaining]
+
+
+@pytest.mark.parametrize("command", ["scale shop_db=2", "service update shop_db --replicas 2"])
+@pytest.mark.parametrize(("answer", "replicas"), [("n\n", 1), ("y\n", 2), ("", 2)])
+def test_scaling_asks_about_a_second_writer(served, monkeypatch, command, answer, replicas):
+    monkeypatch.setattr(questions, "is_attended", lambda: True)
+    deploy(served, db("data:/data"))
+
+    ran = served.run(*command.split(), *([] if answer else ["--yes"]), input=answer)
+
+    assert ran.stderr.count("warning: The volume shop_data gets a second writer") == 1
+    assert served.client.service("shop_db")["replicas"] == replicas
 
 
 def test_a_rollback_names_the_data_that_it_leaves(served):

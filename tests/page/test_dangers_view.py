@@ -43,3 +43,19 @@ def test_the_choice_of_an_older_copy_says_what_is_lost(visit):
         dialog.get_by_role("combobox").select_option(current)
         dialog.get_by_text("may be older").wait_for(state="detached")
         page.close()
+
+
+def test_scaling_asks_before_it_adds_a_second_writer(visit, pictures):
+    with served_simulation() as served:
+        served.client.ask("PUT", "stacks/shop", {"document": FILE.replace("NAME", "data")})
+        page = visit(url=f"{served.url}/#0/services/shop_db")
+        page.get_by_role("spinbutton", name="replicas").fill("2")
+        page.get_by_role("button", name="Scale", exact=True).click()
+
+        page.get_by_role("dialog").get_by_text("shop_data gets a second writer").wait_for()
+        assert served.client.service("shop_db")["replicas"] == 1
+        pictures(page, "second-writer")
+        with page.expect_response(lambda response: response.request.method == "PATCH"):
+            page.get_by_role("button", name="Scale anyway").click()
+        assert served.client.service("shop_db")["replicas"] == 2
+        page.close()

@@ -8,6 +8,7 @@ from raftyard.actors.causes.kinds import (
     CheckFailed,
     OtherWriter,
     RunByCompose,
+    SecondDatabase,
     SecondWriter,
     StartOverdue,
     VolumeVanished,
@@ -263,6 +264,9 @@ EXAMPLES = {
     ),
     "web is simulated: nothing really runs and no port is opened.": note(runtimes=()),
     "A replica of web has been unhealthy since it started.": service(notice=StartOverdue("the check ended with 2")),
+    "A replica of web does not start: a second database server would destroy the files in data, which web has open.": (
+        service(running=1, notice=SecondDatabase(service="web", volume="data"))
+    ),
     "The health check of web does not work, and is ignored.": service(
         running=3, notice=BrokenCheck(CheckFailed(code=127, output="sh: curl: not found"))
     ),

@@ -73,6 +73,8 @@ class PlanPreviews(Part):
 
     def _describe(self, plan_request: PlanRequest | PatchedService, request: DescribePlan) -> Promise[PlanView]:
         if not request.by.reads_all:
+            if isinstance(plan_request, PatchedService) and list(plan_request.patch) == ["replicas"]:
+                return self._ask_for_scaling(plan_request, request.by)
             return self._ask_for_stack(plan_request, request.by)
         if not isinstance(plan_request, PatchedService):
             _check_schedules(plan_request)
@@ -102,14 +104,20 @@ class PlanPreviews(Part):
             check_specs(dict(plan_request.services), by)
         _check_schedules(plan_request)
         own = [name for name, _ in plan_request.services]
-
-        def without_others(plan: PlanView) -> PlanView:
-            services = [service for service in plan["services"] if service["name"] in own or service["is_removed"]]
-            return plan | {"services": services, "services_not_shown": 0, "steps": []}
-
         limited = msgspec.structs.replace(plan_request, stacks=by.stacks)
         checked = self._others.check(limited.name, limited.services, by)
-        return checked.then(lambda _: self._ask(limited)).then(without_others)
+        return checked.then(lambda _: self._ask(limited)).then(partial(_without_others, own))
+
+    def _ask_for_scaling(self, scaling: PatchedService, by: Author) -> Promise[PlanView]:
+        """Let such a token see the dangers of scaling a service of its stacks."""
+        denied = NotPermitted(f"token {by.name} may only plan the deployment of its stacks", hint=HOW_TO_PERMIT)
+
+        def ask(service: ServiceDetail) -> Promise[PlanView]:
+            if service.get("stack") not in (by.stacks or ()):
+                raise denied
+            return self._ask(_patched(service, scaling)).then(partial(_without_others, [scaling.name]))
+
+        return self._questions.ask_leader(SERVICE(scaling.name), denied).then(ask)
 
     def _ask(self, plan_request: PlanRequest) -> Promise[PlanView]:
         def read_plan(value: dict[str, Any]) -> PlanView:
@@ -148,6 +156,11 @@ class PlanPreviews(Part):
             )
         if value.get("refused") is not None:
             raise refusal(value["refused"], self._door.id, path=path)
+
+
+def _without_others(own: list[str], plan: PlanView) -> PlanView:
+    services = [service for service in plan["services"] if service["name"] in own or service["is_removed"]]
+    return plan | {"services": services, "services_not_shown": 0, "steps": []}
 
 
 def _patched(shown: ServiceDetail, plan_request: PatchedService) -> ServicePlanRequest:

@@ -12,6 +12,7 @@ from ...leader import check_schedule
 from ...leader.answers.cluster import SETTINGS
 from ...leader.answers.nodes import NODE
 from ...leader.answers.services import SERVICE, SERVICES
+from ...leader.answers.stacks import DANGERS
 from ...leader.answers.tasks import TASKS
 from ...messages import Author
 from ...parsing.nodes import read_node
@@ -29,9 +30,11 @@ from ...requests import (
     UpdateNodeRequest,
 )
 from ...responses import NodeFacts, ServiceDetail, ServiceList, SettingsView, TaskList
+from ...scheduling.preview.plan_requests import ServicePlanRequest
 from ...state.rules import Rules
 from ...state.services.commands import cannot_become
 from ...state.specs.service import Mode, ServiceSpec
+from ...state.specs.volumes import written_mounts
 from ...state.values import commands
 from ...system import Promise
 from ...units import NS_PER_MS
@@ -43,6 +46,7 @@ from ..replicas.details import ReplicaDetails
 from ..replicas.port_views import with_published_ports
 from .deployment_notes import DeploymentNotes, Notes
 from .kept_settings import KeptSettings
+from .stacks import ELECTION_S, Dangers
 
 MAX_SOURCE_LENGTH = 180
 """How much of a service's name the name of its temporary service keeps. Names have at most 200 characters."""
@@ -116,7 +120,22 @@ class Services(Part):
 
     def _put(self, command: commands.PutService, by: Author) -> Promise[ServiceDetail]:
         self._domains.check_claims([(command.name, command.spec)])
-        return self._settings.adapt_to_rules(command).then(lambda adapted: self._send(adapted, by))
+        return self._settings.adapt_to_rules(command).then(lambda adapted: self._send_with_dangers(adapted, by))
+
+    def _send_with_dangers(self, command: commands.PutService, by: Author) -> Promise[ServiceDetail]:
+        """Ask the leader what the change of a service with data endangers, and send it even without an answer."""
+        if not written_mounts(command.spec):
+            return self._send(command, by)
+        self._sender.check_host(command)
+        change = ServicePlanRequest(name=command.name, spec=command.spec, keeps_replicas=command.keeps_replicas)
+        listed: Promise[Dangers] = self._door.context.promise()
+        asked = self._questions.ask_any_leader(DANGERS(of=change), ELECTION_S)
+        asked.on_settled(lambda _: listed.keep(asked.value or []))
+
+        def add_dangers(service: ServiceDetail) -> ServiceDetail:
+            return service | {"dangers": listed.result()} if listed.result() else service
+
+        return listed.then(lambda _: self._send(command, by)).then(add_dangers)
 
     def _add_notes(self, service: ServiceDetail, *, is_new: bool) -> Promise[ServiceAfterChange]:
         def answer(notes: Notes) -> ServiceAfterChange:

@@ -140,8 +140,8 @@ class Health(Part):
         of_leader, of_dns = self._door.context.promise(), self._dns.problems()
         asked = self._questions.ask_leader(HEALTH())
         asked.on_settled(lambda answer: of_leader.keep(self._with_storage(self._of_leader(answer))))
-        with_engines = of_leader.then(lambda findings: self._replicas.problems().then(partial(_with_more, findings)))
-        with_dns = with_engines.then(lambda findings: of_dns.then(partial(_with_more, findings)))
+        with_hosts = of_leader.then(lambda findings: self._replicas.problems().then(partial(_with_engines, findings)))
+        with_dns = with_hosts.then(lambda findings: of_dns.then(partial(_with_more, findings)))
         return with_dns.then(lambda findings: self._domains.problems().then(partial(_with_more, findings)))
 
     def _ask_others(self) -> Promise[dict[str, HealthView]]:
@@ -236,6 +236,12 @@ class Health(Part):
             return sites_and_data(activity, with_domains=self._domains.are_served and not is_pending)
         leader = self._claims.current
         return f"{leader.node} leads {counted(activity['nodes'], 'node')} in term {leader.term}." if leader else ""
+
+
+def _with_engines(findings: Findings, of_engines: list[ProblemView]) -> Findings:
+    """Add what the engines report, without calling a replica unhealthy twice."""
+    explained = {("unhealthy", known["service"]) for known in findings[0] if known["kind"] == "start-overdue"}
+    return _with_more(findings, [new for new in of_engines if (new["kind"], new.get("service")) not in explained])
 
 
 def _with_more(findings: Findings, more: list[ProblemView]) -> Findings:

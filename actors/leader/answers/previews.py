@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING, Protocol
 import msgspec
 
 from ...messages import DescribeState, Message, NodeAnswer, PlanRebalance
-from ...problems.dangers import list_dangers, list_service_dangers
+from ...problems.dangers import list_call_dangers, list_dangers, list_service_dangers
 from ...scheduling.placement.measured_usage import Measured
 from ...scheduling.preview.local_images import LocalImages
 from ...scheduling.preview.plan_requests import (
+    CallPlanRequest,
     LossPlanRequest,
     ServicePlanRequest,
     StackPlanRequest,
@@ -137,6 +138,8 @@ class Previews:
         dangers = list_dangers(copy, plan_request) if isinstance(plan_request, StackPlanRequest) else []
         if isinstance(plan_request, ServicePlanRequest):
             dangers = list_service_dangers(copy, plan_request)
+        elif isinstance(plan_request, CallPlanRequest):
+            dangers = list_call_dangers(copy, plan_request)
         planned = yield from plan_slices(copy, plan_request, term, now_ms, measured, heirs)
         if isinstance(plan_request, LossPlanRequest):
             planned = images.correct_plan(planned, plan_request.nodes)

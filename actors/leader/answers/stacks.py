@@ -6,8 +6,8 @@ from typing import TypedDict, cast, final
 
 from ... import responses
 from ...messages import Question
-from ...problems.dangers import list_dangers
-from ...scheduling.preview.plan_requests import StackPlanRequest
+from ...problems.dangers import list_dangers, list_service_dangers
+from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
 from ...state.values.records import Refused, StackRecord
@@ -82,6 +82,8 @@ def _preview_stack_rollback(source: Source, question: Question) -> RollbackPrevi
 
 
 def _list_deployment_dangers(source: Source, question: Question) -> list[responses.Danger]:
+    if isinstance(question.of, ServicePlanRequest):
+        return list_service_dangers(source.state, question.of)
     return list_dangers(source.state, question.of) if isinstance(question.of, StackPlanRequest) else []
 
 

@@ -494,7 +494,7 @@ class Engine(Actor):
             # Nobody has deleted its volumes, which the engine would create again, empty.
             partial(check_volumes_exist, self.calls, wanted),
             # There is no second writer. This is last, because a replica that passes counts as a writer from then on.
-            partial(self._writers.check_writers, wanted),
+            partial(self._writers.check_writers, wanted, kept),
         ]
         _find_obstacle(checks, then=partial(self._start_or_wait, wanted, existing, kept))
 

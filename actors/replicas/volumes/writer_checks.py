@@ -9,16 +9,25 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from shlex import quote
 
-from ...causes.kinds import Cause, OtherWriter, WaitsForWriter, WaitsForWriterList, WriterIsEnding
+from ...causes.kinds import (
+    Cause,
+    OtherWriter,
+    SecondDatabase,
+    WaitsForWriter,
+    WaitsForWriterList,
+    WriterIsEnding,
+)
 from ...runtimes.interface import (
     DataMount,
     DesiredReplica,
     EngineRefused,
+    ObservedReplica,
     ReplicaKey,
     RuntimeVolumes,
     VolumeWriter,
 )
 from ...runtimes.volume_writers import as_writer, data_mounts, select_writers
+from ...state.specs.database_files import find_database_files
 from ...state.specs.volumes import allows_outsiders, written_mounts
 from ...state.values.volume_sharing import AllowedWriters
 from ..engine_messages import CallResult
@@ -37,8 +46,12 @@ class WriterChecks:
         self._unlisted: dict[ReplicaKey, list[VolumeWriter]] = {}
         """For each check in progress, the replicas that have been starting at any time since it began."""
 
-    def check_writers(self, wanted: DesiredReplica, then: Callable[[Cause | None], None]) -> None:
-        """Pass on the reason to wait. If there is none, call `finish_start` after the attempt to start."""
+    def check_writers(
+        self, wanted: DesiredReplica, kept: ObservedReplica | None, then: Callable[[Cause | None], None]
+    ) -> None:
+        """Pass on the reason to wait. If there is none, call `finish_start` after the attempt to start. `kept` is the
+        container that the replica would get, which `docker start` may have started already."""
+        own = (wanted.key,) if kept is None else (wanted.key, kept.key)
         try:
             mounts = data_mounts(wanted) if wanted.allowed_writers else ()
         except EngineRefused:
@@ -52,7 +65,8 @@ class WriterChecks:
             if result.problem:
                 reason: Cause | None = WaitsForWriterList(result.reason)
             else:
-                reason = self._reason_to_wait(wanted, (*result.value, *unlisted))
+                writers = [writer for writer in (*result.value, *unlisted) if writer.key not in own]
+                reason = self._reason_to_wait(wanted, writers)
             if not reason:
                 writer = self._starting[wanted.key] = as_writer(wanted)
                 for others in self._unlisted.values():
@@ -71,9 +85,27 @@ class WriterChecks:
         by_target = {allowed.target: allowed for allowed in wanted.allowed_writers}
         for writer in writers:
             for mount in writer.mounts:
-                if mount.target in by_target and not self._is_expected(writer, wanted, mount, by_target[mount.target]):
+                allowed = by_target.get(mount.target)
+                if allowed is None:
+                    continue
+                if not self._is_expected(writer, wanted, mount, allowed):
                     return self._describe_writer(writer, wanted, mount.source)
+                if allowed.is_database and self._serves_same_files(writer, wanted):
+                    if self._is_leaving(writer, wanted):
+                        return WriterIsEnding(writer=writer.name, volume=mount.source)
+                    return SecondDatabase(service=writer.service, volume=mount.source)
         return None
+
+    def _serves_same_files(self, writer: VolumeWriter, wanted: DesiredReplica) -> bool:
+        """Check whether a writer is a server on the files of a database replica, in whatever stack."""
+        if writer.key is None:
+            return False
+        if _is_of_same_stack(writer, wanted) and writer.service == wanted.service:
+            return True
+        other, files = self._table.wanted.get(writer.key), find_database_files(wanted.spec, wanted.stack)
+        if other is None or files is None:
+            return False
+        return files.is_served_by(find_database_files(other.spec, other.stack))
 
     def _is_expected(
         self, writer: VolumeWriter, wanted: DesiredReplica, mount: DataMount, allowed: AllowedWriters

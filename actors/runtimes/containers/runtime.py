@@ -63,7 +63,14 @@ from .copies.access import PoolAccess
 from .creation import create_container
 from .disk_usage import EngineDisks
 from .endpoints import networks_of
-from .engine_stops import ended_ns, ended_with_engine, has_started, is_being_stopped, seconds_since_start, stopped_by_client
+from .engine_stops import (
+    ended_ns,
+    ended_with_engine,
+    has_started,
+    is_being_stopped,
+    seconds_since_start,
+    stopped_by_client,
+)
 from .host_outage import block_traffic
 from .images.identity import ImageIdentity, identify_image
 from .images.store import Images

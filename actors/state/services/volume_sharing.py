@@ -11,6 +11,7 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
+from ..specs.database_files import find_database_files
 from ..specs.directories import is_directory
 from ..specs.service import ServiceSpec
 from ..specs.volumes import SLOT, allows_outsiders, name_of, written_mounts
@@ -84,19 +85,28 @@ class VolumeSharing:
     def allowed_writers(self, service: Service, template: ServiceSpec) -> tuple[AllowedWriters, ...]:
         """List who may write beside the replicas of a template, for each mount that is not open to everybody."""
         allowed, declarations = [], _declarations(service)
+        # A template has no mode.
+        files = None if service.spec.is_job else find_database_files(template, service.stack)
         for mount in written_mounts(template):
-            if mount.shared:
+            is_database = files is not None and files.mount == mount
+            if mount.shared and not is_database:
                 continue
             name = name_of(mount, service.stack)
             own = declarations.get(name, DeclaredVolume(name=name))
             sharers = [
                 other
                 for other, theirs in self._by_family.get((service.stack, _family_of(name)), {}).items()
-                if name not in theirs or not (own.ended_before(theirs[name]) or theirs[name].ended_before(own))
+                if mount.shared
+                or name not in theirs
+                or not (own.ended_before(theirs[name]) or theirs[name].ended_before(own))
             ]
             # Nobody knows with whom a service shared its data before the upgrade.
             is_open = allows_outsiders(mount) or not own.since_index
-            allowed.append(AllowedWriters(target=mount.target, services=tuple(sharers), includes_outsiders=is_open))
+            allowed.append(
+                AllowedWriters(
+                    target=mount.target, services=tuple(sharers), includes_outsiders=is_open, is_database=is_database
+                )
+            )
         return tuple(allowed)
 
     @cached_property

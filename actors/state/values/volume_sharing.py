@@ -26,3 +26,5 @@ class AllowedWriters(msgspec.Struct, frozen=True, kw_only=True, array_like=True)
     """Services of the same stack."""
     includes_outsiders: bool = False
     """Whether other stacks, and containers that Raftyard has not started, may do so."""
+    is_database: bool = False
+    """Whether a database has its files there. No second server starts on them, whatever the fields above allow."""

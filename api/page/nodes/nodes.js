@@ -149,10 +149,10 @@ export class NodesView {
 
   #commandsOn(service) {
     const {name} = service;
-    const {actions, ask, cluster, run, set} = this.#app, scale = () => actions.scale(name, Number(field('wanted').value));
+    const {actions, ask, cluster, set} = this.#app, wanted = () => Number(field('wanted').value);
     return [h('b', {key: 'what'}, name),
-      h('form', {key: name, onsubmit: event => { submitted(event); run(scale()); }},
-        h('input', {id: 'wanted', type: 'number', min: 0, ...scaleOf(service), 'aria-label': 'replicas', oninput: () => set({action: scale()})}),
+      h('form', {key: name, onsubmit: event => { submitted(event); ask.scale(name, wanted()); }},
+        h('input', {id: 'wanted', type: 'number', min: 0, ...scaleOf(service), 'aria-label': 'replicas', oninput: () => set({action: actions.scale(name, wanted())})}),
         h('button', changing(this.#app), 'Scale', h('kbd', null, 's'))),
       h('button', changing(this.#app, {key: 'remove', onclick: () => ask.remove(name)}, this.#app.now.services.get(name)?.stack), 'Remove…'),
       h('a', {key: 'open', class: 'button', href: `#${cluster}/services/${encodeURIComponent(name)}`}, 'Open')];

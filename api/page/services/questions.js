@@ -50,6 +50,11 @@ export function questionsFor(app) {
   const wantedOf = name => app.now.services.get(name)?.wanted ?? 0;
   const service = name => ask(`/clusters/${cluster}/services/${encodeURIComponent(name)}`);
   const opens = opener(app), hostOf = node => app.hosts.ofNode(node);
+  const scalingDangers = async (name, replicas) => {
+    if (replicas < 2 || !(await service(name).catch(() => null))?.spec.volumes?.length) return []; // without a leader, the request itself says so
+    const {dangers = []} = await ask(`/clusters/${cluster}/plan`, {method: 'POST', body: {service: {name, patch: {replicas}}}});
+    return dangers.map(({sentence}) => sentence);
+  };
   const hostField = (nodes, value = nodes[0]) => ({label: app.isSimulated ? 'Node' : 'Host', options: nodes.map(node => [node, hostOf(node)]), value});
   return {
     remove: opens(async name => {
@@ -73,6 +78,13 @@ export function questionsFor(app) {
       return {title: `Roll stack ${stack} back to its previous deployment?`,
         lines: [...lines, ...dangers.map(({sentence}) => sentence), 'The data in volumes is not rolled back. Domains keep their passwords and address lists.'],
         confirm: `Roll back ${stack}`, requests: [actions.rollBackStack(stack, version)]};
+    }),
+    /** Only asks if the server finds a danger. */
+    scale: opens(async (name, replicas) => {
+      const request = actions.scale(name, replicas), lines = await scalingDangers(name, replicas);
+      if (lines.length) return {title: `Scale ${name} to ${plural(replicas, 'replica')}?`, lines, confirm: 'Scale anyway', isDanger: true, requests: [request]};
+      app.run(request);
+      return null;
     }),
     restart: opens(async names => {
       const services = await allServices(cluster);

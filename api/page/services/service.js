@@ -46,7 +46,7 @@ export function serviceView(app, service, problem) {
 function actions(app, service, {spec = {}}, canRollBack) {
   const {isStopped, mode, name, stack} = service, isActive = !isStopped && mode !== 'cron';
   const isReal = Boolean(spec.image || spec.command); // the services of a stack are changed with its file
-  const scale = event => { submitted(event); app.run(app.actions.scale(name, Number(event.target.elements.wanted.value))); };
+  const scale = event => { submitted(event); app.ask.scale(name, Number(event.target.elements.wanted.value)); };
   const button = (text, ask, props, owner) => h('button', changing(app, {key: text, onclick: ask, ...props}, owner), text);
   return h('div', {class: 'actions'},
     isActive && h('form', {key: name, onsubmit: scale},

@@ -86,3 +86,18 @@ def test_preemption_waits_for_the_end_of_an_import():
         yard.run(6)
         assert yard.there() == ["shop_db on node_0"]
         yard.until(lambda: yard.there() == ["urgent on node_0"], 20)
+
+
+def test_an_import_continues_while_its_host_is_cut_off():
+    with ClusterHosts(3, has_engines=True) as hosts:
+        hosts.until(lambda: len(hosts.voters("a")) == 3)
+        slow = {"x-raftyard": {"simulate": {"start_s": 3_600}, "replace_after_s": 5}}
+        services = {"db": {"image": "db", "healthcheck": CHECK} | DATA | slow}
+        hosts.ask("a", ChangeStack(stack="shop", body={"services": services, "volumes": {"data": None}}))
+        hosts.run(5)
+        [name] = [name for name, host in hosts.hosts.items() if host.engine.starts]
+        with hosts.cut_off(name):
+            hosts.run(15)
+        hosts.run(5)
+        assert [replica.state for replica in hosts.hosts[name].engine.seen()] == ["running"]
+        assert sum(len(host.engine.starts) for host in hosts.hosts.values()) == 1

@@ -1,0 +1,139 @@
+"""Recognises database servers, and finds the mount with their files.
+
+A database's own lock does not stop a second server in another container: PostgreSQL's only names a process ID. No log
+entry depends on these lists, so they can grow without new rules.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from itertools import pairwise
+
+import msgspec
+
+from .containers import Mount
+from .directories import contains, normalized
+from .service import ServiceSpec
+from .volumes import is_on_one_engine, name_of, written_mounts
+
+_OF_TASK = "{{.Task."
+"""With such a placeholder in a name or path, each replica has its own."""
+
+
+class _Database(msgspec.Struct, frozen=True):
+    """Each field is a list of words. `settings` are the variables and options that name another directory."""
+
+    images: str
+    programs: str
+    directories: str
+    settings: str = ""
+
+
+_REDIS = _Database(
+    "redis redis-stack redis-stack-server valkey keydb",
+    "redis-server valkey-server keydb-server",
+    "/data /bitnami/redis/data /bitnami/valkey/data",
+    "--dir",
+)
+_WITH_UNIQUE_DIRECTORIES = (
+    _Database(
+        "postgres postgresql postgis pgvector pgvecto-rs timescaledb timescaledb-ha pgautoupgrade",
+        "postgres",
+        "/var/lib/postgresql/data /var/lib/postgresql/18/docker /bitnami/postgresql/data /home/postgres/pgdata/data",
+        "PGDATA -D",
+    ),
+    _Database(
+        "mysql mysql-server mariadb percona percona-server",
+        "mysqld mariadbd mysqld_safe mariadbd-safe",
+        "/var/lib/mysql /bitnami/mysql/data /bitnami/mariadb/data",
+        "--datadir",
+    ),
+)
+_DATABASES = (
+    *_WITH_UNIQUE_DIRECTORIES,
+    _REDIS,
+    _Database("mongo mongodb mongodb-community-server", "mongod", "/data/db /bitnami/mongodb/data", "--dbpath"),
+    _Database("clickhouse clickhouse-server", "clickhouse-server", "/var/lib/clickhouse"),
+    _Database("elasticsearch", "elasticsearch", "/usr/share/elasticsearch/data"),
+    _Database("opensearch", "opensearch", "/usr/share/opensearch/data"),
+    _Database("influxdb", "influxd", "/var/lib/influxdb2 /var/lib/influxdb"),
+    _Database("couchdb", "couchdb", "/opt/couchdb/data"),
+    _Database("cassandra", "cassandra", "/var/lib/cassandra"),
+    _Database("neo4j", "neo4j", "/data"),
+    _Database("prometheus", "prometheus", "/prometheus", "--storage.tsdb.path"),
+)
+_BY_IMAGE = {image: database for database in _DATABASES for image in database.images.split()}
+
+
+class DatabaseFiles(msgspec.Struct, frozen=True, kw_only=True):
+    """Where a service keeps a database. `location` is the volume or directory with the path in it. It is empty unless
+    the service surely runs a server there: backup tools mount the same paths, and often use the same image."""
+
+    mount: Mount
+    location: str = ""
+
+    @property
+    def is_in_network(self) -> bool:
+        """Whether replicas on other hosts would have the same files."""
+        by_driver = msgspec.structs.replace(self.mount, anywhere=False)  # That also marks a cache on each host.
+        return "{{" not in self.mount.source and not is_on_one_engine(by_driver)
+
+    def is_served_by(self, other: DatabaseFiles | None) -> bool:
+        """Check whether another service is a second server on these files."""
+        return other is not None and self.location == other.location != ""
+
+
+def find_database_files(spec: ServiceSpec, stack: str = "") -> DatabaseFiles | None:
+    """Find the database files that all replicas of a service would share. None for all other services."""
+    if not spec.volumes or spec.is_job or spec.standbys:
+        return None
+    database = _BY_IMAGE.get(spec.image.partition("@")[0].rpartition("/")[2].partition(":")[0])
+    if database is None:
+        return _find_in_own_image(spec)
+    words = re.findall(r"[;&|\n]|[^\s;&|='\"]+", " ".join((*(spec.entrypoint or ()), *spec.command)))
+    is_server = _runs_server(database, words)
+    if database is _REDIS and (not is_server or "--sentinel" in words):
+        return None
+    files = _find_common_files(spec, stack, _list_directories(database, spec, words))
+    # Redis servers can share a directory if their configurations name different files.
+    may_differ = database is _REDIS and any(word.endswith((".conf", "filename")) for word in words)
+    return files if files is None or (is_server and not may_differ) else DatabaseFiles(mount=files.mount)
+
+
+def _find_in_own_image(spec: ServiceSpec) -> DatabaseFiles | None:
+    """Recognise an image that was built from a database's by its mount. That is a guess, which `shared` overrules."""
+    for database in _WITH_UNIQUE_DIRECTORIES:
+        files = _find_common_files(spec, "", _list_directories(database, spec, []))
+        if files and not files.mount.shared and re.search("postgres|mysql|mariadb|pgdata", files.mount.target):
+            return DatabaseFiles(mount=files.mount)
+    return None
+
+
+def _runs_server(database: _Database, words: list[str]) -> bool:
+    """Check whether a command only has options for the server, or starts it. `pg_dump -U postgres` does neither."""
+    if not words or words[0].startswith("-"):
+        return True
+    for before, word in pairwise(["exec", *words]):
+        is_program = before in ("exec", "-c", ";", "&", "\n") or before.endswith(".sh")
+        if is_program and posixpath.basename(word) in database.programs.split():
+            return True
+    return False
+
+
+def _list_directories(database: _Database, spec: ServiceSpec, words: list[str]) -> list[str]:
+    """List where the files may be: in the directory that the spec names, or else in a usual one."""
+    settings = database.settings.split()
+    stated = [value for name, value in (*spec.env.items(), *pairwise(words)) if name in settings and value]
+    return [normalized(stated[-1])] if stated else database.directories.split()
+
+
+def _find_common_files(spec: ServiceSpec, stack: str, paths: list[str]) -> DatabaseFiles | None:
+    """Find the innermost mount with one of these directories, unless each replica has its own files there."""
+    pairs = [(mount, path) for path in paths for mount in spec.volumes if contains(normalized(mount.target), path)]
+    if not pairs:
+        return None
+    mount, path = max(pairs, key=lambda pair: len(pair[0].target))
+    if mount not in written_mounts(spec) or _OF_TASK in mount.source or "{{" in path or "$" in path:
+        return None
+    return DatabaseFiles(mount=mount, location=name_of(mount, stack) + path.removeprefix(normalized(mount.target)))
