@@ -318,6 +318,10 @@ class ServiceSummary(TypedDict):
     cluster: NotRequired[NestedView]
     """Only if the replicas are the nodes of a cluster."""
     update: NotRequired[UpdateView]
+    pinned_image: NotRequired[str]
+    """The exact image of new replicas: a digest from a registry, or else an ID."""
+    has_rejected_image: NotRequired[bool]
+    """Whether a newer image with the same name was rolled back. Edits do not bring it back."""
     image_check: NotRequired[ImageCheck]
     is_stopped: NotRequired[bool]
     """Only while it is stopped. `replicas` is then 0, and its spec is unchanged."""
@@ -1053,6 +1057,8 @@ class PlannedServiceView(NodeChange):
     """How many replicas stop to make room for services with a higher priority."""
     spec: NotRequired[Spec]
     """Only for a new service."""
+    image: NotRequired[Literal["changes", "may-change"]]
+    """may-change: if its tag has been given to a new image, which only the deployment finds out."""
     interruption: NotRequired[str]
     """Only if an update would leave the service without a running replica for a while: why."""
     reason: NotRequired[str]

@@ -124,6 +124,8 @@ def _replicas(
             listening=template.listening,
             attempt=template.attempt,
             has_docker_networks=template.has_docker_networks,
+            kept_image=template.kept_image,
+            awaits_lookup=template.awaits_lookup,
             must_reopen_ports=template.must_reopen_ports,
             port_aliases=template.port_aliases,
             has_data=template.has_volumes or writes_data(spec),

@@ -78,6 +78,8 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     listening: Listening = ""
     attempt: int = 0
     has_docker_networks: bool = False
+    kept_image: str = ""
+    awaits_lookup: bool = False
     must_reopen_ports: bool = False
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
     """For these, see `Template`."""
@@ -254,6 +256,8 @@ class ImageHere(msgspec.Struct, frozen=True, kw_only=True):
     """Whether it was asked for by a digest that no registry is known to have."""
     mark: int = 0
     """What a deployment that has built this image on this machine sets as `force_update`."""
+    tagged_ms: int = 0
+    """When the user has last built or tagged it, in ms since 1970. 0 if the engine cannot tell."""
 
 
 class WantedImage(msgspec.Struct, frozen=True, kw_only=True):

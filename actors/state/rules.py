@@ -193,5 +193,7 @@ class Rules(IntEnum):
     BACKUPS_KNOW_THEIR_GAPS = 18
     """The paths of an image's volumes are recorded, and what a backup has found there (`volumes/anonymous_data.py`).
     A backup counts without its clean-up, and a restore can do without a backup of the present data."""
+    EDITS_KEEP_IMAGES = 18
+    """An image only changes when the user brings a new one (`services/kept_images.py`)."""
     UPDATES_RETURN_TO_WHAT_RAN = 18
     """More failed updates are undone, but never a user's rollback. They return to what ran (`services/updates.py`)."""

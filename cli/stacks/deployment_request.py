@@ -21,7 +21,8 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     """Whether `--yes` has answered all questions."""
     version: int | None = None
     pull: bool = False
-    build: bool = True
+    build: bool | None = None
+    """By default, services are built unless they run a pulled image."""
     choice: ServiceChoice = ALL_SERVICES
     force_recreate: bool = False
     import_data: bool = False

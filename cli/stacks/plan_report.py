@@ -49,6 +49,8 @@ def _lines(planned: dict[str, Any]) -> Iterator[str]:
         yield from _service_lines(service)
     if planned.get("services_not_shown"):
         yield f"and {counted(planned['services_not_shown'], 'more service')}"
+    if tagged := [service["name"] for service in planned["services"] if service.get("image") == "may-change"]:
+        yield f"images may change if newer ones are pulled, built, loaded or tagged: {', '.join(tagged)}"
     if total["steps"]:
         more = "" if planned["is_complete"] else ", and more will follow"
         took = f" over {total['takes_s']:g} s" if total["takes_s"] else ""
@@ -74,6 +76,8 @@ def _service_lines(service: dict[str, Any]) -> Iterator[str]:
         # The same text on both sides: only hidden parts differ.
         values = f"{before} -> {after}" if before != after else "changed, but not shown"
         yield f"    {change['field']}: {values}{replaces}"
+    if service.get("image") == "changes":
+        yield "    gets another image"
     if "interruption" in service:
         yield f"    will be interrupted, because {service['interruption']}"
     nodes = service["nodes"].items()

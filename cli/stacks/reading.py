@@ -15,6 +15,7 @@ from raftyard.projects.options import AccessOptions
 
 from ..system_command import run
 from .deployment_request import Deployment
+from .file_messages import echo_note
 from .questions import echo_needs, require_consent
 
 
@@ -26,6 +27,7 @@ def read_project(
     sources = deployment.sources._replace(url=deployment.sources.url or given.get("url") or "")
     options = AccessOptions(
         tell=tell,
+        remind=echo_note,
         terminal=_Questions(is_agreed=deployment.is_agreed or is_preview),
         is_up=deployment.is_up,
         is_preview=is_preview,
@@ -33,8 +35,15 @@ def read_project(
         send=deployment.send,
         cluster=given.get("cluster") or "0",
     )
-    build = deployment.build and not is_preview
-    return compose_document(client, sources, deployment.name, options, build=build, choice=deployment.choice)
+    return compose_document(
+        client,
+        sources,
+        deployment.name,
+        options,
+        build=deployment.build is not False and not is_preview,
+        builds_pulled=deployment.build is True,
+        choice=deployment.choice,
+    )
 
 
 class _Questions:

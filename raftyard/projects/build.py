@@ -21,6 +21,7 @@ from raftyard.server.user_engine import user_engine
 
 from .docker_build import build_with_docker, needs_docker_build, uses_classic_builder
 from .images.delivery import DeliveryOptions, ImageDelivery
+from .images.running import keep_pulled_images, keep_rolled_back_builds
 from .server_facts import deployed_services
 
 _REPORTED_S = 10.0
@@ -32,6 +33,9 @@ def prepare_images(
     """Build the images if the cluster runs containers, and upload those that it lacks; clusters that only simulate
     replicas need none. Without `build`, existing images are used. A changed image replaces the service's replicas, even
     if its name is the same. Raises RaftyardError."""
+    delivery = ImageDelivery(client, stack, options)
+    if not options.builds_pulled:
+        keep_pulled_images(client, delivery, document, stack, options.tell)
     services = {name: service for name, service in active_services(document).items() if isinstance(service, dict)}
     all_built = name_images(document, stack)
     names = {with_tag(str(document["services"][name]["image"])) for name in all_built}
@@ -42,11 +46,12 @@ def prepare_images(
             users.setdefault(with_tag(image), {})[name] = service
     if not users or not _runs_containers(client):
         return
-    delivery = ImageDelivery(client, stack, options)
     built = tuple([name for name in all_built if build and name in services])
     if built:
         _build(sources, document, stack, built, delivery.platform)
     for same in users.values():
+        if not (build or options.is_preview) and keep_rolled_back_builds(client, stack, same):
+            continue
         if not _use_local_image(delivery, same, built):
             _keep_uploaded_image(client, stack, same, is_preview=options.is_preview)
 

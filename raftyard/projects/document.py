@@ -31,6 +31,7 @@ def compose_document(
     access: AccessOptions,
     *,
     build: bool = False,
+    builds_pulled: bool = False,
     choice: ServiceChoice = ALL_SERVICES,
 ) -> tuple[dict[str, Any], Mapping[str, str]]:
     """Read the Compose files, and prepare them for this server.
@@ -46,7 +47,12 @@ def compose_document(
         access.tell(f"{sources.label}: {warning}")
     imports = prepare_access(client, sources, name, loaded, access)
     check_unset_variables(client, sources, name, loaded, choice)
-    delivery = DeliveryOptions(is_preview=access.is_preview, tell=access.tell, has_terminal=bool(access.terminal))
+    delivery = DeliveryOptions(
+        is_preview=access.is_preview,
+        tell=access.remind or access.tell,
+        has_terminal=bool(access.terminal),
+        builds_pulled=builds_pulled,
+    )
     prepare_images(client, sources, loaded.document, name, delivery, build=build)
     free_server_port(client, loaded.document, access)
     if access.is_up:

@@ -31,3 +31,5 @@ class AccessOptions(NamedTuple):
     send: tuple[str, ...] = ()
     cluster: str = "0"
     """The cluster that commands in advice have to name."""
+    remind: Callable[[str], None] | None = None
+    """Receives the notes that every deployment repeats, if `tell` would not."""

@@ -249,6 +249,8 @@ def _planned_service_view(service: ServicePlanned, address: Address) -> Value:
         view["preempted_by"] = dict(service.preempted_by)
     if before is None and after is not None:
         view["spec"] = spec_view(after.spec)
+    if service.image:
+        view["image"] = service.image
     if service.interruption:
         view["interruption"] = service.interruption
     if service.reason:

@@ -14,6 +14,7 @@ from ...standbys import sentences
 from ...state import views
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain, find_update_delay
+from ...state.services.kept_images import list_rejected
 from ...state.specs.redaction import spec_view
 from ...state.tables.exit_history import Exit, Past
 from ...state.values.records import ServiceRecord
@@ -80,6 +81,10 @@ def summarize_service(
             view["update"]["previous_ran"] = False
         if record.update.restored_version:
             view["update"]["restored_version"] = record.update.restored_version
+    if record.spec.image and (service := state.service_table().find(record.name)) and service.next_image:
+        view["pinned_image"] = service.next_image
+        if list_rejected(service):
+            view["has_rejected_image"] = True
     if record.has_volumes:
         view["image_has_volumes"] = True
     if (standbys := standbys_view(state, loop, record.name)) is not None:

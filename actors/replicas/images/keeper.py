@@ -59,7 +59,10 @@ class ImageKeeper:
         if replica.kind != "container" or replica.image:
             return True
         version = replica.service_version
-        name = replica.spec.image
+        name, kept = replica.spec.image, replica.kept_image
+        pinned_as = msgspec.structs.replace(replica, image=kept)
+        if replica.awaits_lookup or (kept and not self.has(pinned_as)):
+            return False
         if version in self._pins or self._pauses.refusal(name, _attempt_of(replica), self._now_ns()) is not None:
             return False
 
@@ -75,14 +78,17 @@ class ImageKeeper:
             if result.problem:
                 self._pins.pop(version, None)
                 return
-            pinned = name if is_image_id(name) else result.value  # Not the ID that this image store has for it.
+            pinned = kept or (name if is_image_id(name) else result.value)  # This image store may have another ID.
             self._is_here[pinned] = True
             if version in self._pins:
                 self._pins[version] = pinned
 
         self._pins[version] = None
         spec = msgspec.structs.replace(replica.spec, pull_policy="never") if is_built(replica) else replica.spec
-        self._pull(spec, replica, done)
+        if kept:
+            policy = "never" if spec.pull_policy == "never" else "missing"
+            spec = msgspec.structs.replace(spec, image=self._names_here.get(kept, kept), pull_policy=policy)
+        self._pull(spec, pinned_as, done)
         return False
 
     def pins(self, cluster: str) -> tuple[tuple[str, int, str], ...]:
@@ -132,7 +138,7 @@ class ImageKeeper:
             else:
                 self._is_here[replica.image] = True
             if problem in ("refused", "gone"):
-                self._refuse(reason, lambda other: other.image == replica.image)
+                self._refuse(reason, lambda other: replica.image in (other.image, other.kept_image))
 
         self._is_here[replica.image] = False
         policy = "never" if replica.spec.pull_policy == "never" else "missing"
@@ -156,7 +162,7 @@ class ImageKeeper:
 
     def refusal(self, replica: DesiredReplica) -> Refusal | None:
         """Say why the last attempt to pull the image of this replica failed. None if it is here or was not refused."""
-        return self._pauses.last(replica.image or replica.spec.image, _attempt_of(replica))
+        return self._pauses.last(replica.image or replica.kept_image or replica.spec.image, _attempt_of(replica))
 
     def image_here(self, replica: DesiredReplica) -> str | None:
         """Return the pinned name of the replica's image, which may not be in the log yet. None if it is not on this

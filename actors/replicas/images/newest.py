@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 
+from msgspec.structs import replace
+
+from ...runtimes.interface import ImageHere, RuntimeImages
 from ...state.specs.service import ServiceSpec
 from ...state.values.records import ImageLookup
 from ..engine_messages import CallResult, ImageAnswer
+from ..runtime_calls import RuntimeCalls
 
-Ask = Callable[[ServiceSpec, str, str, Callable[[CallResult[str]], None]], None]
+_Done = Callable[[CallResult[str]], None]
+Ask = Callable[[ServiceSpec, str, str, _Done], None]
 """(spec, pinned image, cluster, function that receives the result)"""
 _Key = tuple[str, str, int]
 
@@ -16,7 +22,9 @@ _Key = tuple[str, str, int]
 class NewestImages:
     """The questions of all clusters, and the answers until nobody asks any more."""
 
-    def __init__(self, ask: Ask) -> None:
+    def __init__(self, ask: Ask, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
+        self._refresh = refresh
+        self._calls = calls
         self._ask = ask
         self._asked: dict[_Key, ImageLookup] = {}
         self._answers: dict[_Key, ImageAnswer | None] = {}
@@ -32,9 +40,43 @@ class NewestImages:
         for key, lookup in self._asked.items():
             if key not in self._answers:
                 self._answers[key] = None
-                self._ask(lookup.template.spec, lookup.template.image, key[0], self._taker(key))
+                self._look_up(lookup, key[0], self._taker(key))
 
-    def _taker(self, key: _Key) -> Callable[[CallResult[str]], None]:
+    def _look_up(self, lookup: ImageLookup, cluster: str, done: _Done) -> None:
+        """Answer with an image that the user has brought, or else with the one that the service has."""
+        spec, pinned = lookup.template.spec, lookup.template.image
+        if spec.pull_policy == "always" or not lookup.brought:
+            self._ask(spec, pinned, cluster, done)
+            return
+
+        def ask_for_name(here: CallResult[ImageHere | None]) -> None:
+            # A machine that lacks the current image may have missed any number of releases.
+            outdated = lookup.brought if here.value is None else lookup.rejected
+            # The name goes when an outdated image is pruned, which is no reason to pull.
+            asked = replace(spec, pull_policy="never") if outdated else spec
+            self._ask(asked, pinned, cluster, partial(self._skip_outdated, lookup, outdated, done))
+
+        self._calls.run(RuntimeImages.find, pinned, "", lane="read", then=ask_for_name)
+
+    def _skip_outdated(
+        self, lookup: ImageLookup, outdated: tuple[str, ...], done: _Done, result: CallResult[str]
+    ) -> None:
+        """Pass a result on, unless it is an outdated image that nobody has tagged since the last deployment."""
+        pinned = lookup.template.image
+        if result.problem or result.value == pinned or not outdated:
+            done(result)
+            return
+
+        def decide(found: CallResult[ImageHere | None]) -> None:
+            image = found.value
+            is_outdated = result.value in outdated or (image is not None and image.id in outdated)
+            is_tagged_again = image is not None and 0 < lookup.since_ms < image.tagged_ms
+            done(replace(result, value=pinned) if is_outdated and not is_tagged_again else result)
+            self._refresh()
+
+        self._calls.run(RuntimeImages.find, result.value, "", lane="read", then=decide)
+
+    def _taker(self, key: _Key) -> _Done:
         def done(result: CallResult[str]) -> None:
             if key not in self._answers:
                 return

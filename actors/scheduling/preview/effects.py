@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Generator, Iterator
-from typing import Any
+from typing import Any, Literal
 
 import msgspec
 
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain
+from ...state.services.kept_images import names_other_image
 from ...state.specs.redaction import redacted
 from ...state.specs.service import LOADS, TEMPLATE, ServiceSpec, is_same_template
 from ...state.specs.update_defaults import update_policy, why_no_canary
@@ -30,6 +31,7 @@ from .plan_requests import (
 
 SHOWN = 100
 """The maximum number of nodes with individual reasons for each waiting service. The totals cover all nodes."""
+ImageChange = Literal["", "changes", "may-change"]
 
 
 class FieldChange(msgspec.Struct, frozen=True, kw_only=True):
@@ -71,6 +73,7 @@ class ServicePlanned(msgspec.Struct, frozen=True, kw_only=True):
     summary: str = ""
     failed_filters: tuple[tuple[str, str], ...] = ()
     interruption: str = ""
+    image: ImageChange = ""
 
 
 class Planned(msgspec.Struct, frozen=True, kw_only=True):
@@ -128,6 +131,7 @@ def plan_slices(
     for name in _concerned(plan_request, before, after, forecast, lost):
         tally = forecast.tallies.get(name) or Tally()
         service = _service(copy, before.get(name), after.get(name), tally, lost.get(name, Counter()))
+        service = msgspec.structs.replace(service, image=_foresee_image(service, plan_request))
         continues = name in with_copies and not service.reason
         services.append(msgspec.structs.replace(service, reason=with_copies[name]) if continues else service)
         yield
@@ -217,6 +221,15 @@ def _service(
         failed_filters=() if why is None else why.nodes,
         interruption=_explain_interruption(after) if after and is_updated and both and tally.is_interrupted else "",
     )
+
+
+def _foresee_image(service: ServicePlanned, request: PlanRequest) -> ImageChange:
+    if service.before is None or service.after is None or not service.after.spec.image:
+        return ""
+    is_deployed = isinstance(request, StackPlanRequest) and any(name == service.name for name, _ in request.services)
+    if names_other_image(service.before.spec, service.after.spec, is_deployment=is_deployed):
+        return "changes"
+    return "may-change" if is_deployed and "sha256:" not in service.after.spec.image else ""
 
 
 def _explain_interruption(record: ServiceRecord) -> str:

@@ -42,6 +42,7 @@ from . import (
 )
 from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
 from .earlier_images import remember_image
+from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
 from .retries import retry_failures
 from .standby_checks import check_standbys
@@ -112,7 +113,9 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, s
     # Exposed ports are not in the template, which would have changed with the first version that knew them.
     only_exposes = service.like_compose and spec.expose != service.spec.expose and is_same_template(service.spec, spec)
     template, is_scaling = service.template, command.scales or _only_scales(service.spec, spec)
-    set_spec(tables, change, service, spec, scales=command.scales)
+    is_restored = bool(stack) and not command.looks_up  # A rollback comes with its images.
+    image = "" if is_restored else choose_kept_image(service, command, tables.rules)
+    set_spec(tables, change, service, spec, scales=command.scales, kept_image=image)
     if service.template == template and not is_scaling:
         retry_failures(tables, change, service)
     if only_exposes or (simulation.is_kept(tables, service) and not command.scales):
@@ -391,6 +394,7 @@ def set_spec(
     *,
     keeps_template: bool = False,
     scales: bool = False,
+    kept_image: str = "",
 ) -> None:
     """Set the next version of the service."""
     before, replaced = service.spec.simulate, (service.template, service.completed)
@@ -405,11 +409,13 @@ def set_spec(
     remember_image(service, tables.rules)
     if keeps_template:
         service.become(spec, change.index, keeps_template=True, scales=scales)
-    elif updates.become(service, spec, change.index, scales=scales, keeps_previous=keeps_previous):
+    elif updates.become(service, spec, change.index, scales=scales, keeps_previous=keeps_previous, image=kept_image):
         updates.begin(service, change, "updating", tables.clock_ms)
         updates.record_previous(service, tables, *replaced)
     elif not is_scaling:
         updates.go_on(service, change, tables.clock_ms)
+    if kept_image and not service.next_image:
+        service.kept_image = service.next_template, kept_image
     if service.template == service.version:
         served.mark_unproven(tables, service)
     tables.tell_load(change, service, before)

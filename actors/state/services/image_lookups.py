@@ -7,6 +7,8 @@ same answer for all nodes. If only the machines are asked, each of them may have
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import msgspec
 
 from ..rules import Rules
@@ -18,6 +20,8 @@ from ..values.commands import Pin
 from ..values.records import ImageLookup, Lookup, Template
 from . import deployments, updates
 from .earlier_images import remember_image
+from .kept_images import list_brought, list_rejected, record_brought
+from .like_compose import tell_hosts
 
 MOST_ASKED = 3
 """How many nodes are asked if the service runs on none, for example because it is a job that has finished."""
@@ -32,10 +36,12 @@ def begin(tables: ClusterTables, change: Change, service: Service, *, pulls: boo
     """Look for a newer image of a service that was deployed. `pulls`: in the registry, whatever its `pull_policy` is.
     Returns whether there is anything to do."""
     service.lookup, service.pulls = None, 0
-    spec = service.spec
+    spec, since_ms = service.spec, service.deployed_ms
+    if tables.rules >= Rules.EDITS_KEEP_IMAGES:
+        service.deployed_ms = change.at_ms
     if tables.rules < Rules.IMAGES_ARE_LOOKED_UP or not spec.image or "sha256:" in spec.image:
         return False
-    if service.next_template not in dict(service.images):
+    if not service.next_image:
         # The first node that needs the image looks for it anyway.
         if pulls:
             service.pulls = service.next_template
@@ -44,7 +50,7 @@ def begin(tables: ClusterTables, change: Change, service: Service, *, pulls: boo
     nodes = _nodes(tables, service)
     if not nodes:
         return False
-    service.lookup = Lookup(index=change.index, nodes=nodes, pulls=pulls)
+    service.lookup = Lookup(index=change.index, nodes=nodes, pulls=pulls, since_ms=since_ms)
     change.touch(list(nodes))
     return True
 
@@ -63,8 +69,13 @@ def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -
     lookup = None if service is None else service.lookup
     if service is None or lookup is None or lookup.index != answer.lookup or node not in lookup.nodes:
         return False
-    if answer.image and answer.image != dict(service.images).get(service.next_template):
+    _wake_waiting_hosts(tables, change, service)
+    if answer.image and answer.image != service.next_image:
         service.lookup = None
+        record_brought(service, service.spec.image, answer.image, tables.rules)
+        if _is_awaited(service):
+            service.kept_image = service.next_template, answer.image
+            return True
         change.touch(list(lookup.nodes))
         deployments.keep_deployment(tables, service.stack, lookup.index)
         replace_image(tables, change, service, answer.image)
@@ -77,6 +88,16 @@ def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -
     else:
         _without(service, change, node, answer.problem)
     return True
+
+
+def _is_awaited(service: Service) -> bool:
+    """Check whether the replicas of an edited service wait for its lookup, so that they are only replaced once."""
+    return service.kept_image[0] == service.next_template and service.next_template not in dict(service.images)
+
+
+def _wake_waiting_hosts(tables: ClusterTables, change: Change, service: Service) -> None:
+    if _is_awaited(service):
+        tell_hosts(tables, change)
 
 
 def replace_image(tables: ClusterTables, change: Change, service: Service, image: str) -> None:
@@ -108,21 +129,31 @@ def forget_node(tables: ClusterTables, change: Change, node: int) -> None:
     for service in tables.services:
         if service.lookup is not None and node in service.lookup.nodes:
             _without(service, change, node, "")
+            _wake_waiting_hosts(tables, change, service)
 
 
 def lookups_of(services: dict[int, Service], node: int) -> tuple[ImageLookup, ...]:
     """What this node should find out."""
     return tuple(
         [
-            _question(service, service.lookup)
+            _question(service, service.lookup, services.values())
             for service in services.values()
             if service.lookup is not None and node in service.lookup.nodes
         ]
     )
 
 
-def _question(service: Service, lookup: Lookup) -> ImageLookup:
-    spec, pinned = service.spec, dict(service.images).get(service.next_template, "")
+def _is_retry(service: Service, lookup: Lookup, services: Iterable[Service]) -> bool:
+    """Check whether a deployment that was rolled back automatically is repeated without any edit."""
+    update = service.update
+    if update is None or not update.state.startswith("rollback") or update.restored_version is not None:
+        return False
+    is_edited = any(other.updated_index == lookup.index for other in services)
+    return not is_edited and not service.spec.force_update  # A build is tried again by building it.
+
+
+def _question(service: Service, lookup: Lookup, services: Iterable[Service]) -> ImageLookup:
+    spec, pinned = service.spec, service.next_image
     # A machine that lacks the name would pull it, although no registry has a build.
     is_build = bool(spec.force_update) and pinned.startswith("sha256:") and spec.pull_policy == "missing"
     asked = ServiceSpec(
@@ -137,4 +168,11 @@ def _question(service: Service, lookup: Lookup) -> ImageLookup:
         spec=asked,
         image=pinned,
     )
-    return ImageLookup(index=lookup.index, template=template)
+    rejected = () if _is_retry(service, lookup, services) else list_rejected(service)
+    return ImageLookup(
+        index=lookup.index,
+        template=template,
+        brought=list_brought(service),
+        rejected=rejected,
+        since_ms=lookup.since_ms,
+    )

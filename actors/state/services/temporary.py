@@ -34,7 +34,7 @@ def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryServ
     service = tables.add_service(command.name)
     service.stack, service.declared_volumes = source.stack, source.declared_volumes
     service_commands.set_spec(tables, change, service, spec_beside(source.name, source.spec))
-    image = dict(source.images).get(source.template)
+    image = dict((source.kept_image, *source.images)).get(source.template)
     if image:
         service.pin(service.template, image)
     return Outcome(services=True, version=service.version)

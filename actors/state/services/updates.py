@@ -208,17 +208,25 @@ def roll_back(
 
 
 def become(
-    service: Service, spec: ServiceSpec, index: int, *, scales: bool = False, keeps_previous: bool = False
+    service: Service,
+    spec: ServiceSpec,
+    index: int,
+    *,
+    scales: bool = False,
+    keeps_previous: bool = False,
+    image: str = "",
 ) -> bool:
     """Set a spec, and return whether running replicas have to be replaced. If its template existed before, it keeps
-    its number, so that replicas from that time count as up to date. keeps_previous: see `stays_previous`."""
+    its number, so that replicas from that time count as up to date. keeps_previous: see `stays_previous`. image:
+    the one that the service keeps, which that template must have had, too."""
     before = (service.template, service.spec)
     is_new = not service.version
     service.become(spec, index, scales=scales)
     if is_new or service.template == before[0]:
         return False
-    if service.previous is not None and is_same_template(service.previous[1], spec):
-        service.template = service.previous[0]
+    previous, images = service.previous, dict(service.images)
+    if previous is not None and is_same_template(previous[1], spec) and image in ("", images.get(previous[0])):
+        service.template = previous[0]
     elif keeps_previous:
         return True
     service.previous = before

@@ -130,6 +130,12 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """Whether a rollback of its stack has restored this job. An old migration may refuse the newer schema."""
     volume_paths: tuple[str, ...] = ()
     """With `has_volumes`: where its image declares them, once a host has reported that."""
+    kept_image: tuple[int, str] = (0, "")
+    """A version, and the image that a host has to pin for it (`state/services/kept_images.py`)."""
+    brought_images: tuple[tuple[str, str], ...] = ()
+    """(name, pinned image) in the order in which users have brought them. Rollbacks do not count."""
+    deployed_ms: int = 0
+    """The `at_ms` of its last deployment, even if that has changed nothing."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""
@@ -223,6 +229,11 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         return self.version if self.spec.is_cron else self.template
 
     @property
+    def next_image(self) -> str:
+        """The exact image of `next_template`. Empty until it is known."""
+        return dict((self.kept_image, *self.images)).get(self.next_template, "")
+
+    @property
     def is_looking(self) -> bool:
         """Whether a newer image may still be found."""
         return self.lookup is not None and bool(self.lookup.nodes)
@@ -275,6 +286,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         """Have all replicas replaced by new ones with the same spec, and with this image or the current one. For a
         cron service, this concerns the next run."""
         image = image or dict(self.images).get(self.template, "")
+        if not image and self.next_image:
+            self.kept_image = self.version + 1, self.next_image
         self.earlier = (*self.earlier, (self.version, self.spec))[-EARLIER_KEPT:]
         self.version += 1
         self.may_fail = False

@@ -6,6 +6,7 @@ from __future__ import annotations
 import msgspec
 
 from ..services.image_lookups import take_answer
+from ..services.kept_images import record_brought
 from ..services.like_compose import record_hostname, set_stopped
 from ..simulation import stay_simulated as simulation
 from ..tables.cluster_tables import ClusterTables
@@ -64,6 +65,8 @@ def _pin(tables: ClusterTables, change: Change, pin: Pin) -> bool:
         return pin.version == service.template and _take_volumes(tables, service, pin)
     if not service.pin(pin.version, pin.image):
         return False
+    if (pin.version, pin.image) != service.kept_image:
+        record_brought(service, service.template_at(pin.version).image, pin.image, tables.rules)
     _take_volumes(tables, service, pin)
     change.touch(tables.tasks.of_service(service.number).of_version(pin.version).node_numbers())
     change.emit("image-pinned", service=pin.service, version=pin.version, image=pin.image)

@@ -139,13 +139,16 @@ def _with_current_domains(template: Template, service: Service) -> Template:
 
 def template_of_version(services: dict[int, Service], service: Service, version: int) -> Template:
     """What replicas of this version are created from."""
-    spec = service.template_at(version)
+    spec, image = service.template_at(version), dict(service.images).get(version, "")
+    kept_image = service.kept_image[1] if version == service.kept_image[0] and not image else ""
     return Template(
         service=service.name,
         number=service.number,
         version=version,
         spec=spec,
-        image=dict(service.images).get(version, ""),
+        image=image,
+        kept_image=kept_image,
+        awaits_lookup=bool(kept_image) and service.is_looking,
         stack=service.stack,
         siblings=_siblings(services, service) if _needs_names(spec) else (),
         domain_ports=domain_ports(service.spec),

@@ -140,6 +140,8 @@ class Lookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     nodes: tuple[int, ...]
     pulls: bool = False
     problem: str = ""
+    since_ms: int = 0
+    """The time of the previous deployment, in ms since 1970."""
 
 
 class CronService(msgspec.Struct, frozen=True):
@@ -320,6 +322,10 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Its own ports, each with the one to which their domains lead in the current version."""
     has_volumes: bool = False
     """Whether the image declares volumes where the spec mounts nothing."""
+    kept_image: str = ""
+    """Without `image`: the one to pin, whatever its name means on the node."""
+    awaits_lookup: bool = False
+    """Whether a new image may yet take the place of that one."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -328,6 +334,11 @@ class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     index: int
     template: Template
+    brought: tuple[str, ...] = ()
+    rejected: tuple[str, ...] = ()
+    """For both, see `state/services/kept_images.py`."""
+    since_ms: int = 0
+    """See `Lookup`."""
 
 
 class NestedRecord(msgspec.Struct, frozen=True, kw_only=True):

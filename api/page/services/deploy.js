@@ -145,6 +145,10 @@ function planned({plan, problem, text, own}, hosts) {
   }
   if (!plan) return [h('h2', null, 'Making a plan…')];
   const others = plan.services.filter(service => !own.includes(service) && (service.stops || service.moves));
+  const images = (change, label) => {
+    const names = own.filter(({image}) => image === change).map(({name}) => name);
+    return names.length > 0 && h('p', {key: change, class: 'soft'}, `${label}: ${names.join(', ')}`);
+  };
   return [
     h('h2', null, inTotal(own, plan.steps ?? [])),
     plan.dangers && h('div', {key: 'dangers', role: 'alert', class: 'dangers'}, plan.dangers.map(({sentence}) => h('p', null, hosts.inText(sentence)))),
@@ -153,6 +157,8 @@ function planned({plan, problem, text, own}, hosts) {
       kindOf(service) === 'changed' && h('ul', null, service.changes.map(({field, before, after}) =>
         h('li', null, `${field.replace(/^env\./, '')}: ${inWords(before)} → ${inWords(after)}`))),
       service.waits > 0 && h('p', {class: 'problem'}, `${plural(service.waits, 'replica')} would wait: ${hosts.inText(service.reason ?? '')}`)))),
+    images('changes', 'Gets another image'),
+    images('may-change', 'Keeps its image, unless a newer one is pulled, built, loaded or tagged'),
     (plan.warnings ?? []).map(({path, message}) => h('p', {class: 'soft'}, `${path}: ${message}`)),
   ];
 }

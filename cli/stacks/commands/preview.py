@@ -39,7 +39,7 @@ def _list_unplanned(deployment: Deployment, document: dict[str, Any]) -> Iterato
     """Name further reasons for which the real deployment may replace replicas."""
     services = active_services(document)
     built = [name for name, service in services.items() if isinstance(service, dict) and service.get("build")]
-    if built and deployment.build:
+    if built and deployment.build is not False:
         yield f"a new build of {', '.join(built)}"
     if deployment.pull:
         yield "newer images"

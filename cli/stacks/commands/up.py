@@ -20,7 +20,7 @@ from .deployment_options import with_deployment_options
 @click.option("--no-deps", is_flag=True, help="Do not deploy the dependencies of the named services.")
 @click.option("--scale", multiple=True, metavar="SERVICE=N", help="Set the number of replicas of a service.")
 @click.option("--force-recreate", is_flag=True, help="Also replace replicas that have not changed.")
-@click.option("--build/--no-build", default=True, help="Build images first [default: build].")
+@click.option("--build/--no-build", default=None, help="Build images first [default: unless they were pulled].")
 @click.option(
     "--pull",
     type=click.Choice(("always", "missing")),

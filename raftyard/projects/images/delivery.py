@@ -37,6 +37,8 @@ class DeliveryOptions(NamedTuple):
     is_preview: bool = False
     tell: Callable[[str], None] = lambda _: None
     has_terminal: bool = False
+    builds_pulled: bool = False
+    """Whether services are built even if they run a pulled image."""
 
 
 class ImageDelivery:
@@ -84,6 +86,13 @@ class ImageDelivery:
                 return dict(client.inspect_image(name))
         except (EngineAway, EngineRefused, EngineFailure):
             return None
+
+    def has_pulled(self, name: str) -> bool:
+        """Check whether this machine has the image from its registry."""
+        from raftyard.actors.runtimes.containers.images.origins import was_pulled
+
+        image = self.inspect_image(name)
+        return image is not None and was_pulled(self._engine, name, image)
 
     def deliver_image(self, name: str, image: dict[str, Any], service: str, platform: str, *, is_built: bool) -> str:
         """Upload an inspected image if necessary, and return the ID or name with which the service gets it. `platform`

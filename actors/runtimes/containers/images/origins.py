@@ -6,10 +6,11 @@ list one for every image with a name.
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import Any
 
 from ..client.api import EngineApi
-from .names import full_name, is_built_by_compose, is_official_name, split
+from .names import full_name, is_built_by_compose, is_official_name, pinned_name, split
 
 _LOCAL_ANNOTATIONS = ("config.digest", "io.containerd.image.name")
 """What BuildKit and `docker load` add to the descriptor of an image. A pull adds nothing."""
@@ -29,6 +30,22 @@ def is_made_here(api: EngineApi, reference: str, image: dict[str, Any], *, is_ma
     if is_marked or is_annotated or identity.get("Build") or image.get("Parent"):  # The classic builder sets a parent.
         return True
     return is_official_name(reference) and (is_built_by_compose(image) or _is_plain_build(details))
+
+
+def was_pulled(api: EngineApi, reference: str, image: dict[str, Any]) -> bool:
+    """Check whether an image has come from its registry, instead of having been built here and perhaps pushed."""
+    if "@" not in pinned_name(reference, image) or read_tag_time_ms(api, image):
+        return False
+    return not is_made_here(api, reference, image, is_marked=api.is_podman and is_built_by_compose(image))
+
+
+def read_tag_time_ms(api: EngineApi, image: dict[str, Any]) -> int:
+    """Return when an image was last built or tagged, or 0. Only Docker's classic store tells: in its containerd store,
+    pulls and our own holds count, too."""
+    time = (image.get("Metadata") or {}).get("LastTagTime")
+    if not time or api.has_containerd_store:
+        return 0
+    return max(0, int(datetime.fromisoformat(time).timestamp() * 1_000))  # "Never" is in the year 1.
 
 
 def _inspect_fully(api: EngineApi, image: dict[str, Any]) -> dict[str, Any]:

@@ -46,7 +46,7 @@ from .names import (
     tags_of,
     with_tag,
 )
-from .origins import is_made_here
+from .origins import is_made_here, read_tag_time_ms
 from .records import ImageRecords
 from .registry_access import check_login, login_for
 from .upload_archives import Descriptor, UploadArchive, find_stored_layers
@@ -251,6 +251,7 @@ class Images:
             layers=layers_of(found),
             may_be_local="@" in reference and not self._is_from_registry(reference, found),
             mark=build_mark(found),
+            tagged_ms=read_tag_time_ms(self._api, found),
         )
 
     def _is_from_registry(self, pinned: str, image: dict[str, Any]) -> bool:

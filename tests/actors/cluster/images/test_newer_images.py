@@ -273,3 +273,80 @@ def test_the_next_run_of_a_cron_service_has_the_newest_image(yard: Machines) -> 
     yard.run(5)
     assert yard.images() == before, "a run is not interrupted"
     yard.until(lambda: yard.images() == [newer], 90)
+
+
+def bring_image(yard: Machines, node: str = "node_0") -> str:
+    """Pull a newer image by hand."""
+    yard.registry.publish(NAME)
+    return yard.engines[node].images.pull(NAME, asks_registry=True)
+
+
+def test_an_edit_keeps_the_image_on_machines_with_an_outdated_name_or_none(yard: Machines) -> None:
+    def deploy_on(node: int, colour: str, pull: bool = False) -> None:
+        yard.deploy(replicas=1, placement={"constraints": [f"node.id==node_{node}"]}, env={"A": colour}, pull=pull)
+        yard.rest()
+
+    deploy_on(0, "red")
+    second = yard.registry.publish(NAME)
+    deploy_on(1, "green", pull=True)
+    yard.registry.publish(NAME)
+    for node, colour in ((0, "red"), (0, "blue"), (2, "white"), (2, "black")):
+        deploy_on(node, colour)
+        assert yard.images() == [second]
+
+
+def test_an_edit_and_an_image_on_any_machine_replace_the_replicas_once(yard: Machines) -> None:
+    yard.deploy()
+    yard.rest()
+    newer = bring_image(yard, "node_2")
+    yard.deploy(env={"A": "1"})
+    yard.until_all_have(newer)
+    assert sum(sum(engine.starts.values()) for engine in yard.engines.values()) == 6
+
+
+def test_after_a_rollback_only_a_pull_or_a_new_image_changes_the_image(yard: Machines) -> None:
+    yard.deploy()
+    yard.rest()
+    good, rejected = yard.images(), bring_image(yard)
+    yard.deploy()
+    yard.rest()
+    yard.ask(RollBackService(service="web"))
+    yard.rest()
+    for edit in ({}, {"env": {"A": "1"}}, {"is_patch": True, "force_update": 7}, {}):
+        yard.deploy(**edit)
+        yard.rest()
+        assert yard.images() == good and yard.service()["has_rejected_image"]
+    yard.deploy(pull=True)
+    yard.until_all_have(rejected)
+    fixed = bring_image(yard)
+    yard.deploy()
+    yard.until_all_have(fixed)
+
+
+def test_an_image_that_has_failed_is_tried_again_by_the_same_deployment_but_not_by_an_edit(yard: Machines) -> None:
+    settings = {"replicas": 1, "update": {"monitor_s": 5, "failure_action": "rollback"}}
+    settings["placement"] = {"constraints": ["node.id==node_0"]}
+    yard.deploy(**settings)
+    yard.rest()
+    good, bad = yard.images(), bring_image(yard)
+    for _ in range(2):
+        yard.deploy(**settings)
+        yard.until_all_have(bad, many=1)
+        yard.engines["node_0"].kill(yard.system.now_ns)
+        yard.rest()
+        assert yard.images() == good
+    yard.deploy(**settings, env={"A": "1"})
+    yard.rest()
+    assert yard.images() == good
+
+
+def test_an_edited_cron_service_keeps_its_image(yard: Machines) -> None:
+    cron = {"mode": "cron", "schedule": "* * * * *", "replicas": 1, "simulate": {"run_s": 5}}
+    yard.deploy(**cron, placement={"constraints": ["node.id==node_0"]})
+    yard.until(lambda: yard.images(), 90)
+    before = yard.images()
+    yard.registry.publish(NAME)
+    yard.deploy(**cron, placement={"constraints": ["node.id==node_1"]}, env={"A": "1"})
+    yard.rest()
+    yard.until(lambda: yard.images(), 90)
+    assert yard.images() == before

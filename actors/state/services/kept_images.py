@@ -1,0 +1,62 @@
+"""An image only changes when the user brings a new one.
+
+What a tag means differs between hosts, and a rollback does not move it. An edited service therefore keeps its image,
+unless the deployment's lookup (`image_lookups.py`) finds a new one. A host still pins the kept image, because it also
+reports which of the image's volumes the new spec leaves anonymous.
+"""
+
+from __future__ import annotations
+
+from ..rules import Rules
+from ..specs.service import ServiceSpec
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service
+from ..values.commands import PutService
+
+MAX_BROUGHT = 10
+
+
+def names_other_image(before: ServiceSpec, spec: ServiceSpec, *, is_deployment: bool) -> bool:
+    """Check for another name, platform or build. Deployments mark a build with `force_update`."""
+    if (spec.image, spec.engine_options.platform) != (before.image, before.engine_options.platform):
+        return True
+    return is_deployment and spec.force_update not in (0, before.force_update)
+
+
+def choose_kept_image(service: Service, command: PutService, rules: int) -> str:
+    """Return the image that a service keeps with this change. Empty if a host has to find out what its name means."""
+    spec = command.spec
+    asks_registry = command.looks_up and (command.pulls or spec.pull_policy == "always")
+    if rules < Rules.EDITS_KEEP_IMAGES or asks_registry or "sha256:" in spec.image:
+        return ""
+    return "" if names_other_image(service.spec, spec, is_deployment=command.looks_up) else service.next_image
+
+
+def record_brought(service: Service, name: str, image: str, rules: int) -> None:
+    """Record that the user has brought an image under this name."""
+    if rules >= Rules.EDITS_KEEP_IMAGES and "sha256:" not in name:
+        others = [known for known in service.brought_images if known != (name, image)]
+        service.brought_images = (*others, (name, image))[-MAX_BROUGHT:]
+
+
+def list_brought(service: Service) -> tuple[str, ...]:
+    """List what the current name of the image has meant, oldest first."""
+    return tuple([image for name, image in service.brought_images if name == service.spec.image])
+
+
+def list_rejected(service: Service) -> tuple[str, ...]:
+    """List the images that came after the current one, so that a rollback must have undone them."""
+    brought, current = list_brought(service), service.next_image
+    if current in brought:
+        return brought[brought.index(current) + 1 :]
+    return brought if current else ()
+
+
+def adopt_earlier_images(tables: ClusterTables) -> None:
+    """Record what users had brought before the rules did so. An image that has returned came with a rollback."""
+    for service in tables.services:
+        specs = dict(service.earlier)
+        earlier = [(specs[version].image, image) for version, image in service.earlier_images if version in specs]
+        for name, image in dict.fromkeys([*earlier, (service.spec.image, service.next_image)]):
+            if image:
+                record_brought(service, name, image, tables.rules)

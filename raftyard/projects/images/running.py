@@ -1,0 +1,60 @@
+"""Keeps a deployment from replacing the images that run with others that the user has not asked for."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from raftyard.actors.parsing.compose.profiles import active_services
+from raftyard.actors.projects.services import default_image_name
+from raftyard.api.client import Client
+
+from ..server_facts import deployed_services
+from .delivery import ImageDelivery
+
+
+def keep_pulled_images(
+    client: Client, delivery: ImageDelivery, document: dict[str, Any], stack: str, tell: Callable[[str], None]
+) -> None:
+    """Remove `build` from the services that run a pulled image. Usually CI publishes it, and the checkout is old."""
+    named = {
+        name: service
+        for name, service in active_services(document).items()
+        if isinstance(service, dict) and service.get("build") and service.get("pull_policy") != "build"
+        if service.get("image") not in (None, "", default_image_name(stack, name))
+    }
+    deployed = deployed_services(client, stack) if named else {}
+    for name, service in named.items():
+        if _runs_pulled_image(delivery, str(service["image"]), deployed.get(name, {})):
+            del service["build"]
+            keep_build_mark(service, deployed.get(name, {}))
+            tell(f"{name} runs a pulled image, so it is not built; to build it, use `raftyard up --build`")
+
+
+def _runs_pulled_image(delivery: ImageDelivery, name: str, deployed: Mapping[str, Any]) -> bool:
+    if "pinned_image" not in deployed:
+        return delivery.has_pulled(name)
+    if "@" not in deployed["pinned_image"]:
+        return False
+    spec = deployed["spec"]
+    may_be_pushed_build = spec.get("force_update") and spec.get("pull_policy") != "always"
+    return not may_be_pushed_build or delivery.has_pulled(name)
+
+
+def keep_build_mark(service: dict[str, Any], deployed: Mapping[str, Any]) -> None:
+    """Give a service the mark with which it runs, because another one would replace its replicas."""
+    if mark := deployed.get("spec", {}).get("force_update"):
+        service["x-raftyard"] = {"force_update": mark} | (service.get("x-raftyard") or {})
+
+
+def keep_rolled_back_builds(client: Client, stack: str, services: Mapping[str, Any]) -> bool:
+    """Keep services with the same image from following its name, if a rollback has left that with the rejected build.
+    Returns whether it has. The hosts still notice a newer one."""
+    deployed = deployed_services(client, stack)
+    images = {name: service["spec"].get("image") for name, service in deployed.items()}
+    same = [name for name, service in services.items() if images.get(name) == service["image"]]
+    if not any(deployed[name].get("has_rejected_image") for name in same):
+        return False
+    for name in same:
+        keep_build_mark(services[name], deployed[name])
+    return True
