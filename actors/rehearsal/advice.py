@@ -15,7 +15,7 @@ MAX_REMAINING_SHARE = 0.5
 """Advice helps if at most this share of a downtime or a loss remains, and nothing gets worse."""
 
 Remedy = Literal["read-only", "replicas", "standbys", "copies", "cache", "backup", "update", "restart"]
-Cost = Literal["start-first", "rollback", "hourly", "unpaused", "keep", "pruning", "restore", "cache"]
+Cost = Literal["start-first", "rollback", "destination", "hourly", "unpaused", "keep", "pruning", "restore", "cache"]
 """What a simulation cannot weigh, so that the user has to. `pruning`: `keep` also applies to existing backups. `cache`:
 the data may not be worth a backup."""
 _RELEASES: tuple[Kind, ...] = ("good-release", "bad-release")
@@ -40,14 +40,18 @@ class Proposal(msgspec.Struct, frozen=True, kw_only=True):
     read_only: tuple[str, ...] = ()
     """The paths that it mounts read-only."""
     new_volumes: tuple[str, ...] = ()
-    """The named volumes that take the place of anonymous ones."""
+    """The named volumes that take the place of anonymous ones, whose data is dispensable."""
     costs: frozenset[Cost] = frozenset()
     paused: tuple[str, ...] = ()
     """The services that its backups pause."""
+    is_precaution: bool = False
+    """It backs up data that standbys or copies protect, or that no event has touched."""
 
     @property
     def kinds(self) -> tuple[Kind, ...]:
         """The events that it affects."""
+        if self.is_precaution:
+            return ()
         if self.remedy == "update":
             return _RELEASES
         if self.remedy == "restart":
@@ -80,6 +84,8 @@ def confirm_proposal(
     proposal: Proposal, project: Project, before: Sequence[Verdicts], changed: Project, after: Sequence[Verdicts]
 ) -> list[Advice]:
     """List the services that a proposal has helped. Empty if it has harmed any, or has missed its purpose."""
+    # A plain backup needs no proof: no event shows what only a backup can repair, such as a dropped table.
+    is_needed = proposal.remedy == "backup" and not proposal.moves
     advice = []
     for service in proposal.services:
         harms = {
@@ -88,9 +94,10 @@ def confirm_proposal(
             if (old := [row for row in before if row.event.kind == kind])
             for new in ([row for row in after if row.event.kind == kind],)
         }
-        if any(_is_much_better(new, old) for old, new in harms.values()):
+        if not is_needed and any(_is_much_better(new, old) for old, new in harms.values()):
             return []
-        if effects := {kind: pair for kind, pair in harms.items() if _is_much_better(*pair)}:
+        effects = {kind: pair for kind, pair in harms.items() if _is_much_better(*pair)}
+        if effects or is_needed:
             advice.append(Advice(service=service, proposal=proposal, effects=effects))
     has_moved = any(_is_much_less(new.down_s, old.down_s) for one in advice for old, new in one.effects.values())
     return advice if has_moved or not proposal.moves else []

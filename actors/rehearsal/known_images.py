@@ -57,6 +57,11 @@ def find_declared_volume(image: str) -> str:
     return path if major and int(major[1]) < 18 else "/var/lib/postgresql"
 
 
+def stays_empty(image: str, path: str) -> bool:
+    """Check for a volume that an image declares, and usually never writes to."""
+    return (_name_image(image), path) == ("mongo", "/data/configdb")
+
+
 def is_postgres(image: str) -> bool:
     return _name_image(image) in _POSTGRES
 

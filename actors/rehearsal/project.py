@@ -15,7 +15,7 @@ from ..runtimes.simulated.images import DECLARES_VOLUME
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import staying_mounts
 from .hosts import ConstraintSolver, RehearsedHost, write_constraint
-from .known_images import find_declared_volume, is_cache, is_infrastructure, is_store, saves_nothing
+from .known_images import find_declared_volume, is_cache, is_infrastructure, is_store, saves_nothing, stays_empty
 from .one_offs import is_one_off
 
 START_S, JOB_S = 3.0, 1.0
@@ -220,10 +220,14 @@ def _list_anonymous_volumes(name: str, spec: ServiceSpec, surroundings: Surround
     if spec.standbys:
         return []
     if (declared := surroundings.read_volumes.get(name)) is not None:
-        return [str(path) for path in map(PurePosixPath, declared) if path not in targets]
+        paths = [str(path) for path in map(PurePosixPath, declared) if path not in targets]
+        return [path for path in paths if not stays_empty(spec.image, path)]
     path = find_declared_volume(spec.image) or (UNKNOWN_PATH if name in surroundings.with_image_volumes else "")
-    # A mount above or below the usual path is that of another version or configuration of the image.
-    is_mounted = any(target.is_relative_to(path) or PurePosixPath(path).is_relative_to(target) for target in targets)
+    # A mount below the usual path is that of another version of the image. One above it only gets the data if the
+    # program is told so.
+    is_mounted = any(target.is_relative_to(path) for target in targets)
+    if (configured := spec.env.get("PGDATA")) and not PurePosixPath(configured).is_relative_to(path):
+        is_mounted |= any(map(PurePosixPath(configured).is_relative_to, targets))
     return [] if not path or is_mounted else [path]
 
 

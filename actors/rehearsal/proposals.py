@@ -30,7 +30,7 @@ from .overrides import (
     name_volume,
 )
 from .project import UNKNOWN_PATH, Document, Project, merge_documents
-from .verdicts import DataVerdict, Verdicts
+from .verdicts import DataVerdict, Verdicts, list_data
 
 _HOURLY = "0 * * * *"
 KEEP = {"hourly": 24, "daily": 7, "weekly": 4}
@@ -95,9 +95,14 @@ def propose_against_losses(project: Project, rows: Sequence[Verdicts], change: C
         yield [copies]
         copied = [*copies.services]
     for group in group_by_data(project):
+        if any(project.specs[name].is_global for name in group):
+            continue
+        is_copied = any(name in copied for name in group)
         is_harmed = any(measure_harm(project, name, rows).down_s for name in group) or losses.list_lost(group)
-        if is_harmed and not any(name in copied or project.specs[name].is_global for name in group):
+        if is_harmed and not is_copied:
             yield [*losses.propose_for_group(group)]
+        if is_copied or not losses.list_lost(group):
+            yield [*losses.propose_precautions(group)]
 
 
 class _Losses:
@@ -129,16 +134,27 @@ class _Losses:
             if can_move and read_only.change:
                 yield read_only
             return
-        if not others and self._can_have_standbys(name, lost):
+        needed = [data for data in lost if not _is_dispensable(project, data)]
+        kept = [data for data in needed if data.mount.source]
+        if kept and not others and self._can_have_standbys(name, lost):
             standbys = _combine(read_only, "standbys", [change_service(project, name, {OURS: {"standbys": 2}})])
-            yield self._configure(standbys, [(data, {}) for data in lost if not data.mount.source])
-        kept = [data for data in lost if not self._is_dispensable(data) and data.mount.target != UNKNOWN_PATH]
-        if can_move:
+            yield self._back_up(standbys, kept, [])
+        if can_move and kept == needed:
             anywhere = [(data, {"anywhere": True}) for data in lost if data not in kept]
             restore = self._back_up(_combine(read_only, "backup" if kept else "cache", []), kept, anywhere)
             yield from [restore] if restore.change else ()
         backup = self._back_up(Proposal(services=group, remedy="backup", change={}, moves=False), kept, [])
         yield from [backup] if backup.change else ()
+
+    def propose_precautions(self, group: tuple[str, ...]) -> Iterator[Proposal]:
+        """Propose backups for data that survives a lost host, because standbys and copies repeat every mistake."""
+        project, known = self._project, find_backups(self._project)
+        named = {data.volume: data for name in group for data in list_data(project, name) if data.mount.source}
+        kept = [data for data in named.values() if data.volume not in known and not _is_dispensable(project, data)]
+        precaution = Proposal(services=group, remedy="backup", change={}, moves=False, is_precaution=True)
+        backup = self._back_up(precaution, kept, [])
+        if backup.change:
+            yield backup
 
     def propose_copies(self) -> Proposal | None:
         """Propose copies once all data has backups, which copies do not replace. They need named volumes."""
@@ -161,35 +177,21 @@ class _Losses:
     def _can_have_standbys(self, name: str, lost: Sequence[DataVerdict]) -> bool:
         """The files of the project are sent to all members, but other files and permissions are only on one host."""
         spec, surroundings = self._project.specs[name], self._project.surroundings
-        has_volume = [data.mount.type for data in lost] == ["volume"] and lost[0].mount.target != UNKNOWN_PATH
+        has_volume = [data.mount.type for data in lost] == ["volume"]
         uses_host = any(mount.type == "bind" and mount.source not in surroundings.paths for mount in spec.volumes)
         is_kept = name in surroundings.replicas  # A running service keeps its mounts and its tie.
         is_free = name not in surroundings.ties or not (uses_host or is_kept or any(privileges_of(spec)))
         return self._has_majority and is_postgres(spec.image) and not spec.standbys and has_volume and is_free
 
-    def _is_dispensable(self, data: DataVerdict) -> bool:
-        """Whoever has named the volume of a cache may want to keep its data, unless the cache saves nothing."""
-        is_unnamed_cache = not data.mount.source and is_cache(self._project.specs[data.service].image)
-        is_empty = data.service in self._project.volatile and len(self._list_users(data)) == 1
-        return is_unnamed_cache or is_empty or (data.mount.type == "volume" and is_rebuilt(data.mount))
-
-    def _list_users(self, data: DataVerdict) -> list[str]:
-        """List the services that mount a volume, or a directory around or within it."""
-        source, specs = data.mount.source, self._project.specs
-        return [
-            name
-            for name, spec in specs.items()
-            if name == data.service
-            or (source and any(source == mount.source or overlap(source, mount.source) for mount in spec.volumes))
-        ]
-
     def _back_up(
         self, proposal: Proposal, kept: Sequence[DataVerdict], others: Sequence[tuple[DataVerdict, Document]]
     ) -> Proposal:
         """Add the backups of these volumes to a proposal, with their costs, and the settings of other volumes."""
-        backups = [(data, self._complete_backup(data, with_restore=proposal.moves)) for data in kept]
+        with_restore = proposal.moves and proposal.remedy != "standbys"
+        backups = [(data, self._complete_backup(data, with_restore=with_restore)) for data in kept]
         costs = [cost for data, settings in backups for cost in self._list_costs(data, settings)]
-        paused = [self._list_users(data) for data, settings in backups if "pause" in settings.get("backup", ())]
+        pausing = [data for data, settings in backups if "pause" in settings.get("backup", ())]
+        paused = [_list_users(self._project, data) for data in pausing]
         configured = self._configure(proposal, [*others, *backups])
         return replace(configured, costs=frozenset(costs), paused=tuple([name for users in paused for name in users]))
 
@@ -199,7 +201,7 @@ class _Losses:
         known = find_backups(project).get(data.volume)
         backup: Document = {} if data.has_backup else {"to": REQUIRED[DESTINATION]}
         if known is None:
-            has_proxy = any(passes_visitors(project, name) for name in self._list_users(data))
+            has_proxy = any(passes_visitors(project, name) for name in _list_users(project, data))
             backup |= {"password": REQUIRED[PASSWORD]} | ({} if has_proxy else {"pause": True})
         backup |= {} if known and known.schedule else {"schedule": _HOURLY}
         backup |= {"keep": KEEP} if backup and (known is None or known.keep == Keep()) else {}
@@ -209,6 +211,7 @@ class _Losses:
     def _list_costs(self, data: DataVerdict, settings: Document) -> list[Cost]:
         backup = settings.get("backup", {})
         applies: dict[Cost, bool] = {
+            "destination": "to" in backup,
             "hourly": "schedule" in backup,
             "unpaused": "password" in backup and "pause" not in backup,
             "keep": "keep" in backup,
@@ -243,6 +246,31 @@ class _Losses:
         written = tuple(dict.fromkeys(map(project.write_path, paths)))
         change = merge_documents({}, changes)
         return Proposal(services=tuple(group), remedy="read-only", change=change, read_only=written)
+
+
+def list_anonymous_data(project: Project) -> list[DataVerdict]:
+    """List the anonymous volumes that deserve backups. No proposal gives them a name, because they would start
+    empty."""
+    anonymous = [data for name in project.specs for data in list_data(project, name) if not data.mount.source]
+    return [data for data in anonymous if data.mount.target != UNKNOWN_PATH and not _is_dispensable(project, data)]
+
+
+def _is_dispensable(project: Project, data: DataVerdict) -> bool:
+    """Whoever has named the volume of a cache may want to keep its data, unless the cache saves nothing."""
+    is_unnamed_cache = not data.mount.source and is_cache(project.specs[data.service].image)
+    is_empty = data.service in project.volatile and len(_list_users(project, data)) == 1
+    return is_unnamed_cache or is_empty or (data.mount.type == "volume" and is_rebuilt(data.mount))
+
+
+def _list_users(project: Project, data: DataVerdict) -> list[str]:
+    """List the services that mount a volume, or a directory around or within it."""
+    source = data.mount.source
+    return [
+        name
+        for name, spec in project.specs.items()
+        if name == data.service
+        or (source and any(source == mount.source or overlap(source, mount.source) for mount in spec.volumes))
+    ]
 
 
 def _find_writers(project: Project, service: str, data: DataVerdict) -> list[Mount]:

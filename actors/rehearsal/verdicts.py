@@ -142,9 +142,8 @@ def _judge_data(project: Project, event: Event, seen: Observation) -> Iterator[D
     for service, spec in project.specs.items():
         waits = event.is_outage and _measure_s(seen.outages.get(service, ())) == inf
         stays = event.kind == "drain" and service in seen.staying and not spec.is_global and not spec.standbys
-        for mount in _list_data_mounts(project, service):
-            name = name_of(mount, project.stack) if mount.source else f"{service}:{mount.target}"
-            verdict = DataVerdict(volume=name, service=service, mount=mount, verdict="waits")
+        for verdict in list_data(project, service):
+            name, mount = verdict.volume, verdict.mount
             if name in lost and service in list_copied_services(project):
                 lost_s = max(seen.lost_s[name], find_longest_loss_s(is_isolated=event.kind == "isolate"))
                 yield msgspec.structs.replace(verdict, verdict="lost", lost_s=lost_s)
@@ -155,6 +154,13 @@ def _judge_data(project: Project, event: Event, seen: Observation) -> Iterator[D
                 yield msgspec.structs.replace(verdict, verdict="lost", lost_s=lost_s, has_backup=survivor is not None)
             elif waits or stays:
                 yield msgspec.structs.replace(verdict, verdict="waits" if waits else "stays")
+
+
+def list_data(project: Project, service: str) -> Iterator[DataVerdict]:
+    """Yield the volumes of a service, before any event has affected them."""
+    for mount in _list_data_mounts(project, service):
+        name = name_of(mount, project.stack) if mount.source else f"{service}:{mount.target}"
+        yield DataVerdict(volume=name, service=service, mount=mount, verdict="waits")
 
 
 def _list_data_mounts(project: Project, service: str) -> list[Mount]:

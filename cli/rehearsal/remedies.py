@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from math import inf
 
 from raftyard.actors.rehearsal.advice import Advice, Harm
-from raftyard.actors.rehearsal.proposals import KEEP
+from raftyard.actors.rehearsal.proposals import KEEP, list_anonymous_data
 from raftyard.actors.rehearsal.rehearsal import Report
 
 from .words import list_names, wrap_item, write_loss, write_time
@@ -34,9 +34,25 @@ def write_credits(report: Report) -> Iterator[str]:
         if advice not in lasting and any(other.proposal == advice.proposal for other in lasting):
             continue  # A job that only shares the data of these services.
         entries.setdefault((write_remedy(advice, ["NAME"]), _write_effects(advice)), []).append(advice)
+    for step in list_manual_steps(report):
+        yield from wrap_item(step)
     for (_, effects), same in entries.items():
         yield from wrap_item(write_remedy(same[0], [report.project.shorten(advice.service) for advice in same]))
-        yield from wrap_item(effects, bullet=" ")
+        if effects:
+            yield from wrap_item(effects, bullet=" ")
+
+
+def list_manual_steps(report: Report) -> Iterator[str]:
+    """Yield the advice against a lost host that no override file may contain."""
+    if not any(row.event.kind == "lose" for row in report.rows):
+        return
+    for data in list_anonymous_data(report.project):
+        name = report.project.shorten(data.service)
+        yield (
+            f"{name} keeps {data.mount.target} in an anonymous volume, which cannot be backed up. Copy its data to a "
+            "named volume before you mount that there, and rehearse again. The override file leaves this out, because "
+            f"{name} would start empty. See docs/backups.md#incomplete-backups."
+        )
 
 
 def write_remedy(advice: Advice, services: Sequence[str]) -> str:
@@ -48,12 +64,12 @@ def write_remedy(advice: Advice, services: Sequence[str]) -> str:
 
 def _list_sentences(advice: Advice, names: str, them: str) -> Iterator[str]:
     proposal = advice.proposal
-    if proposal.remedy == "backup":
+    if proposal.remedy == "backup" or not proposal.costs.isdisjoint(("destination", "hourly")):
         yield from _describe_backups(advice, names, them)
-    elif proposal.remedy == "update":
+    if proposal.remedy == "update":
         is_overlapping = "start-first" in proposal.costs
         yield (_STARTS_FIRST if is_overlapping else "Roll back failed updates of {names}.").format(names=names)
-    elif proposal.remedy != "read-only":
+    elif proposal.remedy in _REMEDIES:
         yield _REMEDIES[proposal.remedy].format(names=names)
     if "rollback" in proposal.costs:
         yield _ROLLS_BACK

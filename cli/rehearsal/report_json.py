@@ -14,7 +14,7 @@ from raftyard.actors.rehearsal.verdicts import DataVerdict, Downtime, Verdicts
 from ..output.printing import Answer
 from .advice_file import list_variables, write_override
 from .remaining import list_remaining
-from .remedies import write_remedy
+from .remedies import list_manual_steps, write_remedy
 from .words import list_assumptions
 
 
@@ -31,6 +31,7 @@ def describe_report(report: Report, violations: Sequence[str]) -> Answer:
         "not_served": report.absent,
         "events": [_describe_row(project, row) for row in report.rows],
         "advice": [_describe_advice(project, advice) for advice in report.advice],
+        "manual_steps": [*list_manual_steps(report)],
         "advised": report.advised and _describe_advised(report, report.advised),
         "assumed_without_data": sorted({*list_unread_services(project), *list_stores_without_volume(project)}),
         "assumed_one_off": project.one_offs,

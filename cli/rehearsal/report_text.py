@@ -48,8 +48,9 @@ def write_result(report: Report) -> Iterator[str]:
 
 def write_conclusions(report: Report, *, with_advice: bool) -> Iterator[str]:
     """Yield the remaining lines."""
+    if with_advice and (advice := [*write_credits(report)]):
+        yield from ("", "Advice:", *advice)
     if report.advised is not None:
-        yield from ("", "Advice:", *write_credits(report))
         yield from ("", "As an override file (--save-advice):", "")
         yield from (printable(f"    {line}") for line in write_override(report.override).splitlines())
         yield from ("", "With this file:", "", *_write_table(report.advised))

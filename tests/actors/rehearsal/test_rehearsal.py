@@ -25,6 +25,7 @@ from raftyard.actors.rehearsal.known_images import saves_nothing
 from raftyard.actors.rehearsal.overrides import DESTINATION, PASSWORD
 from raftyard.actors.rehearsal.performance import Performance
 from raftyard.actors.rehearsal.project import Project, Surroundings, prepare_project
+from raftyard.actors.rehearsal.proposals import list_anonymous_data
 from raftyard.actors.rehearsal.rehearsal import Rehearsal, Report
 from raftyard.actors.requests import DescribePlan
 from raftyard.actors.scenarios import Simulation, as_yaml, read_scenario
@@ -106,7 +107,28 @@ def test_each_weakness_gets_the_lines_that_removed_it(shop: Report) -> None:
     assert with_standbys.lost_s == 0 and with_standbys.down_s < 10
     # The second replica also helps in the bad release, so no update_config is credited with that.
     assert effects == {("shop_worker", "replicas"): [Harm(), Harm()]}
-    assert shop.override == {"services": {"db": {"x-raftyard": {"standbys": 2}}, "worker": {"deploy": {"replicas": 2}}}}
+    assert shop.override["services"] == {"db": {"x-raftyard": {"standbys": 2}}, "worker": {"deploy": {"replicas": 2}}}
+    assert [*shop.override["volumes"]["db"]["x-raftyard"]] == ["backup"]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "services: {db: {image: postgres, volumes: ['db:/var/lib/postgresql'], x-raftyard: {standbys: 2}}}",
+        "services: {db: {image: mariadb, volumes: ['db:/var/lib/mysql']}}\nx-raftyard: {copies: 2}",
+    ],
+)
+def test_data_with_standbys_or_copies_is_advised_a_backup_too(text: str) -> None:
+    report = rehearse(f"{text}\nvolumes: {{db: {{}}}}", "lose-node_0", with_advice=True)
+    assert [*report.override["volumes"]["db"]["x-raftyard"]] == ["backup"]
+
+
+def test_no_advice_starts_a_database_empty() -> None:
+    text = "services: {a: {image: 'postgres:17'}, b: {image: mongo, volumes: ['files:/data']}}\nvolumes: {files: {}}"
+    report = rehearse(text, "lose-node_0", with_advice=True, places={"shop_a": (0,), "shop_b": (0,)})
+    assert report.override["services"] == {} and [*report.override["volumes"]] == ["files"]
+    unnamed = [data.volume for data in list_anonymous_data(report.project)]
+    assert unnamed == ["shop_a:/var/lib/postgresql/data", "shop_b:/data/db"]
 
 
 @pytest.mark.parametrize(
