@@ -39,7 +39,6 @@ def finish(
         if code:
             raise click.exceptions.Exit(code)
         notes = [_renewed(client, changed, note) for note in notes if note["severity"] == "notice"]
-    notes = [*notes, *_ask_for_backup_gaps(client, changed)]
     for note in notes:
         if note["kind"] in _ADDRESSES:
             note = note if not note["reason"] or is_new(note["reason"]) else note | {"reason": ""}
@@ -47,16 +46,6 @@ def finish(
             continue
         for line in _lines(seen_from_here(note, client.url)):
             click.echo(line, err=note["severity"] != "notice")
-
-
-def _ask_for_backup_gaps(client: Client, changed: Mapping[str, Any]) -> list[ProblemView]:
-    """Find the data that backups would lack. That is only known once the images have been pulled."""
-    services = {service["name"]: service for service in changed.get("services", [changed]) if "spec" in service}
-    if any(service["spec"].get("backups") for service in services.values()):
-        with suppress(RaftyardError):
-            problems: list[ProblemView] = client.ask("GET", "health")["problems"]
-            return [one for one in problems if one["kind"] == "backup-incomplete" and one["service"] in services]
-    return []
 
 
 def seen_from_here(note: ProblemView, url: str) -> ProblemView:

@@ -12,7 +12,7 @@ from threading import Event, Thread
 
 import pytest
 from engine_case import HOME, output, wanted
-from restic_case import repository_in, start, task
+from restic_case import DATA, repository_in, start, task
 from waiting import until
 from yard_process import free_base
 
@@ -30,6 +30,7 @@ from raftyard.actors.runtimes.restic import commands, repository
 from raftyard.actors.runtimes.restic.commands import Limit
 from raftyard.actors.state.specs.backups import Keep
 from raftyard.actors.state.specs.containers import Healthcheck, Mount
+from raftyard.actors.state.values.volume_backups import AnonymousPath
 
 pytestmark = [
     pytest.mark.image_store,
@@ -241,3 +242,18 @@ def ssh_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]
     yield f"sftp://root@127.0.0.1:{port}/"
     server.terminate()
     server.wait()
+
+
+@pytest.mark.parametrize("has_files", [False, True])
+@pytest.mark.release("long-engine-tests")
+def test_a_backup_looks_into_anonymous_volumes(containers: DockerRuntime, tmp_path: Path, has_files: bool) -> None:
+    path = "/data/old orders"
+    script = f"mkdir '{path}/base' && {'touch' if has_files else 'true'} '{path}/base/1' && echo done"
+    replica = wanted(1, "sh", "-c", script, image="busybox:1", volumes=(DATA, Mount(target=path)))
+    assert output(containers, containers.create(replica)) == ["done"]
+    below = AnonymousPath(service="shop_web", path=path, is_below=True)
+    backup = task("backup", repository_in(tmp_path), cluster="0", anonymous=(below,))
+
+    [_, made] = containers.volumes.back_up(backup) or ()
+
+    assert (made.lacks, backup.control.empty) == (((path,), ()) if has_files else ((), (below,)))

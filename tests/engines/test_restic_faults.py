@@ -9,6 +9,7 @@ import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from random import Random
 
 import pytest
 from restic_case import RESTIC, repository_in, restic, task
@@ -270,3 +271,45 @@ def test_two_restores_of_a_directory_exclude_each_other(volume: Volume) -> None:
         with pytest.raises(EngineConflict, match="an earlier start"):
             volume.restore()
         control.is_cancelled = True
+
+
+@pytest.mark.parametrize("code", [0, 1])
+def test_a_stored_backup_counts_although_nothing_can_be_deleted(volume: Volume, code: int) -> None:
+    control = BackupControl()
+    volume.run("backup")
+    volume.instead("forget*", f"echo 403 Forbidden >&2; exit {code}")
+    assert len(volume.run("backup", keep=Keep(last=1), control=control)) == 3
+    assert control.cleanup_problem == "403 Forbidden"
+
+
+@pytest.fixture
+def small_disk(tmp_path: Path):
+    disk = tmp_path / "disk"
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2600k", "tmpfs", disk], check=True)
+    yield disk
+    subprocess.run(["umount", disk], check=True)
+
+
+@pytest.mark.release("long-engine-tests")
+def test_keep_makes_room_in_a_full_repository_and_a_restore_may_do_without(volume: Volume, small_disk: Path) -> None:
+    volume.to, random = repository_in(small_disk), Random(0)
+
+    def change_data() -> None:
+        (volume.data / "orders").write_bytes(random.randbytes(1 << 20))
+
+    for _ in range(2):
+        change_data()
+        before = volume.run("backup")
+    change_data()
+    with pytest.raises(EngineRefused, match="no space left.*add `keep`"):
+        volume.run("backup")
+    with pytest.raises(EngineRefused, match="could not be backed up first.*--accept-loss"):
+        volume.restore()
+    assert volume.restore(accepts_loss=True) == before
+    assert (volume.data / "orders").stat().st_size < 100
+
+    change_data()
+    _, newest = volume.run("backup", keep=Keep(last=1))
+    assert newest not in before
+    volume.run("check", snapshot=newest.id)

@@ -11,7 +11,7 @@ from large_inventory import LargeInventory
 from looking import headline, serious
 from served_hosts import served_hosts, shop
 
-from raftyard.actors.requests import ChangeStack, DescribeMachines
+from raftyard.actors.requests import BackUpVolume, ChangeStack, DescribeMachines, RemoveStack
 
 playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
 expect = playwright.expect
@@ -124,6 +124,25 @@ def test_an_operator_drains_a_host_and_gets_a_database_back_after_losing_another
         page.get_by_role("link", name="Data", exact=True).click()
 
         rights_follow_the_token(page)
+
+
+def test_a_volume_shows_where_and_when_it_is_backed_up_also_without_its_stack(visit, pictures):
+    with served_hosts() as cluster:
+        with cluster.lock:
+            cluster.hosts.ask("a", ChangeStack(stack="shop", body=shop("30 3 * * *")))
+            cluster.hosts.ask("a", BackUpVolume(volume="shop_data"))
+        cluster.until(lambda hosts: data(hosts)["backups"]["count"] and is_at_rest(hosts))
+        page = visit(url=f"http://localhost:{cluster.port}/#token=secret")
+        page.get_by_role("link", name="Data", exact=True).click()
+        expect(row(page, "shop_data")).to_contain_text(re.compile(r"s ago1 backupto \S+.*\d:\d\d"))
+        pictures(page, "backups")
+
+        with cluster.lock:
+            cluster.hosts.ask("a", RemoveStack(stack="shop"))
+        page.reload()
+        expect(row(page, "shop_data")).to_contain_text(re.compile(r"s ago1 backupto \S+.*until it is deployed"))
+        expect(page.get_by_role("button", name="Back up shop_data")).to_have_count(0)
+        pictures(page, "backups-after-down")
 
 
 def rights_follow_the_token(page: Any) -> None:

@@ -137,7 +137,15 @@ class VolumeFolders:
             return None
         if task.kind == "restore" and (using := users()):
             raise EngineConflict(f"{using[0].replica.service} still uses {task.volume}")
+        task.control.empty = tuple([one for one in task.anonymous if self._has_no_files(task.cluster, one.service)])
         return self._backups.run(task, self._folder / task.volume, lambda: [one.group for one in users() if one.group])
+
+    def _has_no_files(self, cluster: str, service: str) -> bool:
+        """Check whether a service has anonymous volumes here, and nothing is in them."""
+        slots = [slot for slot in self._anonymous() if (slot.cluster, slot.service) == (cluster, service)]
+        with suppress(OSError):
+            return bool(slots) and not any(os.listdir(self._folder / SLOTS / slot.name / "data") for slot in slots)
+        return False
 
     def send(self, name: str) -> tuple[VolumeSettings, MirrorProgram]:
         """See `RuntimeVolumes.send`."""

@@ -47,7 +47,7 @@ export const actionsOn = cluster => {
     labels: (node, host, labels, label) => json('PATCH', at(`/nodes/${node}`), {labels}, `${host} has the label ${label}`, {label: {[node]: labels}}),
     useVolume: (name, node, host, acceptsLoss) => json('POST', volume(name), {node, ...(acceptsLoss && {accept_loss: true})}, `${name} continues with the data on ${host}`),
     backUp: name => json('POST', `${volume(name)}/backups`, undefined, `${name} is being backed up`),
-    restoreVolume: (name, snapshot, node) => json('POST', `${volume(name)}/restore`, {snapshot, node}, `${name} is being restored`),
+    restoreVolume: (name, snapshot, node, acceptsLoss) => json('POST', `${volume(name)}/restore`, {snapshot, node, ...(acceptsLoss && {accept_loss: true})}, `${name} is being restored`),
     cancelJob: (name, job) => json('DELETE', `${volume(name)}/job`, undefined, `The ${job} of ${name} is being cancelled`),
     moveVolume: (name, node, host) => json('POST', `${volume(name)}/move`, {node}, `${name} is being moved to ${host}`),
     cancelMove: name => json('DELETE', `${volume(name)}/move`, undefined, `${name} stays where it is`),

@@ -11,27 +11,33 @@ const isHome = (machine, home) => machine.nodes.some(node => home.includes(node)
 const optionsOf = (chosen, all) => chosen.map(machine => [machine.nodes[0], nameOf(machine, all)]);
 
 export async function restoreQuestion({actions, cluster}, {name, pool, services}, home, machines) {
-  const {results: backups} = await ask(`/clusters/${cluster}/volumes/${encodeURIComponent(name)}/backups`);
+  const {restore_problem: problem, results: backups} = await ask(`/clusters/${cluster}/volumes/${encodeURIComponent(name)}/backups`);
   if (!backups.length) throw new Error(`There is no backup of ${name}.`);
   const own = machines.find(machine => isHome(machine, home));
   const hosts = optionsOf(machines.filter(machine => machine.is_reachable && (machine === own || machine.availability === 'active')), machines);
   if (!hosts.length) throw new Error(`No host can take ${name} at the moment.`);
   const dateOf = time => new Date(time).toLocaleString(undefined, {dateStyle: 'medium', timeStyle: 'medium'});
-  const textOf = ({age_s: since, is_empty: isEmpty, is_replaced: isReplaced, size_mib: size, time}) =>
-    [dateOf(time), since != null && `${age(since)} old`, isEmpty ? 'empty' : size != null && bytes(size), isReplaced && 'replaced by a restore'].filter(Boolean).join(' · ');
-  const linesFor = (id, node) => [
+  const textOf = ({age_s: since, is_empty: isEmpty, is_replaced: isReplaced, lacks, size_mib: size, time}) =>
+    [dateOf(time), since != null && `${age(since)} old`, isEmpty ? 'empty' : size != null && bytes(size), lacks && 'incomplete', isReplaced && 'replaced by a restore'].filter(Boolean).join(' · ');
+  const lacksOf = id => backups.find(backup => backup.id === id).lacks;
+  const linesFor = (id, node, present) => [
     `Everything written since ${dateOf(backups.find(backup => backup.id === id).time)} will be missing from the volume.`,
-    home.includes(node) && 'The current data is backed up first.',
+    lacksOf(id) && `This backup lacks ${some(lacksOf(id))}, which is not restored.`,
+    present === 'discard' ? 'The current data on that host is lost permanently.' : home.includes(node) && 'The current data is backed up first.',
     pool && !home.includes(node) && `The copies of ${pool.stack} are probably newer than this backup, and will no longer take over.`,
     own && !own.is_reachable && `${nameOf(own, machines)} is unreachable, but may have newer data. If it is only restarting, wait for it instead.`,
     services.length > 0 && `${some(services)} ${services.length > 1 ? 'are' : 'is'} stopped until the data is back.`,
   ];
-  const current = backups.filter(backup => !backup.is_replaced), first = current.find(backup => !backup.is_empty) ?? current[0] ?? backups[0];
+  const current = backups.filter(backup => !backup.is_replaced), filled = current.filter(backup => !backup.is_empty);
+  const first = filled.find(backup => !backup.lacks) ?? filled[0] ?? current[0] ?? backups[0];
   const fields = [
     {label: 'Backup', options: backups.map(backup => [backup.id, textOf(backup)]), value: first.id},
     {label: 'Host', options: hosts, value: own?.is_reachable ? own.nodes[0] : hosts[0][0]},
   ];
-  return {title: `Replace the data of ${name} with a backup?`, fields, linesFor, confirm: 'Restore', isDanger: true, requestsFor: (id, node) => [actions.restoreVolume(name, id, node)]};
+  // The last attempt may have failed because the repository is full.
+  if (problem) fields.push({label: 'Current data', options: [['save', 'Back it up first'], ['discard', 'Discard it']], value: 'save'});
+  return {title: `Replace the data of ${name} with a backup?`, fields, linesFor, confirm: 'Restore', isDanger: true,
+    requestsFor: (id, node, present) => [actions.restoreVolume(name, id, node, present === 'discard')]};
 }
 
 export function moveQuestion({actions}, {name, pool, services}, home, machines) {

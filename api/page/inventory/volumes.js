@@ -9,13 +9,15 @@ import {stateMark} from '../services/states.js';
 import {moveQuestion, restoreQuestion} from './volume_questions.js';
 import {age, bytes, number, plural} from '../base/words.js';
 
-const COLUMNS = [['what', 'Volume'], ['where', 'Host'], ['count', 'Size'], ['how', 'Last backup'], ['trial', 'Weekly check'], ['buttons', 'Actions']];
+const COLUMNS = [['what', 'Volume'], ['where', 'Host'], ['count', 'Size'], ['how', 'Last backup'], ['next', 'Next backup'], ['trial', 'Weekly check'], ['buttons', 'Actions']];
 const JOBS = {backup: 'backing up', restore: 'restoring'};
 const USERS = 3;
 
 const isMoving = ({move}) => Boolean(move) && move.state !== 'failed';
 const isBusy = volume => isMoving(volume) || Boolean(volume.backups?.under_way);
-const hasNoBackup = ({backups}) => backups?.age_s == null;
+/** Backups outlast the service that had their settings. */
+const backupsOf = volume => volume.backups ?? volume.former_backups;
+const hasNoBackup = volume => backupsOf(volume)?.age_s == null;
 /** The copies with which replicas run, or might. */
 const inUse = ({copies}) => copies.filter(copy => ['current', 'undecided'].includes(copy.data) && !copy.is_missing);
 const poolCopies = ({pool}) => pool?.copies ?? [];
@@ -62,7 +64,7 @@ export class Volumes {
   table(shown) {
     if (!this.items.length) return nothing('There are no volumes', 'A volume appears here as soon as a replica has used it.');
     return [
-      shown.some(({backups}) => !backups) && h('p', {key: 'how', class: 'hint'}, 'For backups, add ', h('code', null, 'x-raftyard: {backup: …}'), ' to a volume in its Compose file.'),
+      shown.some(volume => !backupsOf(volume)) && h('p', {key: 'how', class: 'hint'}, 'For backups, add ', h('code', null, 'x-raftyard: {backup: …}'), ' to a volume in its Compose file.'),
       sheet('volumes', COLUMNS, shown.map(volume => this.#row(volume))),
     ];
   }
@@ -75,14 +77,15 @@ export class Volumes {
   #hostsOf(volume) { return inUse(volume).map(({nodes}) => nodes.length && this.#hostOf(nodes[0])).filter(Boolean); }
 
   #row(volume) {
-    const {backups, name, services} = volume, backup = backupOf(volume), trouble = troubleOf(volume), hosts = this.#hostsOf(volume);
+    const {name, services} = volume, backups = backupsOf(volume), backup = backupOf(volume), trouble = troubleOf(volume), hosts = this.#hostsOf(volume);
     const users = services.slice(0, USERS).map((service, i) => [i > 0 && ', ', serviceLink(this.#app, service)]);
     const kept = volume.removed_service && `left by ${volume.removed_service}, deleted in ${age(volume.kept_for_s)}`;
     return row(name, trouble?.level ?? (hasNoBackup(volume) ? 'warn' : 'well'),
       heading(name, kept || (services.length ? ['used by ', users, services.length > USERS && ` and ${number(services.length - USERS)} more`] : 'no service uses it')),
       titled('where', 'Host', hosts.length ? some(hosts) : '–', this.#place(volume), poolCopies(volume).map(copy => this.#copy(copy))),
       titled('count', 'Size', bytes(this.#sizes.get(name))),
-      titled('how', 'Last backup', stateMark(backup), h('small', null, backup.note)),
+      titled('how', 'Last backup', stateMark(backup), h('small', null, backup.note), backups?.to && h('small', {class: 'destination'}, `to ${backups.to}`)),
+      titled('next', 'Next backup', nextOf(volume)),
       titled('trial', 'Weekly check', checkOf(backups)),
       cell('buttons', this.#buttons(volume)),
       trouble?.note && h('span', {role: 'cell', class: 'note'}, this.#app.hosts.inText(trouble.note)));
@@ -118,12 +121,21 @@ export class Volumes {
 }
 
 /** {word, level, note} of the backups of a volume. */
-function backupOf({backups}) {
+function backupOf(volume) {
+  const backups = backupsOf(volume);
   if (!backups) return {word: 'no backups', level: 'warn'};
   const {age_s: since, count, is_overdue: isOverdue, problem, under_way: job} = backups, last = since == null ? 'none yet' : `${age(since)} ago`;
   if (isOverdue || problem) return {word: problem ? 'failed' : 'overdue', level: 'bad', note: since == null ? 'there is none yet' : `the newest is ${age(since)} old`};
   if (JOBS[job]) return {word: JOBS[job], level: 'wait', note: last};
+  if (backups.lacks?.length) return {word: 'incomplete', level: 'bad', note: last};
   return since == null ? {word: last, level: 'warn'} : {word: last, level: 'well', note: plural(count, 'backup')};
+}
+
+function nextOf({backups, former_backups: former}) {
+  if (former) return [h('span', {class: 'soft'}, 'none'), h('small', null, 'until it is deployed with backups again')];
+  if (!backups) return '–';
+  if (!backups.next_backup) return h('span', {class: 'soft'}, 'not scheduled');
+  return new Date(backups.next_backup).toLocaleString(undefined, {month: 'short', day: 'numeric', hour: 'numeric', minute: '2-digit'});
 }
 
 /** When a backup was last restored successfully, to check it. */
@@ -140,6 +152,8 @@ function troubleOf(volume) {
   const note = [
     backups.restore_problem && `It could not be restored: ${backups.restore_problem}`, backups.problem && `The last backup failed: ${backups.problem}`,
     backups.check_problem && `The weekly check failed: ${backups.check_problem}`, move?.problem && `It could not be moved: ${move.problem}`,
+    backups.lacks?.length && `The last backup lacks ${some(backups.lacks)}, which the image keeps in an anonymous volume.`,
+    backups.cleanup_problem && `Old backups could not be deleted: ${backups.cleanup_problem}`,
     inUse(volume).length > 1 && `It has different data ${where}.`,
     ...poolCopies(volume).map(({problem}) => problem && `A copy is behind: ${problem}`),
   ].find(Boolean);

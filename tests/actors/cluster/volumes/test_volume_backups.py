@@ -13,6 +13,8 @@ from raftyard.actors.requests import (
     BackUpVolume,
     CancelBackupJob,
     DescribeService,
+    DescribeVolume,
+    RemoveStack,
     RestoreVolume,
     TransferRequest,
 )
@@ -211,3 +213,21 @@ def test_a_restore_ends_a_backup_and_can_be_cancelled_itself() -> None:
         yard.ask(CancelBackupJob(volume="shop_data"))
         yard.until(lambda: yard.where() == ["node_1"], 10)
         assert (yard.backups()["restore_problem"], len(yard.backups()["results"])) == ("it was cancelled", 1)
+
+
+def test_a_restore_only_discards_the_present_data_on_request_and_backups_outlast_their_stack() -> None:
+    with Protected() as yard:
+        yard.deploy(schedule="")
+        yard.run(2)
+        yard.back_up()
+        for accept_loss, count in ((True, 1), (False, 2)):
+            yard.ask(RestoreVolume(volume="shop_data", accept_loss=accept_loss))
+            yard.until(lambda: not yard.backups()["under_way"], 20)
+            assert len(yard.backups()["results"]) == count
+
+        yard.ask(RemoveStack(stack="shop"))
+        former = yard.ask(DescribeVolume(volume="shop_data"))["former_backups"]
+        assert (former["count"], former["to"], former["next_backup"]) == (2, "sftp:nas:/srv", None)
+        assert len(yard.backups()["results"]) == 2
+        with pytest.raises(Conflict, match="deploy its stack"):
+            yard.ask(RestoreVolume(volume="shop_data"))
