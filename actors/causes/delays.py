@@ -370,3 +370,17 @@ class NoRoomForUpdate(Delay, frozen=True, kw_only=True):
         if not self.starts_first:
             return f"no room for new replicas: {self.summary}"
         return f"start-first needs room for an additional replica: {self.summary}; free some room, or use stop-first"
+
+
+class NoMemoryForUpdate(Delay, frozen=True, kw_only=True):
+    """No host has as much free memory as an old replica uses."""
+
+    needed_mib: int
+    free_mib: int
+    starts_first: bool
+
+    def __str__(self) -> str:
+        lack = f"needs {self.needed_mib:,} MiB of memory, and {self.free_mib:,} MiB are free"
+        if self.starts_first:
+            return f"start-first {lack}; free some memory, or use stop-first"
+        return f"stops first, because an additional replica {lack}"

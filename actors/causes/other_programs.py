@@ -57,3 +57,9 @@ def may_blame_disk(error: str) -> bool:
     """Check whether the operating system names an error that a full or failing disk causes, among other things.
     Log entries are applied with this, so other words need new rules (`state/rules.py`)."""
     return any(words in error.lower() for words in _DISK_ERRORS)
+
+
+def is_locked_out(output: str) -> bool:
+    """Check whether a program has ended because another instance of it holds a lock or an address."""
+    signs = "already running", "already in use", "another instance", "another process", " lock", "pid file"
+    return any(sign in output.lower() for sign in signs)

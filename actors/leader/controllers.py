@@ -24,6 +24,7 @@ from .services.planner import Planner
 from .services.spare_images import SpareImages
 from .services.spreader import Spreader
 from .services.standbys import Standbys
+from .services.update_room import UpdateRoom
 from .services.usage_rounds import UsageRounds
 from .term import Term
 from .view import ViewPublisher
@@ -54,7 +55,8 @@ class Controllers:
         self.moves = self.add(VolumeMoves(term, images, self.copies))
         self.spreader = self.add(Spreader(term, lambda: self.nodes.silent))
         self.usage = self.add(UsageRounds(term))
-        planner = self.add(Planner(term, self.nodes, self.spreader, self.standbys, self.usage, images))
+        self.update_room = room = self.add(UpdateRoom(term))
+        planner = self.add(Planner(term, self.nodes, self.spreader, self.standbys, self.usage, images, room))
         self.autoscaler = self.add(Autoscaler(term, self.usage))
         self.cron = self.add(Cron(term))
         self.backups = self.add(VolumeBackups(term))

@@ -215,6 +215,29 @@ class UsageReport(Message, frozen=True, kw_only=True, gc=False):
     services: tuple[ServiceUsage, ...]
 
 
+class MeasureMemory(Message, frozen=True, kw_only=True, gc=False):
+    """The leader asks a node whether it could run more containers of these services. Its agent adds `cluster` and
+    `node`, and asks the engine."""
+
+    leader: str
+    term: int
+    round: int
+    services: tuple[str, ...]
+    cluster: str = ""
+    node: str = ""
+
+
+class MemoryReport(Message, frozen=True, kw_only=True, gc=False):
+    """The answer to `MeasureMemory`, to which the node adds the `term`. `used_mib` has the largest replica of each
+    service, and `free_mib` is None if it is unknown."""
+
+    node: str
+    round: int
+    free_mib: int | None
+    used_mib: dict[str, int]
+    term: int = 0
+
+
 class RunTasks(Message, frozen=True, kw_only=True, gc=False):
     """Run exactly these tasks. The answer is an `AgentReport`."""
 

@@ -13,8 +13,10 @@ from ..messages import (
     Assign,
     Beat,
     BeatReply,
+    MeasureMemory,
     MeasureUsage,
     MembersReport,
+    MemoryReport,
     OrderMembers,
     Report,
     ReportAcknowledged,
@@ -48,6 +50,8 @@ class AgentRelay:
             Beat: self._answer_beat,
             ReportAcknowledged: self._forward,
             MeasureUsage: self._forward,
+            MeasureMemory: self._forward,
+            MemoryReport: self._engine_reported,
             OrderMembers: self._forward,
             MembersReport: self._engine_reported,
             PoolsReport: self._engine_reported,
@@ -80,7 +84,7 @@ class AgentRelay:
             reply = BeatReply(node=self._node.node, term=message.term, member=self._node.raft.member)
             self._node.send_to_node(message.leader, reply)
 
-    def _forward(self, message: ReportAcknowledged | MeasureUsage | OrderMembers) -> None:
+    def _forward(self, message: ReportAcknowledged | MeasureUsage | MeasureMemory | OrderMembers) -> None:
         if self._follows(message.leader, message.term):
             self._node.context.send(self._agent, message)
 
@@ -94,8 +98,8 @@ class AgentRelay:
         elif self._node.loop is not None and message.term == self._node.loop.term.number:
             self._node.loop.controllers.usage.on_usage_report(message)
 
-    def _engine_reported(self, message: MembersReport | PoolsReport) -> None:
-        """Forward a report on pools or on the members of databases, like a report on usage."""
+    def _engine_reported(self, message: MembersReport | PoolsReport | MemoryReport) -> None:
+        """Forward a report on pools, on memory or on the members of databases, like a report on usage."""
         if not message.term:
             leader, term = self.assigner
             if leader:
@@ -103,6 +107,8 @@ class AgentRelay:
         elif self._node.loop is not None and message.term == self._node.loop.term.number:
             if isinstance(message, PoolsReport):
                 self._node.loop.controllers.copies.on_pools_report(message)
+            elif isinstance(message, MemoryReport):
+                self._node.loop.controllers.update_room.on_memory_report(message)
             else:
                 self._node.loop.controllers.standbys.on_members_report(message)
 

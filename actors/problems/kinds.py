@@ -843,6 +843,9 @@ KINDS: Mapping[str, Kind] = {
         command=LOGS,
         fails_after_s=0,
     ),
+    "out-of-memory": Kind(
+        severity="notice", sentence="{service} was killed, because {cause}.", command="raftyard stats"
+    ),
     "image-unknown": Kind(
         severity="warning",
         sentence="Could not check for a newer image of {service}; the current one keeps running.",

@@ -27,6 +27,8 @@ from ..causes.kinds import (
     WaitsForPort,
     WriterIsEnding,
 )
+from ..causes.memory import read_kill
+from ..causes.other_programs import is_locked_out
 from ..causes.stored import decode, decode_any, decode_failure, describe, split_advice, split_details
 from ..responses import ProblemView
 from ..state.machine import ClusterState
@@ -34,7 +36,7 @@ from ..state.queries.waiting_reasons import Obstacle, obstacle
 from ..state.specs.directories import is_directory
 from ..state.specs.update_defaults import has_canary
 from ..state.tables import restarts
-from ..state.tables.exit_history import KEPT, Exit
+from ..state.tables.exit_history import EXITS_KEPT, KEPT, Exit
 from ..state.tables.tasks import Tasks
 from ..state.tables.volumes import name_nodes
 from ..state.values.records import ServiceRecord, UpdateStatus
@@ -52,6 +54,7 @@ EXPLAINED = 100
 DELAYED_S = 15
 """After this time, a service that waits for its restart is down, although it may have crashed only once."""
 POOL_WAIT_S = 30
+KILL_SHOWN_S = 600
 
 
 class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
@@ -350,7 +353,7 @@ def _rolled_back(service: ServiceFacts) -> Found:
         return None
     reason = _explain_failure(service, f"{_describe_versions(service)} Migrations are not undone.")
     has_ended = isinstance(decode_failure(service.update_message), ReplicasFailed)
-    if has_ended and service.overlaps_by_default and service.exit is not None and service.exit.code is not None:
+    if has_ended and service.overlaps_by_default and service.exit is not None and is_locked_out(service.exit.reason):
         reason += " If it cannot run beside its predecessor, set the order of its update_config to stop-first."
     return problem("rolled-back", service=service.name, reason=reason) | _output(service.exit if has_ended else None)
 
@@ -429,7 +432,19 @@ def service_problems(state: ClusterState, now_ms: int) -> list[ProblemView]:
             if found["kind"] == "not-allowed" and (refusal := _refusal(facts)):
                 refusals[record.name] = refusal
     joint = with_joint_setting(refusals)
-    return [one | {"reason": joint[one["service"]].advice} if one["service"] in joint else one for one in problems]
+    problems = [one | {"reason": joint[one["service"]].advice} if one["service"] in joint else one for one in problems]
+    return [*problems, *_list_kills(state, now_ms)]
+
+
+def _list_kills(state: ClusterState, now_ms: int) -> Iterator[ProblemView]:
+    """Name the services that have run out of memory lately. Once they run again, nothing else would show it."""
+    for service in state.service_table():
+        kills = {exit.task: cause for exit in service.exits if (cause := read_kill(exit.reason))}
+        ended = state.history(service.name, EXITS_KEPT) if kills else ()
+        last = next((past for past in ended if past.task in kills), None)
+        if last is not None and (age_s := (now_ms - last.at_ms) / 1_000) < KILL_SHOWN_S:
+            cause = kills[last.task]
+            yield problem("out-of-memory", service=service.name, cause=str(cause), reason=cause.advice, age_s=age_s)
 
 
 def still_simulated(services: Iterable[ServiceRecord]) -> Iterator[ProblemView]:
@@ -569,8 +584,8 @@ def _how(exit: Exit) -> str:
     what = exit.reason.strip().partition("\n")[0]
     if exit.code is None:
         return describe(what)
-    never_ran = decode(what, NotStarted)
-    return f"exit code {exit.code}" + (f" ({never_ran})" if never_ran else "")
+    cause = decode(what, NotStarted) or read_kill(what)
+    return f"exit code {exit.code}" + (f" ({cause})" if cause else "")
 
 
 def _output(exit: Exit | None) -> ProblemView:

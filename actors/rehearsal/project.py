@@ -15,7 +15,14 @@ from ..runtimes.simulated.images import DECLARES_VOLUME
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import staying_mounts
 from .hosts import ConstraintSolver, RehearsedHost, write_constraint
-from .known_images import find_declared_volume, is_cache, is_infrastructure, is_store, saves_nothing, stays_empty
+from .known_images import (
+    find_declared_volume,
+    is_cache,
+    is_infrastructure,
+    is_store,
+    saves_nothing,
+    stays_empty,
+)
 from .one_offs import is_one_off
 
 START_S, JOB_S = 3.0, 1.0

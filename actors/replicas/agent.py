@@ -16,8 +16,10 @@ import numpy.typing as npt
 from ..messages import (
     ORCHESTRATOR,
     AgentReport,
+    MeasureMemory,
     MeasureUsage,
     MembersReport,
+    MemoryReport,
     Message,
     NestedNodesRun,
     OrderMembers,
@@ -167,7 +169,10 @@ class Agent(Actor):
             case OrderMembers() if "container" in self._offer.kinds:
                 orders = OrderReplicas(cluster=self._offer.cluster, node=self._on_engines.node, orders=message.orders)
                 self.context.send(engine_actor("container"), orders)
-            case MembersReport() | PoolsReport():
+            case MeasureMemory():
+                question = msgspec.structs.replace(message, cluster=self._offer.cluster, node=self._on_engines.node)
+                self.context.send(engine_actor("container"), question)
+            case MembersReport() | PoolsReport() | MemoryReport():
                 self.context.send(self._node, message)
             case ReplicasUse() if self._measuring is not None and self._measuring.add(message):
                 self.context.send(self._node, self._measuring.report())

@@ -79,3 +79,5 @@ class RolloutFacts(TypedDict):
     """After an update, and while most requests fail: whether any request to the current version has succeeded."""
     was_failing: NotRequired[bool]
     """Whether it has errors, and the previous version had some, too."""
+    memory_lack: NotRequired[str]
+    """Why its update could not start first."""

@@ -73,6 +73,9 @@ class Rollout:
             for problem in problems
             if problem["severity"] != "notice" and ("service" not in problem or problem["service"] in services)
         ]
+        # A release can get any other service killed.
+        age_s = max([now_s - self._began_s, *[facts["age_s"] for facts in services.values() if facts is not None]])
+        warnings += [one for one in problems if one["kind"] == "out-of-memory" and one.get("age_s", 0.0) <= age_s]
         view = _sum_up(verdicts, [*warnings, *_warn_of_older_errors(services, warnings)])
         return _with_outcomes(view, services) if view["state"] == "failed" else view
 

@@ -334,6 +334,13 @@ class ReplicaUsage(msgspec.Struct, frozen=True, kw_only=True):
         return {"cpu_milli": self.cpu_milli} | ({} if self.memory_mib is None else {"memory_mib": self.memory_mib})
 
 
+class MemoryUse(msgspec.Struct, frozen=True, kw_only=True):
+    """What further replicas could use, if that is known, and what existing ones do, by ID. Cache counts as free."""
+
+    free_mib: int | None = None
+    used_mib: dict[str, int] = {}
+
+
 class EngineAway(Exception):
     """The engine does not respond. The state of its replicas is unknown, but they have not necessarily ended."""
 
@@ -630,6 +637,10 @@ class Runtime(Protocol):
 
     def usage(self, ids: tuple[str, ...]) -> dict[str, ReplicaUsage]:
         """Measure the usage of these replicas by ID. Those that no longer exist are omitted."""
+        ...
+
+    def measure_memory(self, ids: tuple[str, ...]) -> MemoryUse:
+        """Measure the memory of the machine, and of these replicas."""
         ...
 
     def disks(self, with_uses: bool) -> tuple[FullDisk, ...]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..causes.kinds import CheckCannotRun, CheckFailed
+from ..causes.memory import OutOfMemory, write_kill
 from ..causes.other_programs import is_program_missing
 from ..causes.stored import decode, encode
 from ..portable.signals import SIGNAL_NAMES, SIGNAL_NUMBERS
@@ -15,13 +16,13 @@ MOST_CHARACTERS = 1000
 
 
 def why_ended(
-    exit_code: int | None, lines: Sequence[OutputLine], *, is_out_of_memory: bool = False, error: str = ""
+    exit_code: int | None, lines: Sequence[OutputLine], *, memory: OutOfMemory | None = None, error: str = ""
 ) -> str:
     """The event, then as many of the last lines of output as fit."""
     if error:
         what = error
-    elif is_out_of_memory:
-        what = "out of memory: it used more than its limit"
+    elif memory is not None:
+        what = write_kill(memory)
     elif exit_code is None:
         what = "it ended while nothing was watching, so its exit code is unknown"
     elif exit_code > 128 and exit_code - 128 in SIGNAL_NAMES:

@@ -21,6 +21,9 @@ class Restraint(msgspec.Struct, frozen=True, kw_only=True):
     """(service, slot) of the members of databases with standbys that no update replaces now, if they are running."""
     visits: tuple[tuple[str, str, int], ...] = ()
     """(service, node, recent requests) for services that are being updated."""
+    short_of_memory: tuple[tuple[str, tuple[str, ...] | None], ...] = ()
+    """Services that are being updated, each with the nodes that cannot take an additional replica. None until that is
+    known."""
 
 
 NO_RESTRAINT = Restraint()

@@ -195,5 +195,7 @@ class Rules(IntEnum):
     A backup counts without its clean-up, and a restore can do without a backup of the present data."""
     EDITS_KEEP_IMAGES = 18
     """An image only changes when the user brings a new one (`services/kept_images.py`)."""
+    HOSTS_MEASURE_ROOM = 18
+    """Hosts tell the leader whether they have the memory for an update (`leader/services/update_room.py`)."""
     UPDATES_RETURN_TO_WHAT_RAN = 18
     """More failed updates are undone, but never a user's rollback. They return to what ran (`services/updates.py`)."""

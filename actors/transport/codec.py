@@ -48,6 +48,7 @@ MESSAGES: tuple[type, ...] = (
     *(pools.PoolsReport, pools.RenewLease, pools.LeaseRenewed),
     *(pools.OfferSnapshot, pools.SnapshotChunk, pools.SnapshotTaken),
     *(drills.DrillLease, drills.TakeHostOut),
+    *(m.MeasureMemory, m.MemoryReport),
 )
 FIRST_NAMES: dict[type, str] = {
     m.EventReport: "Happened",

@@ -73,7 +73,7 @@ def refusal(host: str, to: str, message: Any, place_of: PlaceOf) -> str:
             return ""
         case m.Report(node=node) | m.BeatReply(node=node) | m.UsageReport(node=node) if may_be_own(node):
             return ""
-        case m.MembersReport(node=node) if is_own(node):
+        case m.MembersReport(node=node) | m.MemoryReport(node=node) if is_own(node):
             return ""
     return "" if type(message) in _ALLOWED else f"a worker cannot send {type(message).__name__}"
 

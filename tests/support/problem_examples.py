@@ -435,6 +435,9 @@ EXAMPLES = {
     "The last update of web failed and was rolled back.": service(
         update="rollback_completed", update_message="1 of 3 replicas failed; rolled back"
     ),
+    "db was killed, because its host ran out of memory.": problem(
+        "out-of-memory", service="db", cause="its host ran out of memory", reason="Free some memory on that host."
+    ),
     "Could not check for a newer image of web; the current one keeps running.": service(
         running=3, image_problem="image app:latest cannot be pulled: the registry does not answer"
     ),

@@ -111,6 +111,8 @@ def _gather_facts(
         facts["conversion"] = conversion
     if guards := guard_digests(sites_of([(name, record.spec)])).get(name):
         facts["guards"] = guards
+    if source.loop is not None and (lack := source.loop.controllers.update_room.find_lack(record)):
+        facts["memory_lack"] = str(lack)
     if record.spec.ports:
         service = state.service_table().known(name)
         before = service.template if service.previous is None else service.previous[0]

@@ -165,7 +165,8 @@ def delay_of_update(record: ServiceRecord, source: Source) -> Delay | None:
     database = database_condition(state, source.loop, record.name) if is_active else None
     is_replacing = database is not None and _count_replaced(state, record) < record.replicas
     delay = sentences.find_update_delay(database) if database is not None and is_replacing else None
-    return delay or find_update_delay(state, record.name, source.now_ms)
+    lack = source.loop.controllers.update_room.find_lack(record) if is_active and source.loop else None
+    return delay or lack or find_update_delay(state, record.name, source.now_ms)
 
 
 def _count_replaced(state: ClusterState, record: ServiceRecord) -> int:

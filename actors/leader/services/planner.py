@@ -21,6 +21,7 @@ from .image_preparation import ImagePreparation
 from .plan_reasons import describe_plan, describe_reasons
 from .spreader import Spreader
 from .standbys import Standbys
+from .update_room import UpdateRoom
 from .usage_rounds import UsageRounds
 
 
@@ -35,9 +36,11 @@ class Planner(Controller):
         standbys: Standbys,
         usage: UsageRounds,
         images: ImagePreparation,
+        room: UpdateRoom,
     ) -> None:
         super().__init__(term)
         self._nodes, self._spreader, self._standbys, self._images = nodes, spreader, standbys, images
+        self._room = room
         self._scores = Scores(usage.measured)
         self._repairs = RepairQueue()
         self._repair: commands.Plan | None = None
@@ -82,6 +85,7 @@ class Planner(Controller):
             awaited=self._nodes.awaited,
             moving=self._spreader.moving,
             needed=self._standbys.needed_members(),
+            short_of_memory=self._room.short,
             visits=self._list_visits() if self._visits else (),
         )
         if restraint != self._restraint:

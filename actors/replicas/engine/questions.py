@@ -7,13 +7,14 @@ from typing import Any
 
 from msgspec import structs
 
-from ...messages import AskMetrics, DescribeReplicas, NodeAnswer, ReadOutput
+from ...messages import AskMetrics, DescribeReplicas, MeasureMemory, MemoryReport, NodeAnswer, ReadOutput
 from ...messages.drills import BlockTraffic
 from ...runtimes.interface import (
     DesiredReplica,
     EndedOutput,
     Kind,
     MachineUsage,
+    MemoryUse,
     OutputLine,
     ReplicaKey,
     ReplicaUsage,
@@ -92,6 +93,8 @@ class EngineQuestions:
                 self._describe(question)
             case MeasureReplicas():
                 self._measure(question)
+            case MeasureMemory():
+                self._measure_memory(question)
             case CheckAccess():
                 self._check_access(question)
             case DescribeAccess():
@@ -223,6 +226,24 @@ class EngineQuestions:
             self._context.send(question.agent, answer)
 
         self._calls.run(Runtime.usage, tuple([id for _, id in replicas]), lane="read", then=done)
+
+    def _measure_memory(self, question: MeasureMemory) -> None:
+        services = {
+            id: replica.service
+            for id, replica in self._table.running.items()
+            if replica.key.cluster == question.cluster and replica.service in question.services
+        }
+
+        def done(result: CallResult[MemoryUse]) -> None:
+            memory = MemoryUse() if result.problem else result.value
+            used_mib: dict[str, int] = {}
+            for id, mib in memory.used_mib.items():
+                used_mib[services[id]] = max(mib, used_mib.get(services[id], 0))
+            report = MemoryReport(node=question.node, round=question.round, free_mib=memory.free_mib, used_mib=used_mib)
+            if assigned := self._table.assignments.get((question.cluster, question.node)):
+                self._context.send(assigned.agent, report)
+
+        self._calls.run(Runtime.measure_memory, tuple(services), lane="read", then=done)
 
     def _usage(self, cluster: str) -> list[dict[str, Any]]:
         """Return what the running replicas of a cluster used when the leader last asked."""

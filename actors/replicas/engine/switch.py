@@ -19,6 +19,7 @@ from ...messages import (
     AskMetrics,
     DescribeReplicas,
     FindImage,
+    MeasureMemory,
     Message,
     NodeAnswer,
     ReadOutput,
@@ -64,7 +65,10 @@ class EngineSwitch(Actor):
     def on_receive(self, message: Any) -> None:
         """Forward a message, or collect the answers to a question."""
         match message:
-            case RunReplicas() | MeasureReplicas() | OrderReplicas() | RemoveEngineVolume() | ReceiveVolume():
+            case (
+                RunReplicas() | MeasureReplicas() | MeasureMemory() | OrderReplicas() | RemoveEngineVolume()
+                | ReceiveVolume()
+            ):
                 self.context.send(self._engine_of(message.cluster, message.node), message)
             case CheckAccess() | CheckLogin() | SurveyImage() | OpenUpload() | UploadPart():
                 self.context.send(self._shared, message)

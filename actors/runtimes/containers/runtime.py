@@ -37,6 +37,7 @@ from ..interface import (
     EngineRefused,
     FullDisk,
     MachineUsage,
+    MemoryUse,
     Observation,
     ObservedReplica,
     OutputLine,
@@ -501,7 +502,7 @@ class DockerRuntime:
         return why_ended(
             details["ExitCode"],
             last_lines,
-            is_out_of_memory=details["OOMKilled"],
+            memory=self._usage.explain_kill(id) if details["OOMKilled"] else None,
             error=encode(NotStarted(error)) if error else "",
         )
 
@@ -561,6 +562,9 @@ class DockerRuntime:
 
     def usage(self, ids: tuple[str, ...]) -> dict[str, ReplicaUsage]:
         return self._usage.read(ids)
+
+    def measure_memory(self, ids: tuple[str, ...]) -> MemoryUse:
+        return self._usage.measure_memory(ids)
 
     def disks(self, with_uses: bool) -> tuple[FullDisk, ...]:
         full = full_disks(self._folder, self.disk.look(), self._disk_uses, with_uses=with_uses)

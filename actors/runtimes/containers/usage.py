@@ -10,8 +10,10 @@ from typing import Any
 
 import msgspec
 
-from ..interface import ReplicaUsage
-from .client.api import EngineApi, EngineFailure
+from ...causes.memory import OutOfMemory
+from ..interface import MemoryUse, ReplicaUsage
+from .client.api import EngineApi, EngineFailure, refusing
+from .memory import read_free_mib, read_used_mib
 
 _CGROUPS = Path("/sys/fs/cgroup")
 _MIB = 1024 * 1024
@@ -51,6 +53,24 @@ class ContainerUsage:
             memory_mib = None if sample.memory_bytes is None else sample.memory_bytes / _MIB
             usages[id] = ReplicaUsage(cpu_milli=1000 * max(share, 0.0), memory_mib=memory_mib)
         return usages
+
+    def measure_memory(self, ids: tuple[str, ...]) -> MemoryUse:
+        """See `Runtime.measure_memory`. Nothing is known about an engine on another machine."""
+        if self._api.is_remote:
+            return MemoryUse()
+        running = [id for id in ids if self._sample(id) is not None]
+        known = self._groups.copy()  # Other workers change it.
+        groups = {id: group for id, own in known.items() if (group := own.get("memory") or own.get(""))}
+        used_mib = {id: read_used_mib(groups[id]) for id in running if id in groups}
+        return MemoryUse(free_mib=read_free_mib(groups.values()), used_mib=used_mib)
+
+    def explain_kill(self, id: str) -> OutOfMemory:
+        """Find out whose memory has run out. The engine does not say, and the container's cgroup is gone."""
+        with refusing(self._api) as client:
+            limit_mib = (client.inspect_container(id)["HostConfig"].get("Memory") or 0) // _MIB
+        # Had it reached its limit, at least that much would be free now.
+        free_mib = self.measure_memory(()).free_mib
+        return OutOfMemory(of_host=not limit_mib or (free_mib is not None and free_mib < limit_mib))
 
     def _sample(self, id: str) -> _Sample | None:
         try:

@@ -42,6 +42,7 @@ from urllib.parse import quote
 import msgspec
 
 from ...causes.kinds import CheckCannotRun
+from ...causes.memory import OutOfMemory
 from ...causes.stored import encode
 from ...messages import ChannelTarget, ReadOutput
 from ...messages.drills import HostOutage
@@ -61,6 +62,7 @@ from ..interface import (
     EngineRefused,
     FullDisk,
     MachineUsage,
+    MemoryUse,
     Observation,
     ObservedReplica,
     OutputLine,
@@ -386,7 +388,7 @@ class ProcessRuntime:
         folder, replica = self._folder / id, self._known(id)
         _, exit_code = _state(folder)
         lines = self._log(id, replica).lines(tail=10, has_ended=True)
-        return why_ended(exit_code, lines, is_out_of_memory=(folder / "oom").exists())
+        return why_ended(exit_code, lines, memory=OutOfMemory() if (folder / "oom").exists() else None)
 
     def resume(self, id: str, wanted: DesiredReplica) -> None:
         raise EngineRefused("only containers can be started again")
@@ -489,6 +491,9 @@ class ProcessRuntime:
 
     def disks(self, with_uses: bool) -> tuple[FullDisk, ...]:
         return full_disks(self._folder.parent, with_uses=with_uses)
+
+    def measure_memory(self, ids: tuple[str, ...]) -> MemoryUse:
+        return MemoryUse()  # Only containers are asked.
 
     def machine_usage(self) -> MachineUsage | None:
         return self._meter.measure()

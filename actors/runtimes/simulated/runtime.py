@@ -38,6 +38,7 @@ from ..interface import (
     EngineRefused,
     ImageHere,
     MachineUsage,
+    MemoryUse,
     Observation,
     ObservedReplica,
     OpenEnd,
@@ -164,6 +165,8 @@ class SimulatedEngine:
         """How long the replicas of other jobs run, unless their spec says so. None: until they are stopped."""
         self.outages: list[HostOutage] = []
         """Those that it was told to begin."""
+        self.memory_mib: int | None = None
+        """What its replicas can use together."""
         self.machine: MachineUsage | None = None
         self.access = HostAccess()
         self.disk = SimulatedDisk()
@@ -202,6 +205,8 @@ class SimulatedEngine:
                 return own
             case "keep_output":
                 return self._logs(arguments[0].id, 0, LINES)
+            case "measure_memory":
+                return self._measure_memory(*arguments)
             case "machine_usage":
                 return self._machine_usage()
             case "ended_output":
@@ -302,6 +307,14 @@ class SimulatedEngine:
     def _usage(self, ids: tuple[str, ...]) -> Steps[dict[str, ReplicaUsage]]:
         used: dict[str, ReplicaUsage] = yield Step(kind="usage")
         return {id: used[id] for id in ids if id in used}
+
+    def _measure_memory(self, ids: tuple[str, ...]) -> Steps[MemoryUse]:
+        if self.memory_mib is None:
+            return MemoryUse()
+        usages: dict[str, ReplicaUsage] = yield Step(kind="usage")
+        used_mib = {id: round(usage.memory_mib or 0) for id, usage in usages.items()}
+        free_mib = self.memory_mib - sum(used_mib.values())
+        return MemoryUse(free_mib=free_mib, used_mib={id: used_mib[id] for id in ids if id in used_mib})
 
     def _machine_usage(self) -> Steps[MachineUsage | None]:
         yield from ()

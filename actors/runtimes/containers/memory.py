@@ -1,0 +1,46 @@
+"""Reads how much memory containers need and have left, in cgroups of either version. Cache counts as free."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+
+MEMINFO = Path("/proc/meminfo")
+_MIB = 1024 * 1024
+
+
+def read_used_mib(group: Path) -> int:
+    """Return what the kernel could not reclaim from a cgroup. 0 if that is unknown."""
+    stat = _read_fields(group / "memory.stat")
+    names = "active_file", "inactive_file", "slab_reclaimable"
+    cache = sum(stat.get(f"total_{name}", stat.get(name, 0)) for name in names)
+    used = _read_number(group, "memory.current", "memory.usage_in_bytes") or 0
+    return max(0, used - cache) // _MIB
+
+
+def read_free_mib(containers: Iterable[Path], meminfo: Path = MEMINFO) -> int | None:
+    """Return what a neighbour of these cgroups could use. The groups above them may have less than the machine."""
+    available_kib = _read_fields(meminfo).get("MemAvailable:")
+    free = [] if available_kib is None else [available_kib // 1024]
+    for group in dict.fromkeys([parent for container in containers for parent in container.parents]):
+        limit = _read_number(group, "memory.max", "memory.limit_in_bytes")
+        if limit is not None:
+            free.append(max(0, limit // _MIB - read_used_mib(group)))
+    return min(free, default=None)
+
+
+def _read_number(group: Path, *names: str) -> int | None:
+    texts = [_read_text(group / name).strip() for name in names]
+    return next((int(text) for text in texts if text.isdecimal()), None)
+
+
+def _read_fields(file: Path) -> dict[str, int]:
+    rows = [line.split() for line in _read_text(file).splitlines()]
+    return {row[0]: int(row[1]) for row in rows if len(row) > 1 and row[1].isdecimal()}
+
+
+def _read_text(file: Path) -> str:
+    try:
+        return file.read_text(encoding="utf-8")
+    except OSError:
+        return ""
