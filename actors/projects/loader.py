@@ -27,7 +27,7 @@ from .lines import located
 from .plain import read_plain
 from .printed_config import may_lack_line_breaks, parse_config, restore_line_breaks, without_escapes
 from .seccomp import add_profiles
-from .secrets import add_contents, add_included_contents, variables_in
+from .secrets import CopiedFile, add_contents, add_included_contents, list_copied_files, variables_in
 from .sources import (
     NO_FILE,
     Sources,
@@ -70,6 +70,7 @@ class Loaded(msgspec.Struct, frozen=True, kw_only=True):
     """The sources of mounts that were written as relative paths, each with that path."""
     unset: tuple[str, ...] = ()
     """The variables that are empty because they are not set."""
+    copied: tuple[CopiedFile, ...] = ()
 
 
 def load(sources: Sources, stack: str) -> Loaded:
@@ -114,11 +115,12 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
         for env_files, defined in included_variable_files(sources):
             included = _values(command, sources._replace(env_files=env_files), stack, missing)
             add_included_contents(document, defined, included)
+    copied = list_copied_files(document)
     add_contents(document, values)
     add_profiles(document, project_folder(sources), sources.environment())
     written = _with_written_paths(command, sources, stack) if binds_in(document) else None
     relative = relative_sources(document, written, project_folder(sources))
-    return Loaded(document=document, warnings=warnings, relative=relative, unset=unset)
+    return Loaded(document=document, warnings=warnings, relative=relative, unset=unset, copied=copied)
 
 
 def _services_of_all_profiles(command: tuple[str, ...], sources: Sources, stack: str) -> list[str]:
@@ -275,6 +277,7 @@ def _load_plain(sources: Sources, stack: str) -> Loaded:
     )
     if not document["services"] and INACTIVE in document:
         raise WrongFile(f"{sources.label}: {NOT_ENABLED}")
+    copied = list_copied_files(document)
     add_contents(document, variables)
     add_profiles(document, folder, variables)
-    return Loaded(document=document, relative=relative, unset=tuple(unset))
+    return Loaded(document=document, relative=relative, unset=tuple(unset), copied=copied)

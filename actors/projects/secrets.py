@@ -5,15 +5,42 @@ from __future__ import annotations
 
 import base64
 import os
+import posixpath
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
-from ..parsing.compose.values import NOT_FOR_FILES
+from ..parsing.compose.values import FILE_DIRECTORIES, NOT_FOR_FILES
 from .file import WrongFile
 
 MAX_BYTES = 500_000
 """The size limit of secrets and configs, as in Docker. Larger files belong in a volume or an image."""
+
+
+class CopiedFile(NamedTuple):
+    """A file that Compose mounts at `target`, and of which a deployment sends a copy. kind: secrets or configs."""
+
+    service: str
+    kind: str
+    name: str
+    path: str
+    target: str
+
+
+def list_copied_files(document: dict[str, Any]) -> tuple[CopiedFile, ...]:
+    """List the secrets and configs that come from files. `add_contents` removes their paths."""
+    files = []
+    for kind, directory in FILE_DIRECTORIES.items():
+        defined = document.get(kind)
+        if not isinstance(defined, dict):
+            continue
+        for name, service in document["services"].items():
+            for entry in _entries(service, kind):
+                given = defined.get(entry["source"])
+                if isinstance(given, dict) and "file" in given and "content" not in given:
+                    target = posixpath.join(directory, str(entry.get("target") or entry["source"]))
+                    files.append(CopiedFile(str(name), kind, entry["source"], str(given["file"]), target))
+    return tuple(files)
 
 
 def variables_in(document: dict[str, Any]) -> tuple[str, ...]:
@@ -62,9 +89,9 @@ def add_included_contents(
             definition["content"] = value
 
 
-def _entries(service: dict[str, Any], kind: str) -> list[dict[str, Any]]:
+def _entries(service: Any, kind: str) -> list[dict[str, Any]]:
     """List the references of a service to secrets or configs, in the long form."""
-    if not isinstance(service.get(kind), list):
+    if not isinstance(service, dict) or not isinstance(service.get(kind), list):
         return []
     service[kind] = [{"source": entry} if isinstance(entry, str) else entry for entry in service[kind]]
     return [

@@ -32,7 +32,7 @@ def _describe(answer: Status) -> Iterator[str | Rows]:
         yield Rows(SERVICES, answer["selected"])
     else:
         yield from describe_status(answer)
-    yield from (f"warning: {line}" for line in answer.get("firewall", ()))
+    yield from (f"warning: {line}" for line in (*answer.get("firewall", ()), *answer.get("changed_files", ())))
 
 
 def _with_exit_code(command: Callable[..., None]) -> Callable[..., None]:
@@ -65,20 +65,21 @@ def status(client: Client, selection: Selection) -> Status:
     answer = ask_status(client)
     if selection.names or selection.project:
         answer["selected"] = [match.service for match in selection.resolve_services(client)]
-    if warnings := _check_firewall(client):
-        answer["firewall"] = warnings
+    with suppress(RaftyardError):  # The health says why the server does not answer.
+        services = client.all("services")["results"]
+        if changed := selection.list_changed_files(client, answer.get("selected", services)):
+            answer["changed_files"] = changed
+        if warnings := _check_firewall(client, services):
+            answer["firewall"] = warnings
     click.get_current_context().meta[_LEVEL] = answer["health"]["level"]
     return answer
 
 
-def _check_firewall(client: Client) -> list[str]:
+def _check_firewall(client: Client, services: list[Any]) -> list[str]:
     """Add what only a command on the server's machine can see."""
-    with suppress(RaftyardError):  # The health says why the server does not answer.
-        real = [service for service in client.all("services")["results"] if service.get("runtime") != "simulated"]
-        if specs := {service["name"]: service["spec"] for service in real if service["spec"].get("ports")}:
-            from ..stacks.host_firewall import (
-                describe_all_ports,  # Imported here, because it loads the specs' classes.
-            )
+    real = [service for service in services if service.get("runtime") != "simulated"]
+    if specs := {service["name"]: service["spec"] for service in real if service["spec"].get("ports")}:
+        from ..stacks.host_firewall import describe_all_ports  # It loads the specs' classes.
 
-            return describe_all_ports(client, specs)
+        return describe_all_ports(client, specs)
     return []

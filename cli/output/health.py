@@ -23,6 +23,7 @@ if TYPE_CHECKING:
         health: HealthView
         selected: NotRequired[list[ServiceSummary]]
         firewall: NotRequired[list[str]]
+        changed_files: NotRequired[list[str]]
 
 
 EXIT_CODES = {"ok": 0, "changing": 0, "warning": 1, "error": 2}

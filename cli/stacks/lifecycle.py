@@ -75,6 +75,8 @@ def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: f
         if not service.get("is_stopped") and (is_named or can_restart(service)):
             changed += map(dict, client.restart_service(service["name"]))
             click.echo(f"{service['name']} restarts, version {changed[-1]['version']}")
+    for line in selection.list_changed_files(client, [match.service for match in matches]):
+        click.echo(f"raftyard: warning: {line}", err=True)
     if is_waiting and changed:
         raise click.exceptions.Exit(follow_services(client, changed, timeout_s))
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 from raftyard.api.client import Client
@@ -48,6 +49,15 @@ class Selection(NamedTuple):
             if slot is not None:
                 raise Invalid(f"{service['name']}.{slot} is a single replica; name its service, {service['name']}")
         return matches
+
+    def list_changed_files(self, client: Client, services: Sequence[ServiceSummary]) -> list[str]:
+        """Name the secrets and configs of these services whose files in the current project have changed."""
+        names = [one["name"] for one in services if one["spec"].get("secrets") or one["spec"].get("configs")]
+        if not names:
+            return []
+        from .copied_files import describe_changed_files  # Imported here, because it loads YAML.
+
+        return describe_changed_files(client, self.project, names)
 
     def _resolve_name(self, client: Client, given: str) -> list[Selected]:
         if self.project:

@@ -38,6 +38,7 @@ from ..output.health import described
 from ..stop_signals import signals_raise
 from .comparison import compare_with_compose
 from .compose_project import ComposeProject
+from .copied_files import describe_copies
 from .failing_containers import describe_failing
 from .file_messages import echo_warnings
 from .host_firewall import HostFirewall
@@ -104,6 +105,9 @@ class Takeover:
         compared = [container for container in self.containers if not container.is_offer]
         if lines := compare_with_compose(self.engine, self._sources, self._name, self._document, compared):
             _echo("\n  ".join(("the files differ from the containers of Docker Compose:", *lines)))
+        with_files = [name for name, keys in self._services.items() if keys.get("secrets") or keys.get("configs")]
+        if with_files and (copies := describe_copies(self._sources, self._name, with_files)):
+            _echo(copies)
         if failing := [*describe_failing(self.engine, read_specs(self._name, self._document), self._running)]:
             raise Failed("\n  ".join((f"{self._name} would not start, so {_UNCHANGED}:", *failing)))
 

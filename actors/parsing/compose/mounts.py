@@ -13,7 +13,20 @@ from ..expansion import SizeLimit
 from .copies import refuse_copies_in
 from .extensions import OURS
 from .notes import Draft, Notes
-from .values import NOT_FOR_FILES, boolean, is_off, items, kind_of, mib, pairs, plain, text, texts, whole
+from .values import (
+    FILE_DIRECTORIES,
+    NOT_FOR_FILES,
+    boolean,
+    is_off,
+    items,
+    kind_of,
+    mib,
+    pairs,
+    plain,
+    text,
+    texts,
+    whole,
+)
 
 KEYS = ("volumes", "tmpfs", "secrets", "configs")
 _LONG_FORM = ("type", "source", "target", "read_only", "volume", "bind", "tmpfs", OURS)
@@ -25,7 +38,6 @@ _OF_BACKUPS = {"backup": "", "on_loss": ""}
 """Settings that `backups.py` reads."""
 _FILE = ("source", "target", "uid", "gid", "mode")
 _WINDOWS_PATH = re.compile(r"[A-Za-z]:[\\/]")
-_DIRECTORIES = {"secrets": "/run/secrets", "configs": "/"}
 _SEND_CONTENT = "deploy it with `raftyard stack deploy`, which reads the file, or send its content"
 
 
@@ -252,7 +264,7 @@ def _file(given: object, path: str, kind: str, notes: Notes, shared: Shared) -> 
     wanted = notes.keys({"source": given} if isinstance(given, str) else given, path, _FILE)
     name = text(wanted.get("source"), f"{path}.source")
     target = text(wanted.get("target") or name, f"{path}.target")
-    found: dict[str, Any] = {"target": posixpath.join(_DIRECTORIES[kind], target)}
+    found: dict[str, Any] = {"target": posixpath.join(FILE_DIRECTORIES[kind], target)}
     definition = shared.definition(kind, name)
     found |= _content(kind, name, path, definition)
     notes.check_extensions(definition, f"$.{kind}.{name}", (OURS,))

@@ -21,6 +21,7 @@ _LONGEST = 50
 _LARGEST = 1e15
 BOOLEANS = dict.fromkeys(("true", "yes", "y", "on"), True) | dict.fromkeys(("false", "no", "n", "off"), False)
 """The values of variables that Docker Compose accepts as booleans."""
+FILE_DIRECTORIES = {"secrets": "/run/secrets", "configs": "/"}
 NOT_FOR_FILES = ("template_driver", "driver", "driver_opts")
 """Keys of secrets and configs that have no effect."""
 MOST_ITEMS = 5_000

@@ -17,7 +17,7 @@ const isMoving = ({move}) => Boolean(move) && move.state !== 'failed';
 const isBusy = volume => isMoving(volume) || Boolean(volume.backups?.under_way);
 /** Backups outlast the service that had their settings. */
 const backupsOf = volume => volume.backups ?? volume.former_backups;
-const hasNoBackup = volume => backupsOf(volume)?.age_s == null;
+const hasNoBackup = volume => backupsOf(volume)?.age_s == null || (!volume.backups && volume.services.length > 0);
 /** The copies with which replicas run, or might. */
 const inUse = ({copies}) => copies.filter(copy => ['current', 'undecided'].includes(copy.data) && !copy.is_missing);
 const poolCopies = ({pool}) => pool?.copies ?? [];
