@@ -716,9 +716,9 @@ class Danger(TypedDict):
     """Something that a deployment, scaling, or the choice of a volume's copy, destroys or exposes."""
 
     kind: str
-    """`service-removed`, `data-left`, `starts-empty`, `other-data`, `backups-removed`, `copies-removed`,
-    `replicas-stop`, `domain-removed`, `guard-removed`, `tie-removed`, `direct-ports-removed`, `port-opened`,
-    `visitors-trusted`, `network-edited` or `networks-replaced`.
+    """`service-removed`, `data-left`, `starts-empty`, `other-data`, `second-writer`, `backups-removed`,
+    `copies-removed`, `replicas-stop`, `domain-removed`, `guard-removed`, `tie-removed`, `direct-ports-removed`,
+    `port-opened`, `visitors-trusted`, `network-edited` or `networks-replaced`.
     `more` counts those after the first 100. New versions can add kinds."""
     service: str
     sentence: str

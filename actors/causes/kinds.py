@@ -64,7 +64,7 @@ class NotStarted(Cause, frozen=True):
 
 
 class ImageNotPulled(Cause, frozen=True, kw_only=True):
-    """`answer` is the registry's. `context` is what others have put before the sentence, such as the node."""
+    """`answer` is the registry's. `context` is what others have put before the sentence: a node, or logins."""
 
     image: str
     answer: str

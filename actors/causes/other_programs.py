@@ -19,6 +19,7 @@ _LOGIN_NEEDED = re.compile(
     r"|invalid username/password",
     re.IGNORECASE,
 )
+_OF_LOGINS = re.compile(r"\b(?:denied|forbidden|bad credentials|failed to authorize)\b", re.IGNORECASE)
 _MISSING_PROGRAM = re.compile(r"\bsh: ((?!\bsh: ).)*\bnot found")
 _DISK_ERRORS = ("no space left on device", "disk quota exceeded", "read-only file system", "input/output error")
 
@@ -36,6 +37,11 @@ def is_image_denied(answer: str) -> bool:
 def is_login_needed(answer: str) -> bool:
     """Check whether a registry asks for a login, or refuses the one that it got."""
     return _LOGIN_NEEDED.search(answer) is not None
+
+
+def may_blame_login(answer: str) -> bool:
+    """Check whether another login, or none, could get a better answer from a registry."""
+    return is_login_needed(answer) or is_image_denied(answer) or _OF_LOGINS.search(answer) is not None
 
 
 def is_program_missing(output: str) -> bool:

@@ -15,6 +15,8 @@ from .words import counted, mebibytes, sentence
 
 FULL_MIB = 20
 """A disk with less free space is full: a write that fails often leaves a little."""
+BUILD_CACHE = "Docker's build cache"
+"""Among the `uses` of a disk. Hosts exchange this name."""
 
 
 class ClosedPort(TypedDict):
@@ -158,6 +160,8 @@ def _problem_of_disk(host: str, disk: DiskHealth) -> ProblemView:
     uses = sorted(disk["uses"].items(), key=lambda use: -use[1])
     told = [f"{what} ({mebibytes(mib)})" for what, mib in uses if mib]
     reason = f"It is used by {', '.join(told)}, and others." if told else ""
+    if disk["uses"].get(BUILD_CACHE, 0) > disk["free_mib"] // 10:
+        reason += " To free the build cache, run `docker builder prune --all` on that host."
     if unused := [f"{name} ({mebibytes(mib)})" for name, mib in disk.get("unused_volumes", {}).items()]:
         reason += f" Removed or stopped replicas have left {', '.join(unused)}."
         reason += " If you no longer need that data, run `raftyard volume remove VOLUME --accept-loss`."

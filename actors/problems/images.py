@@ -10,7 +10,7 @@ from ..causes.kinds import Cause, ImageNotPulled
 from ..causes.other_programs import is_image_denied, is_image_unknown, is_login_needed
 from ..errors import command_line
 from ..responses import ProblemView
-from ..state.values.registry_logins import registry_of
+from ..state.values.registry_logins import DOCKER_HUB, registry_of
 from .words import sentence
 
 
@@ -20,7 +20,10 @@ def without_answer(cause: Cause) -> tuple[str, str]:
     if not isinstance(cause, ImageNotPulled) or not is_image_unknown(cause.answer):
         return str(cause), ""
     name = cause.image.removesuffix(":latest")  # The engine adds it to names without a tag.
-    return str(replace(cause, image=name, answer="check its name")), cause.answer.strip()
+    # Docker Hub also asks for a login if the name is wrong.
+    needs_login = is_login_needed(cause.answer) and registry_of(cause.image) != DOCKER_HUB
+    advice = "it needs a valid login" if needs_login else "check its name"
+    return str(replace(cause, image=name, answer=advice)), cause.answer.strip()
 
 
 def explained(cause: Cause, more: str = "", *, before: str = "") -> str:

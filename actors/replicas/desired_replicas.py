@@ -128,6 +128,7 @@ def _replicas(
             awaits_lookup=template.awaits_lookup,
             must_reopen_ports=template.must_reopen_ports,
             port_aliases=template.port_aliases,
+            is_spare=template.is_spare,
             has_data=template.has_volumes or writes_data(spec),
         )
         for offset in range(run.count)

@@ -180,6 +180,12 @@ class CallResult(Message, Generic[_Value], frozen=True, kw_only=True, gc=False):
     """Why an image that cannot be pulled could not be copied from another host either. Empty if none has it."""
 
 
+class PullControl(msgspec.Struct, eq=False):
+    """Shared by an Engine and the worker of a pull, which cannot receive messages while it waits."""
+
+    is_cancelled: bool = False
+
+
 class PullReport(Message, frozen=True, kw_only=True, gc=False):
     """The progress of the pull with this `ref`."""
 

@@ -131,7 +131,11 @@ class ReplicaTable:
 
     def upcoming(self) -> list[DesiredReplica]:
         """List one replica of each version that will run here soon."""
-        return [replica for assigned in self.assignments.values() for replica in assigned.next]
+        return [replica for node in self.assignments.values() for replica in node.next if not replica.is_spare]
+
+    def spares(self) -> list[DesiredReplica]:
+        """List one replica for each image that should be here for a failover."""
+        return [replica for node in self.assignments.values() for replica in node.next if replica.is_spare]
 
     def newest_assignments(self) -> dict[str, RunReplicas]:
         """Return those that know most about each cluster as a whole, if it has sent any."""

@@ -83,6 +83,8 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     must_reopen_ports: bool = False
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
     """For these, see `Template`."""
+    is_spare: bool = False
+    """See `Template`."""
     has_data: bool = False
     """Whether it can write to a directory or volume that outlives it, including those that its image declares."""
 
@@ -669,7 +671,8 @@ class RuntimeImages(Protocol):
         self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = ""
     ) -> str:
         """Pull the image according to the spec's pull policy, and return the name with which all replicas get the
-        same image. For a service whose image is already `pinned`, `name` is the one in its spec."""
+        same image. For a service whose image is already `pinned`, `name` is the one in its spec. During a download,
+        `progress` is called at least once per second, and ends it by raising EngineConflict."""
         ...
 
     def newest(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], pinned: str) -> str:

@@ -50,6 +50,8 @@ class ImageStore:
     def client(self) -> Iterator[ImageStore]:
         yield self
 
+    new_connection = client
+
     def contents(self) -> set[str]:
         return {*self.names.values(), *self.dangling}
 
@@ -135,6 +137,9 @@ class ImageStore:
         if self.kind == "classic":  # The digest stays with the image when the tag moves.
             self.give_name(f"{name}@{digest(content)}", content)
         yield {"status": "Download complete", "id": "0a"}
+
+    def follow_pull(self, name: str, tag: str, **options: Any) -> Iterator[dict[str, Any]]:
+        yield from self.pull(name, tag, **options)
 
     def remove_image(self, reference: str) -> None:
         content = self.content_of(reference)

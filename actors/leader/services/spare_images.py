@@ -1,7 +1,8 @@
-"""Keeps each image that no registry has on two hosts, so that its service survives the loss of either.
+"""Keeps images on two hosts, so that a failover needs no registry: all that no registry has, and those of the services
+that can move.
 
 A spare node gets the template of the service with its assignments, as if a replica were about to start there. Its
-engine then copies the image, and reports whether it has it. The next leader determines all of this again.
+engine then gets the image, and reports whether it has it. The next leader determines all of this again.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from ...scheduling.preview.local_images import LocalImage, LocalImages
 from ...state.machine import ClusterState
 from ...state.rules import Rules
 from ...state.services.image_lookups import is_local_image
-from ...state.specs.service import runtime_of
+from ...state.specs.service import is_temporary, runtime_of
 from ...state.tasks.assignments import template_of_version
 from ...state.values.records import NodeRecord, Template
 from ...state.values.task_states import TaskState
@@ -122,13 +123,14 @@ class SpareImages(Controller):
         self._selected_for = state.applied_index, unusable
         images = self._find_images()
         usable = [node for node in _container_nodes(state) if self._may_send(node) and node.name not in unusable]
-        self._keepers = {pinned: self._keepers.get(pinned, set()) for pinned in images}
+        wanted = _find_movable_images(state) | images
+        self._keepers = {pinned: self._keepers.get(pinned, set()) for pinned in wanted}
         templates: dict[str, list[Template]] = {}
-        for image in images.values():
-            for node in self._select_spares(image, usable):
-                templates.setdefault(node.name, []).append(image.template)
         for name, template in _list_for_targets(state):
             templates.setdefault(name, []).append(template)
+        for image in wanted.values():
+            for node in self._select_spares(image, usable):
+                templates.setdefault(node.name, []).append(image.template)
         before = self.kept, self._templates
         self._local, self._templates = tuple(images), templates
         for_rollbacks = state.list_rollback_builds(self._list_known_local())
@@ -140,12 +142,11 @@ class SpareImages(Controller):
         """Select nodes until enough places have the image or will get it. A node that has failed to get it is still
         asked, but does not count. Neither does a drained one, whose host may be about to leave."""
         table, pinned = self.leader.state.node_table(), image.template.image
-        present = [node for node in table.present() if "container" in node.runtimes]
-        has_hosts = len({node.host_id for node in present}) > 1
-        places = {node.name: node.host_id if has_hosts else table.engine_of(node.number) for node in present}
+        places = _find_places(self.leader.state)
         if len(set(places.values())) < COPIES:
             return []
         arches = {table.records[number].machine.arch for number in image.started}
+        suitable = table.suitable(self.leader.state.service_table().known(image.template.service).spec)
         candidates = sorted(
             [node for node in nodes if node.availability != "drain"],
             key=lambda node: (
@@ -153,6 +154,7 @@ class SpareImages(Controller):
                 not self._has_reported(node.name, pinned),
                 node.name not in self._keepers[pinned],
                 node.number not in image.serving,
+                not suitable[node.number],
                 node.machine.arch not in arches,
                 node.availability != "active",
             ),
@@ -198,6 +200,38 @@ class SpareImages(Controller):
 def _container_nodes(state: ClusterState) -> list[NodeRecord]:
     table = state.node_table()
     return [node for node in table.among(table.ready) if "container" in node.runtimes]
+
+
+def _find_places(state: ClusterState) -> dict[str, str]:
+    """Return what each node with containers fails with: its host, or on a single host its engine."""
+    table = state.node_table()
+    present = [node for node in table.present() if "container" in node.runtimes]
+    has_hosts = len({node.host_id for node in present}) > 1
+    return {node.name: node.host_id if has_hosts else table.engine_of(node.number) for node in present}
+
+
+def _find_movable_images(state: ClusterState) -> dict[str, _Image]:
+    """Find the current images of the services that would continue elsewhere, by their pinned names. An image waits
+    for the end of its release, which needs the line and the disks first, and may be rolled back."""
+    places, table = _find_places(state), state.node_table()
+    if len(set(places.values())) < COPIES:
+        return {}
+    by_name: dict[str, _Image] = {}
+    has_backups = {service.stack for service in state.service_table() if service.spec.backups}
+    for service in state.service_table():
+        spec = service.spec
+        stays_with_data = spec.standbys or (service.volumes and service.stack not in has_backups)
+        if not service.images or stays_with_data or spec.is_global or is_temporary(spec):
+            continue
+        if len({places.get(node.name) for node in table.among(table.suitable(spec))} - {None}) < COPIES:
+            continue
+        template = None if state.active_update(service.name) else state.template_to_start(service.name)
+        if template is not None and template.image:
+            image = by_name.setdefault(template.image, _Image(msgspec.structs.replace(template, is_spare=True)))
+            tasks = state.desired_tasks(service.name).of_version(template.version)
+            image.assigned.update(tasks.node_numbers())
+            image.started.update(tasks.at_least(TaskState.READY).node_numbers())
+    return by_name
 
 
 def _list_for_targets(state: ClusterState) -> Iterator[tuple[str, Template]]:

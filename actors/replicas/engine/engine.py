@@ -45,7 +45,7 @@ from ...transport.host_table import HostTable
 from ...units import NS_PER_MS, ns_from_s
 from ..channels.engine_channels import EngineChannels
 from ..copies.engine_pools import EnginePools
-from ..engine_messages import CallResult, NodesHere, PullReport, ReplicaStates, RunReplicas
+from ..engine_messages import CallResult, NodesHere, ReplicaStates, RunReplicas
 from ..images.engine_images import EngineImages
 from ..listing import Listing
 from ..replica_table import ReplicaTable
@@ -139,10 +139,16 @@ class Engine(Actor):
         self._pools.start()
         self.context.send(HOST, EngineStarted())
         for number in range(WORKERS):
-            self.context.spawn(EngineWorker, f"{name}/worker/{number}", name, self.runtime)
+            self._spawn(f"{name}/worker/{number}")
             self.calls.add_worker(f"{name}/worker/{number}")
         self.context.spawn(EngineWatcher, f"{name}/watcher", name, self.runtime)
         self.refresh()
+
+    def _spawn(self, worker: str) -> None:
+        self.context.spawn(EngineWorker, worker, self.context.name, self.runtime)
+
+    def _has_room(self) -> bool:
+        return not self._volumes.storage.full_disks
 
     def _create_parts(self) -> None:
         """Create the parts, and give each of them only what it uses. Parts call the runtime through `calls`. Those that
@@ -152,7 +158,7 @@ class Engine(Actor):
         refresh, report = self.refresh, self.report
 
         # Images and data
-        self._images = EngineImages(context, kind, runtime, table, calls, refresh, report)
+        self._images = EngineImages(context, kind, runtime, table, calls, refresh, report, self._spawn, self._has_room)
         self._volumes = EngineVolumes(context, kind, runtime, table, calls, refresh, report)
         self._pools = EnginePools(context, runtime, table, calls, refresh, self._hosts, self._volumes.storage)
         self._predecessors = Predecessors()
@@ -244,10 +250,8 @@ class Engine(Actor):
         match message:
             case _ if self._outage.receive(message):
                 pass
-            case CallResult():
+            case CallResult() if not self._images.pulls.has_worker(message.worker):
                 self.calls.finish(message)
-            case PullReport():
-                self.calls.report(message)
             case RunReplicas():
                 self._assign(message)
             case NodesHere():
@@ -277,7 +281,7 @@ class Engine(Actor):
             "wanted": len(self.table.wanted),
             "running": len(self.table.running),
             "calls": self.calls.count("call"),
-            "pulls": self.calls.count("image"),
+            "pulls": len(self._images.pulls.list_images()),
             "state": "away" if self.table.away else "ready" if self._is_known else "starting",
         }
 

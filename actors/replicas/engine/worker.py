@@ -19,7 +19,7 @@ from ...runtimes.interface import EngineAway, EngineConflict, EngineRefused, Pul
 from ...runtimes.simulated.runtime import PendingStep, SimulatedEngine
 from ...runtimes.simulated.steps import Step
 from ...system import Actor
-from ..engine_messages import CallResult, CallRuntime, Problem, PullReport
+from ..engine_messages import CallResult, CallRuntime, Problem, PullControl, PullReport
 from .probes import probe
 
 _WATCH_AGAIN_S = 1.0
@@ -72,8 +72,8 @@ class EngineWorker(Actor):
         arguments = call.arguments
         try:
             if call.method in ("images.pin", "images.newest"):
-                spec, *others = arguments
-                arguments = (spec, lambda progress: self._report_progress(call, progress), *others)
+                spec, control, *others = arguments
+                arguments = (spec, lambda progress: self._report_progress(call, control, progress), *others)
             if call.method == "is_healthy" and not arguments[1].test:
                 value: Any = probe(*arguments)
             else:
@@ -86,8 +86,10 @@ class EngineWorker(Actor):
         else:
             self._answer(value)
 
-    def _report_progress(self, call: CallRuntime, progress: PullProgress) -> None:
+    def _report_progress(self, call: CallRuntime, control: PullControl, progress: PullProgress) -> None:
         """Pass on the progress of a pull once per second. Engines report it much more often."""
+        if control.is_cancelled:
+            raise EngineConflict("nobody waits for the image")
         if self.context.now() - self._reported_s >= _PROGRESS_S:
             self._reported_s = self.context.now()
             self.context.send(self._engine, PullReport(ref=call.ref, progress=progress))

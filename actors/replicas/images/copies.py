@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable
 from hashlib import sha256
 from typing import Any
@@ -15,18 +14,22 @@ from ...runtimes.simulated.runtime import SimulatedEngine
 from ...system import Context, Restart, Terminated
 from ...transport.host_table import HostTable
 from ..engine_messages import CallResult, engine_actor
-from ..runtime_calls import Progress, RuntimeCalls
+from ..runtime_calls import RuntimeCalls
 from ..volumes.sender import CopyTarget, SendRound
 from .fetcher import FetchStatus, ImageFetcher
+from .pulls import Progress
 from .sender import ImageSender
 
+MAX_FETCHERS = 4
+
 Done = Callable[[FetchStatus], None]
+_Copy = tuple[WantedImage, Progress, Done]
 
 
 class ImageCopies:
     """Part of `ImageSources`.
 
-    It gets one image at a time, so the second of two replicas that need the same one finds it here.
+    It gets one image of each name at a time, so the second of two replicas that need the same one finds it here.
     """
 
     def __init__(
@@ -41,14 +44,13 @@ class ImageCopies:
         self._context = context
         self._calls = calls
         self._hosts: HostTable | None = None
-        self._waiting: deque[tuple[WantedImage, Progress, Done]] = deque()
-        """The first one has begun."""
-        self._fetcher = ""
+        self._waiting: list[_Copy] = []
+        self._fetchers: dict[str, _Copy] = {}
         self._count = 0
 
     @property
     def is_busy(self) -> bool:
-        return bool(self._waiting)
+        return bool(self._fetchers)
 
     @property
     def has_other_engines(self) -> bool:
@@ -64,16 +66,15 @@ class ImageCopies:
                 self._answer(message)
             case SendImage():
                 self._send(message)
-            case FetchStatus() if message.fetcher == self._fetcher:
-                wanted, progress, done = self._waiting[0]
+            case FetchStatus() if message.fetcher in self._fetchers:
+                wanted, progress, done = self._fetchers[message.fetcher]
                 if message.has_ended:
-                    self._waiting.popleft()
-                    self._fetcher = ""
+                    del self._fetchers[message.fetcher]
                     done(message)
                     self._begin()
                 else:
                     progress(PullProgress(image=wanted.name, done=message.done, total=message.total))
-            case Terminated() if message.name == self._fetcher:
+            case Terminated() if message.name in self._fetchers:
                 self.receive(FetchStatus(fetcher=message.name, has_ended=True, problem="it was interrupted"))
 
     def get(self, wanted: WantedImage, progress: Progress, done: Done) -> None:
@@ -82,19 +83,25 @@ class ImageCopies:
         self._begin()
 
     def _begin(self) -> None:
-        while self._waiting and not self._fetcher:
-            wanted, _, done = self._waiting[0]
-            others = self._others()
-            if others:
+        while len(self._fetchers) < MAX_FETCHERS and (copy := self._take_next()):
+            wanted, _, done = copy
+            if others := self._others():
                 self._count += 1
                 context = self._context
-                self._fetcher = f"image-fetcher/{_mark(context.name, context.wall_ns(), self._count)}"
+                fetcher = f"image-fetcher/{_mark(context.name, context.wall_ns(), self._count)}"
+                self._fetchers[fetcher] = copy
                 arguments = context.name, self._runtime, wanted, others
-                context.spawn(ImageFetcher, self._fetcher, *arguments, restart=Restart.never())
-                context.watch(self._fetcher)
+                context.spawn(ImageFetcher, fetcher, *arguments, restart=Restart.never())
+                context.watch(fetcher)
             else:
-                self._waiting.popleft()
                 done(FetchStatus(fetcher="", has_ended=True))
+
+    def _take_next(self) -> _Copy | None:
+        busy = [wanted.name for wanted, _, _ in self._fetchers.values()]
+        for position, (wanted, _, _) in enumerate(self._waiting):
+            if wanted.name not in busy:
+                return self._waiting.pop(position)
+        return None
 
     def _others(self) -> tuple[str, ...]:
         """Whom to ask. Whoever controls a worker must not choose what runs on other hosts."""

@@ -20,13 +20,14 @@ from .fetcher import FetchStatus
 from .inventory import ImageInventory
 from .keeper import ImageKeeper
 from .newest import NewestImages
+from .pulls import Pulls
 from .sources import ImageSources
 from .upload_receiver import UploadEnded
 from .uploads import ImageUploads
 
 
 class EngineImages:
-    """Part of an Engine."""
+    """Part of an Engine. `has_room` says whether its disks can take images that no replica needs yet."""
 
     def __init__(
         self,
@@ -37,12 +38,16 @@ class EngineImages:
         calls: RuntimeCalls,
         refresh: Callable[[], None],
         report: Callable[[], None],
+        spawn_worker: Callable[[str], None],
+        has_room: Callable[[], bool],
     ) -> None:
         self._context = context
         self._table = table
         self._calls = calls
         self._refresh = refresh
-        self.sources = ImageSources(context, kind, runtime, calls, refresh)
+        self._has_room = has_room
+        self.pulls = Pulls(context, spawn_worker, self._list_awaited)
+        self.sources = ImageSources(context, kind, runtime, calls, self.pulls, refresh)
         # A bound `context.now_ns` would not follow a scenario that makes the clock wrong.
         self.keeper = ImageKeeper(self.sources.pull, self._refuse, lambda: context.now_ns())
         self.newest = NewestImages(self.sources.look_up, calls, refresh)
@@ -64,7 +69,7 @@ class EngineImages:
             case HostTable() | FindImage() | SendImage() | FetchStatus() | Terminated():
                 self.sources.copies.receive(message)
             case _:
-                return False
+                return self.pulls.receive(message)
         return True
 
     def _set_logins(self, logins: dict[str, RegistryLogin]) -> None:
@@ -94,6 +99,20 @@ class EngineImages:
         for replica in self._table.upcoming():
             if self.keeper.is_pinned(replica):
                 self.keeper.has(replica)
+        for spare in self._table.spares():
+            # One at a time, and only while nothing else needs the line.
+            if not self.pulls.list_images() and not self.sources.copies.is_busy and self._has_room():
+                self.keeper.has(spare)
+
+    def _list_awaited(self) -> set[str]:
+        """List the images whose downloads continue. That of a spare image yields to all others, and to a full disk."""
+        table = self._table
+        replicas = *table.wanted.values(), *table.upcoming()
+        awaited = {replica.image or replica.kept_image or replica.spec.image for replica in replicas}
+        awaited.update(lookup.template.spec.image for node in table.assignments.values() for lookup in node.lookups)
+        if self._has_room() and awaited.isdisjoint(self.pulls.list_downloads()):
+            awaited.update(spare.image for spare in table.spares())
+        return awaited
 
     @property
     def is_preparing(self) -> bool:
@@ -108,8 +127,9 @@ class EngineImages:
 
     @property
     def is_busy(self) -> bool:
-        """Whether an image is on its way."""
-        return bool(self._calls.count("image")) or self.sources.copies.is_busy
+        """Whether an image is about to arrive. Downloads do not count, or they would hold up every cleanup."""
+        is_looking = len(self.pulls.list_images()) > len(self.pulls.list_downloads())
+        return is_looking or bool(self._calls.count("image")) or self.sources.copies.is_busy
 
     def prune(self) -> None:
         """Remove the images that no replica needs."""
@@ -119,7 +139,7 @@ class EngineImages:
             if result.problem == "refused":
                 context.log.warning("engine cannot be cleaned up reason=%s", result.reason)
 
-        needed = self.keeper.needed(context.now_ns()).union(self._uploads.list_needed())
+        needed = self.keeper.needed(context.now_ns()).union(self._uploads.list_needed(), self.pulls.list_images())
         self._uploads.forget_others(needed)
         self._inventory.forget_others(needed)
         self._calls.run(Runtime.prune, needed, lane="image", then=done)
@@ -135,6 +155,9 @@ class EngineImages:
         image, refusal = self.keeper.image_here(replica), self.keeper.refusal(replica)
         if image is not None:
             yield ImageStatus(service=replica.service, version=replica.version, image=image)
+        elif replica.is_spare and not self._has_room():
+            # No attempt has this number, so the problem cannot fail an update or a move that needs the image.
+            yield ImageStatus(service=replica.service, version=replica.version, problem="no room", attempt=-1)
         elif refusal is not None and refusal.is_final:
             yield ImageStatus(
                 service=replica.service, version=replica.version, problem=refusal.reason, attempt=replica.attempt
@@ -145,7 +168,7 @@ class EngineImages:
         return tuple([(key[1:], paths) for key, paths in self.sources.with_volumes.items() if key[0] == cluster])
 
     def _replicas(self) -> list[DesiredReplica]:
-        return [*self._table.wanted.values(), *self._table.upcoming()]
+        return [*self._table.wanted.values(), *self._table.upcoming(), *self._table.spares()]
 
     def _refuse(self, reason: str, concerns: Callable[[DesiredReplica], bool]) -> None:
         """Refuse the replicas that wait for an image. Those that are running continue."""

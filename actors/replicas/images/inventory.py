@@ -50,9 +50,8 @@ class ImageInventory:
             for key, replica in table.wanted.items()
             if replica.image and table.tracked[key].has_run
         }
-        spare = {
-            replica.image: replica for replica in table.upcoming() if replica.image and self._keeper.image_here(replica)
-        }
+        unused = *table.upcoming(), *table.spares()
+        spare = {replica.image: replica for replica in unused if replica.image and self._keeper.image_here(replica)}
         due = {
             image: replica for image, replica in (spare | used).items() if "@" in image and image not in self._examined
         }

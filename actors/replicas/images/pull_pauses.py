@@ -62,7 +62,8 @@ class PullPauses:
         self._refusals[image] = Refusal(
             reason=reason,
             is_gone=is_gone,
-            backoff=backoff.failed(now_ns),
+            # Services that have waited for the same pull have been refused once.
+            backoff=backoff.failed(now_ns) if backoff.is_due(now_ns) else backoff,
             attempts=(*attempts[-100:], attempt),
         )
 

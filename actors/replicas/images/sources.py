@@ -25,6 +25,7 @@ from ..runtime_calls import RuntimeCalls
 from .builds import may_be_built
 from .copies import ImageCopies
 from .fetcher import FetchStatus
+from .pulls import PullRequest, Pulls
 
 Done = Callable[[CallResult[str]], None]
 
@@ -38,10 +39,12 @@ class ImageSources:
         kind: Kind,
         runtime: Runtime | SimulatedEngine,
         calls: RuntimeCalls,
+        pulls: Pulls,
         refresh: Callable[[], None],
     ) -> None:
         self._context = context
         self._calls = calls
+        self._pulls = pulls
         self._refresh = refresh
         self.copies = ImageCopies(kind, runtime, context, calls)
         self.progress: dict[str, PullProgress] = {}
@@ -100,7 +103,9 @@ class ImageSources:
                 ended(msgspec.structs.replace(refusal, copying=status.problem))
 
         name = replica.spec.image if replica.image else ""
-        self._calls.pull(RuntimeImages.pin, spec, name, replica.image, progress=progress, then=pulled)
+        self._pulls.add(
+            PullRequest(method="images.pin", spec=spec, arguments=(name, replica.image), progress=progress, then=pulled)
+        )
 
     def _finish(self, replica: DesiredReplica, done: Done, result: CallResult[str]) -> None:
         """Pass the result on, after finding out whether the image declares volumes."""
@@ -140,10 +145,14 @@ class ImageSources:
             done(result)
             self._refresh()
 
-        self._calls.pull(RuntimeImages.newest, spec, pinned, progress=progress, then=looked_up)
+        self._pulls.add(
+            PullRequest(method="images.newest", spec=spec, arguments=(pinned,), progress=progress, then=looked_up)
+        )
 
     def _note_progress(self, image: str, place: tuple[str, str], progress: PullProgress) -> None:
         """Report how far a pull or a copy is."""
+        if self.progress.get(image) == progress:
+            return
         self.progress[image] = progress
         cluster, node = place
         percent = round(100 * progress.done / progress.total) if progress.total else 0

@@ -1,4 +1,4 @@
-"""What uses the disks of a container engine on this machine: images, volumes, logs."""
+"""What uses the disks of a container engine on this machine: images, volumes, logs, the build cache."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ...problems.engines import BUILD_CACHE
 from ...storage.disk_space import MIB, Disk, disk_of
 from ..interface import EngineAway
 from .client.api import EngineApi, EngineFailure
@@ -65,10 +66,13 @@ class EngineDisks:
             return ()  # A container was removed in the meantime.
         volumes = [(volume.get("UsageData") or {}).get("Size") or 0 for volume in found.get("Volumes") or ()]
         written = [one.get("SizeRw") or 0 for one in found.get("Containers") or ()]
+        # Layers that an image still has are counted there.
+        cache = sum(entry.get("Size") or 0 for entry in found.get("BuildCache") or () if not entry.get("Shared"))
         sizes = (
             ("images", found.get("LayersSize") or 0, has_images),
             ("volumes", sum(max(size, 0) for size in volumes), has_volumes),
             ("containers", sum(written), has_images),
+            (BUILD_CACHE, cache, has_images and cache),
             ("logs", sum(map(_size, logs)), has_volumes),
         )
         return tuple([(what, size // MIB) for what, size, is_here in sizes if is_here])

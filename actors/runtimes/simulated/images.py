@@ -89,14 +89,14 @@ class SimulatedImages:
         before, self.logins = self.logins, logins
         return logins != before
 
-    def pin(self, spec: ServiceSpec, name: str = "", pinned: str = "") -> Steps[str]:
+    def pin(self, spec: ServiceSpec, control: object, name: str = "", pinned: str = "") -> Steps[str]:
         is_here = spec.image in self.present
         found: str = yield Step(kind="pull", image=spec.image, asks_registry=spec.pull_policy == "always")
         if pinned and not is_here and name in self.names:
             self._meanings[name, pinned] = self.names[name]
         return found
 
-    def newest(self, spec: ServiceSpec, pinned: str) -> Steps[str]:
+    def newest(self, spec: ServiceSpec, control: object, pinned: str) -> Steps[str]:
         if spec.pull_policy == "always":
             pulled: str = yield Step(kind="pull", image=spec.image, asks_registry=True)
             return pulled

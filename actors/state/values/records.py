@@ -326,6 +326,8 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Without `image`: the one to pin, whatever its name means on the node."""
     awaits_lookup: bool = False
     """Whether a new image may yet take the place of that one."""
+    is_spare: bool = False
+    """No replica is coming. The host only keeps the image for a failover, if it has time and room."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -40,9 +40,9 @@ def _prepare_last_output(client: Any, container: str) -> Any:
     return client.prepare_request(sdk("requests").Request("GET", url))
 
 
-def forget_logins(client: Any) -> None:
-    """Keep the SDK from sending the credentials that it read when it started."""
-    client._auth_configs = None
+def socket_of(response: Any) -> socket.socket:
+    """Return the socket of a streamed response that has not been read yet."""
+    return unwrap_socket(response.raw._fp.fp.raw)
 
 
 def unwrap_socket(connection: Any) -> socket.socket:

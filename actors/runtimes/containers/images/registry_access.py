@@ -2,29 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
 
 from ....state.values.registry_logins import DOCKER_HUB, RegistryLogin
-from ...interface import EngineRefused
 from ..client.sdk import sdk
 from ..client.sdk_internals import request
 
 _CHECK_S = 35.0
 
 
-def login_for(name: str, logins: Mapping[str, RegistryLogin]) -> dict[str, Any] | None:
-    """The credentials for the image's registry: those of the cluster, or else the user's on this machine, which are
-    read again for each pull because tokens expire within hours. None if there are none: instead of an empty login,
-    Podman uses that of `podman login`."""
+class Login(NamedTuple):
+    """One way to ask a registry. `name` is for users, and `problem` says why its credentials cannot be read."""
+
+    name: str = ""
+    credentials: dict[str, Any] | None = None
+    problem: str = ""
+
+
+def list_logins(image: str, logins: Mapping[str, RegistryLogin]) -> Iterator[Login]:
+    """Yield the logins to try: the cluster's, the user's on this machine, and then none, because some registries deny
+    even public images to an expired token. Without any, Podman uses that of `podman login`."""
     auth = sdk("docker.auth")
-    registry, _ = auth.resolve_repository_name(name)
-    if registry in logins:
-        return {"username": logins[registry].username, "password": logins[registry].password}
+    registry, _ = auth.resolve_repository_name(image)
+    if (stored := logins.get(registry)) is not None:
+        credentials = {"username": stored.username, "password": stored.password}
+        yield Login(f"the cluster's login to {registry} as {stored.username}", credentials)
+    name = f"the host's own login to {registry}"
     try:
-        return auth.load_config().resolve_authconfig(registry) or None
+        own = auth.load_config().resolve_authconfig(registry)  # For each pull, because tokens expire within hours.
     except sdk("docker.errors").DockerException as error:
-        raise EngineRefused(f"the credentials for {registry} cannot be read: {error}") from error
+        yield Login(name, problem=str(error))
+    else:
+        if own:
+            yield Login(name, own)
+    yield Login()
 
 
 def check_login(client: Any, login: RegistryLogin) -> None:

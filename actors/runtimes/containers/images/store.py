@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 import tarfile
-from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from pathlib import Path
-from threading import Lock
 from typing import Any, TypeVar
 
-from ....causes.kinds import ImageNotPulled
-from ....causes.stored import encode
 from ....state.specs.containers import Healthcheck
 from ....state.specs.service import ServiceSpec
 from ....state.values.registry_logins import RegistryLogin
@@ -26,10 +22,10 @@ from ...interface import (
     WantedImage,
 )
 from ..client.api import EngineApi, EngineFailure, refusing
-from ..client.sdk_internals import forget_logins
 from ..volumes.anonymous import anonymous_mounts
 from .archives import ImageReader, ImageWriter, saved_image
-from .engine_calls import remove_image, reported_error
+from .downloads import Downloads
+from .engine_calls import remove_image
 from .healthcheck import image_healthcheck
 from .holds import ImageHolds, without_holds
 from .layers import count_shared, layers_of, most_shared
@@ -48,7 +44,7 @@ from .names import (
 )
 from .origins import is_made_here, read_tag_time_ms
 from .records import ImageRecords
-from .registry_access import check_login, login_for
+from .registry_access import check_login
 from .upload_archives import Descriptor, UploadArchive, find_stored_layers
 
 _Fact = TypeVar("_Fact")
@@ -65,12 +61,11 @@ class Images:
         self._list_disks = list_disks
         self._records = ImageRecords(file)
         self._holds = ImageHolds(api, self._records)
-        self._lock = Lock()
+        self._downloads = Downloads(api)
         self._checks: dict[str, Healthcheck | None] = {}
         self._volumes: dict[str, tuple[str, ...]] = {}
         self._layers: dict[str, tuple[str, ...]] = {}
         """Remembered, because inspecting a hundred images takes seconds."""
-        self._pulling: defaultdict[str, Lock] = defaultdict(Lock)
         self.logins: Mapping[str, RegistryLogin] = {}
         """Those of the cluster, by registry."""
 
@@ -99,31 +94,30 @@ class Images:
         engine knows. If the service's image is already pinned, `name` is that in its spec.
         """
         reference = with_tag(spec.image)
-        with self._pulls_alone(reference):
-            image = self._locate(reference)
-            if image is None and spec.pull_policy == "never":
-                raise EngineRefused(
-                    f"image {spec.image} is not on this machine, and its pull_policy is `never`"
-                )
-            if image is None and reference.startswith("sha256:"):
-                why = f"image {spec.image} is not on this machine, and no registry has it"
-                raise EngineRefused(f"{why}; deploy again from where it was built")
-            platform = spec.engine_options.platform
-            is_here = image is not None and (
-                spec.pull_policy == "never"
-                or (is_for(image, platform) and (spec.pull_policy == "missing" or "@" in reference))
+        image = self._locate(reference)
+        if image is None and spec.pull_policy == "never":
+            raise EngineRefused(
+                f"image {spec.image} is not on this machine, and its pull_policy is `never`"
             )
-            if image is None or not is_here:
-                found = self._pulled(reference, image, progress, platform)
-                result = pinned_name(reference, found)
-            else:
-                found = image
-                result = self._name_to_pin(reference, image, is_marked=spec.force_update == build_mark(image))
-                self._record_build(with_tag(name or spec.image), spec, image)
-            if pinned and (found is not image or spec.image != pinned):
-                self._note_meaning(with_tag(name), pinned, found)
-            self._holds.hold(str(found["Id"]), pinned or result)
-            return result
+        if image is None and reference.startswith("sha256:"):
+            why = f"image {spec.image} is not on this machine, and no registry has it"
+            raise EngineRefused(f"{why}; deploy again from where it was built")
+        platform = spec.engine_options.platform
+        is_here = image is not None and (
+            spec.pull_policy == "never"
+            or (is_for(image, platform) and (spec.pull_policy == "missing" or "@" in reference))
+        )
+        if image is None or not is_here:
+            found = self._pulled(reference, image, progress, platform)
+            result = pinned_name(reference, found)
+        else:
+            found = image
+            result = self._name_to_pin(reference, image, is_marked=spec.force_update == build_mark(image))
+            self._record_build(with_tag(name or spec.image), spec, image)
+        if pinned and (found is not image or spec.image != pinned):
+            self._note_meaning(with_tag(name), pinned, found)
+        self._holds.hold(str(found["Id"]), pinned or result)
+        return result
 
     def _name_to_pin(self, reference: str, image: dict[str, Any], *, is_marked: bool = False) -> str:
         """Return the digest of an image that is here, or its ID if no registry has that digest."""
@@ -170,10 +164,6 @@ class Images:
         entries = [entry.partition(" ") for entry in sorted(self._records.pulled()) if entry.startswith("sha256:")]
         return [id for id, _, name in entries if name in pinned]
 
-    def _pulls_alone(self, reference: str) -> Lock:
-        with self._lock:
-            return self._pulling[reference]
-
     def _note_meaning(self, name: str, pinned: str, image: dict[str, Any]) -> None:
         """Remember what the service's name means here now that its pinned image has come from elsewhere, or that this
         other one stands in for it."""
@@ -186,21 +176,20 @@ class Images:
         """The image that the name in the spec means now. This is `pinned`, with which the service runs, unless the
         registry has another one (`pull_policy: always`), or the name was given to another one on this machine."""
         reference = with_tag(spec.image)
-        with self._pulls_alone(reference):
-            image = self._inspect(reference)
-            before = self._records.other_meaning(reference, pinned)
-            is_removed = image is None and before is None and spec.pull_policy == "missing"
-            if spec.pull_policy == "always" or is_removed:
-                try:
-                    image = self._pulled(reference, image, progress, spec.engine_options.platform)
-                    before = None
-                except EngineRefused:
-                    is_local = image is not None and "@" not in self._name_to_pin(reference, image)
-                    if not is_local and not self._is_other(reference, image, pinned, before):
-                        raise
-            if image is None or not self._is_other(reference, image, pinned, before):
-                return pinned
-            return self._name_to_pin(reference, image)
+        image = self._inspect(reference)
+        before = self._records.other_meaning(reference, pinned)
+        is_removed = image is None and before is None and spec.pull_policy == "missing"
+        if spec.pull_policy == "always" or is_removed:
+            try:
+                image = self._pulled(reference, image, progress, spec.engine_options.platform)
+                before = None
+            except EngineRefused:
+                is_local = image is not None and "@" not in self._name_to_pin(reference, image)
+                if not is_local and not self._is_other(reference, image, pinned, before):
+                    raise
+        if image is None or not self._is_other(reference, image, pinned, before):
+            return pinned
+        return self._name_to_pin(reference, image)
 
     def _is_other(
         self, reference: str, image: dict[str, Any] | None, pinned: str, before: str | None
@@ -223,7 +212,7 @@ class Images:
         if before is None:
             # Recorded before the pull, so that a crash leaves no image that is never removed.
             self._records.add(reference)
-        self._pull(reference, progress, platform)
+        self._downloads.pull(reference, platform, self.logins, progress)
         image = self._inspect(reference)
         if image is None:
             raise EngineRefused(f"image {reference} was pulled, but the engine does not have it")
@@ -389,25 +378,6 @@ class Images:
                 return None
             raise EngineRefused(f"image {reference}: {failure}") from failure
 
-    def _pull(self, reference: str, progress: Callable[[PullProgress], None], platform: str) -> None:
-        name, tag = split(reference)
-        layers = _Layers()
-        login = login_for(name, self.logins)
-        try:
-            with self._api.client() as client:
-                if login is None:
-                    forget_logins(client)
-                for line in client.pull(
-                    name, tag, stream=True, decode=True, auth_config=login, platform=platform or None
-                ):
-                    problem = reported_error(line)
-                    if problem:  # Podman responds with 200 before it knows the result.
-                        raise EngineRefused(encode(ImageNotPulled(image=reference, answer=problem)))
-                    layers.note(line)
-                    progress(layers.progress(reference))
-        except EngineFailure as failure:
-            raise EngineRefused(encode(ImageNotPulled(image=reference, answer=str(failure)))) from failure
-
     def prune(self, needed: frozenset[str]) -> None:
         """Remove the images that this home has pulled, except for these and those of existing containers."""
         keep = {with_tag(image) for image in needed}
@@ -442,29 +412,3 @@ class Images:
                 needed_digests.isdisjoint(digests_of(image)) and remove_image(self._api, tag)
             ):
                 self._records.set_build(tag, None)
-
-
-class _Layers:
-    """The progress of each layer. Docker counts bytes, while Podman only reports the start and the end."""
-
-    def __init__(self) -> None:
-        self._bytes: dict[str, tuple[int, int]] = {}
-        self._is_done: dict[str, bool] = {}
-
-    def note(self, line: dict[str, Any]) -> None:
-        layer, status, detail = line.get("id", ""), line.get("status", ""), line.get("progressDetail") or {}
-        if status == "Downloading" and detail.get("total"):
-            self._bytes[layer] = detail.get("current", 0), detail["total"]
-        elif status == "Pulling fs layer":
-            self._is_done[layer] = False
-        elif status in ("Download complete", "Pull complete") and layer in self._is_done:
-            self._is_done[layer] = True
-            if layer in self._bytes:
-                self._bytes[layer] = self._bytes[layer][1], self._bytes[layer][1]
-
-    def progress(self, image: str) -> PullProgress:
-        if self._bytes:
-            done, total = (sum(column) for column in zip(*self._bytes.values(), strict=True))
-        else:
-            done, total = sum(self._is_done.values()), len(self._is_done)
-        return PullProgress(image=image, done=done, total=total)

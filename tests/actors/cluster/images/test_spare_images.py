@@ -1,4 +1,4 @@
-"""An image that no registry has is kept on two hosts, and `plan loss` says so while it is not."""
+"""Images are kept on two hosts, and `plan loss` says so while one that no registry has is not."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from raftyard.actors.requests import (
     RunService,
     UpdateNodeRequest,
 )
-from raftyard.actors.runtimes.interface import EngineRefused
+from raftyard.actors.runtimes.interface import EngineRefused, FullDisk
 from raftyard.actors.runtimes.simulated.images import SimulatedImages
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 from raftyard.actors.state.tables.services import EARLIER_KEPT
@@ -123,11 +123,40 @@ def test_the_service_survives_the_host_that_has_built_its_image(hosts: Hosts, bu
     hosts.until(lambda: hosts.running() and len(hosts.holders()) == 2, 30)
 
 
-def test_an_image_of_a_registry_is_only_pulled_where_it_runs(hosts: Hosts) -> None:
-    hosts.ask("a", ChangeService(service="web", body={"image": "web"}))
+@pytest.mark.parametrize("lost", "abc")
+def test_every_service_survives_any_host_without_its_registry(hosts: Hosts, lost: str) -> None:
+    names = ("web", "worker", "api")
+    for name in names:
+        hosts.ask("a", ChangeService(service=name, body={"image": name}))
+    images = [hosts.images("a").registry.newest(name) for name in names]
+    hosts.until(lambda: all(map(hosts.running, images)))
+    for host in "abc":
+        hosts.images(host).registry.is_away = True
+    hosts.run(20)
+    assert [len(hosts.holders(image)) for image in images] == [2, 2, 2]
+    hosts.kill(lost)
+    hosts.until(lambda: all(map(hosts.running, images)), 30)
+
+
+@pytest.mark.parametrize(
+    "spec", [{"volumes": [{"source": "data", "target": "/data"}]}, {"placement": {"constraints": ["node.hostname==b"]}}]
+)
+def test_the_image_of_a_service_that_cannot_move_is_only_pulled_where_it_runs(hosts: Hosts, spec: Any) -> None:
+    hosts.ask("a", ChangeService(service="web", body={"image": "web"} | spec))
     hosts.run(10)
     assert len(hosts.holders(hosts.images("a").registry.newest("web"))) == 1
-    assert hosts.count_unsafe_nodes() == 0
+
+
+def test_a_spare_image_waits_for_its_release_and_avoids_a_nearly_full_disk(hosts: Hosts) -> None:
+    disk = FullDisk(path="/var/lib/docker", free_mib=900, total_mib=80_000)
+    hosts.system("b").peek("engine/container")._volumes.storage.full_disks = (disk,)
+    first, second = map(hosts.images("a").registry.newest, ("web", "web:2"))
+    hosts.ask("a", ChangeService(service="web", body={"image": "web"}))
+    hosts.until(lambda: hosts.holders(first) == "ac")
+    hosts.ask("a", ChangeService(service="web", body={"image": "web:2", "update": {"monitor_s": 10}}))
+    hosts.run(8)
+    assert hosts.holders(second) == "a"
+    hosts.until(lambda: hosts.holders(second) == "ac")
 
 
 def test_the_plan_says_that_the_replica_would_wait_until_a_copy_succeeds(hosts: Hosts) -> None:

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from raftyard.actors.problems.engines import engine_problems
 from raftyard.actors.runtimes import full_disks
 from raftyard.actors.runtimes.containers import disk_usage
 from raftyard.actors.storage.disk_space import MIB, Disk
@@ -50,3 +51,11 @@ def test_a_containerd_that_docker_has_started_is_in_the_directory_of_docker(find
 
 def test_the_classic_store_is_in_the_directory_of_docker(find_uses):
     assert find_uses(False, "/run/containerd/containerd.sock") == {1: OF_VOLUMES | OF_IMAGES}
+
+
+def test_the_warning_names_a_large_build_cache(find_uses, monkeypatch):
+    monkeypatch.setitem(USAGE, "BuildCache", [{"Size": 900 * MIB}, {"Size": 40 * MIB, "Shared": True}])
+    disk = {"path": "/var/lib/docker", "free_mib": 100, "total_mib": 10_000, "uses": find_uses(False, None)[1]}
+    [found] = engine_problems([{"kind": "container", "away": "", "ports": [], "unhealthy": {}, "disks": [disk]}])
+    assert "Docker's build cache (900 MiB)" in found["reason"]
+    assert "docker builder prune" in found["reason"]
