@@ -37,12 +37,18 @@ class Page(NamedTuple):
 
 class LogLines(NamedTuple):
     """Lines as schemas.LogLine, ordered by time; the number of replicas that were asked; for each task the time of its
-    last line, from which another query can continue; and whether nothing was left out because it is too much."""
+    last line, from which another query can continue; and whether nothing was left out. The other fields are those of
+    schemas.LogMetadata."""
 
     lines: list[Answer]
     replicas: int
     after: Mapping[int, int]
     is_complete: bool = True
+    omitted: tuple[str, ...] = ()
+    has_earlier: bool = False
+    has_more: bool = False
+    reading: str = ""
+    """The name under which the next page is requested."""
 
 
 class NodePort(NamedTuple):

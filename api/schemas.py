@@ -9,6 +9,8 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
+from raftyard.actors.units import DURATION_PATTERN
+
 Id = Annotated[str, msgspec.Meta(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}\Z")]
 Host = Annotated[str, msgspec.Meta(pattern=r"^[A-Za-z0-9.\-]{1,253}\Z")]
 Port = Annotated[int, msgspec.Meta(ge=1, le=65535)]
@@ -86,6 +88,8 @@ class LogLine(msgspec.Struct, kw_only=True):
 
     time: str
     """In UTC: 2027-01-31T12:00:00.123456789Z."""
+    name: str = ""
+    """The name of the replica, as in `raftyard ps`: shop_web.1."""
     service: str
     slot: int
     task: int
@@ -97,12 +101,18 @@ class LogLine(msgspec.Struct, kw_only=True):
 
 
 class LogMetadata(msgspec.Struct, kw_only=True):
-    """The number of lines, and of the replicas that they come from. Simulated replicas have no output. is_complete: the
-    stored output of ended replicas did not exceed what one response can contain."""
+    """The number of lines, and of the replicas that they come from. Simulated replicas have no output."""
 
     count: int
     replicas: int
     is_complete: bool = True
+    """Whether nothing is missing, apart from the lines before a `tail` that the request has stated."""
+    omitted: list[str] = []
+    """Otherwise, what is missing and why."""
+    has_earlier: bool = False
+    """Whether there are lines before the `tail`."""
+    has_more: bool = False
+    """With `pages=true`: whether another page follows."""
 
 
 class LogList(msgspec.Struct, kw_only=True):
@@ -163,7 +173,7 @@ class EventList(msgspec.Struct, kw_only=True):
     results: list[EventView]
 
 
-DURATION = r"^[0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h)\Z"
+DURATION = rf"^{DURATION_PATTERN}\Z"
 Duration = Annotated[str, msgspec.Meta(pattern=DURATION, examples=["20ms", "1.5s"])]
 Share = Annotated[float, msgspec.Meta(ge=0, le=1)]
 

@@ -93,6 +93,11 @@ class Server:
         """CPU seconds of the server so far, all its threads."""
         return cpu_s_of(self._process.pid)
 
+    def memory_mib(self) -> float:
+        """The resident memory of the server."""
+        pages = int(Path(f"/proc/{self._process.pid}/statm").read_text(encoding="ascii").split()[1])
+        return pages * os.sysconf("SC_PAGE_SIZE") / 2**20
+
     def _ask(self, method: str, path: str, body: Any = None) -> Any:
         request = urllib.request.Request(
             f"http://127.0.0.1:{self._port}/clusters/0/{path}",

@@ -39,6 +39,7 @@ from .nodes.neighbours import Neighbours
 from .nodes.peers import Peers
 from .replicas.channels import Channels
 from .replicas.details import ReplicaDetails
+from .replicas.logs import Logs
 from .services.calls import ServiceCalls
 from .services.deployment_notes import DeploymentNotes
 from .services.kept_settings import KeptSettings
@@ -88,6 +89,7 @@ class Parts:
         self.nested = None if parent is None else NestedNodes(shared, parent)
         self.all: list[Part] = [
             replicas,
+            Logs(shared, engines, offer.cluster),
             health,
             metrics,
             removal_checks,

@@ -3,6 +3,8 @@ and its own agent, and to engines."""
 
 from __future__ import annotations
 
+from typing import Any, Literal, TypedDict
+
 from ..copies.orders import PoolOrder
 from ..state.specs.backups import VolumeBackup
 from ..state.values.commands import Observe
@@ -313,6 +315,12 @@ class RemoveEngineVolume(Message, frozen=True, kw_only=True, gc=False):
     volume: str
 
 
+ALL_LINES = 10**18
+"""As a `tail`: no limit."""
+MAX_SHORT_TAIL = 10_000
+"""The most lines of a replica that are held in memory at once."""
+
+
 class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
     """Which output to read: of each replica of a service, or of one task, at most the last `tail` lines after
     `since_ns` (since 1970)."""
@@ -330,16 +338,56 @@ class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
     """Include everything that is stored on the disk about removed replicas."""
     is_previous: bool = False
     """Only the last removed replica of each slot."""
+    reading: str = ""
+    """A unique name under which further pages can be requested. Without it, there is only one, of a limited size."""
+    step: Literal["begin", "continue", "end"] = "begin"
 
 
 class ReadOutput(OutputSelection, frozen=True, kw_only=True, gc=False):
-    """To an engine: read the selected output. The answer is a `NodeAnswer` with `{"replicas": their number,
-    "removed": the number of removed ones whose last output is stored, "lines": [{"time_ns", "service", "slot",
-    "task", "node", "version", "text", "is_error"}, …], "ended": [[slot, task] of the removed ones, …], "is_complete":
-    whether nothing was left out}`, ordered by time."""
+    """To an engine: read a page of the selected output. The answer is a `NodeAnswer` with an `OutputPage`. An
+    EngineSwitch answers with `{"pages": those of its engines by name}`."""
 
     ref: int
     reply_to: str
     cluster: str
     after: tuple[tuple[int, int], ...] = ()
     """Tasks, each with a time that takes the place of `since_ns` for it."""
+    long_tail: int = 0
+    """Takes the place of `tail` beyond MAX_SHORT_TAIL. Older hosts ignore it, and would read all lines at once."""
+    engine: str = ""
+    """Only this engine of an EngineSwitch."""
+
+
+class OutputPage(TypedDict):
+    """The next lines of a reading, and what has become known since its previous page."""
+
+    lines: list[dict[str, Any]]
+    """Ordered by `time_ns`. They also have `name`, `service`, `slot`, `task`, `node`, `version`, `text`, `is_error`."""
+    has_more: bool
+    replicas: int
+    removed: int
+    """The numbers of running and of ended replicas that are read."""
+    ended: list[list[int]]
+    """The slot and the task of each ended run."""
+    after: list[list[int]]
+    """Tasks, each with the time up to which its output was read."""
+    has_earlier: bool
+    """Whether there are lines before the `tail`."""
+    omitted: list[str]
+    """Why lines are missing, in sentences."""
+    is_complete: bool
+
+
+def empty_output_page(*omitted: str) -> OutputPage:
+    """Return a last page without lines."""
+    return OutputPage(
+        lines=[],
+        has_more=False,
+        replicas=0,
+        removed=0,
+        ended=[],
+        after=[],
+        has_earlier=False,
+        omitted=list(omitted),
+        is_complete=not omitted,
+    )

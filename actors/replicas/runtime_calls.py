@@ -20,7 +20,7 @@ from .engine_messages import CallResult, CallRuntime, PullReport
 
 Lane = Literal[
     "kill", "fence", "logins", "list", "save", "call", "check", "ports", "read", "search", "image", "restore",
-    "prepare", "data",
+    "prepare", "data", "scan",
 ]
 
 LIMITS: dict[Lane, int] = {
@@ -38,6 +38,7 @@ LIMITS: dict[Lane, int] = {
     "restore": 2,
     "prepare": 2,
     "data": 2,
+    "scan": 2,
 }
 """The maximum number of simultaneous calls of each kind, in order of priority. Reading long output to save it occupies
 a processor, which heartbeats need, too."""

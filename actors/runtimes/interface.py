@@ -15,6 +15,7 @@ import msgspec
 
 from ..messages import ChannelTarget, ReadOutput, VolumeSettings
 from ..messages.drills import HostOutage
+from ..messages.replicas import OutputPage
 from ..state.specs.backups import VolumeBackup
 from ..state.specs.containers import Healthcheck
 from ..state.specs.service import HostPort, ServiceSpec
@@ -169,6 +170,11 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     """If so, the ports to which Traefik sends requests."""
     has_lost_network: bool = False
     """Whether the container whose network it shares has ended since it was started."""
+    number: int = 0
+    """The number in its name, which the Engine adds for its output. 0: that of its slot."""
+    first_task: int = 0
+    resumed_ns: int = 0
+    """If a container was started again: the task that it was created for, and when its previous run ended."""
 
 
 class ComposeRival(msgspec.Struct, frozen=True, kw_only=True):
@@ -308,7 +314,7 @@ class ImageSurvey(msgspec.Struct, frozen=True, kw_only=True):
     """The fullest disk of the engine, if that is known."""
 
 
-class OutputLine(msgspec.Struct, frozen=True, kw_only=True):
+class OutputLine(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """A line of a replica's output. `time_ns` is since 1970."""
 
     time_ns: int
@@ -316,12 +322,25 @@ class OutputLine(msgspec.Struct, frozen=True, kw_only=True):
     is_error: bool = False
 
 
-class EndedOutput(msgspec.Struct, frozen=True, kw_only=True):
-    """The stored output of replicas that no longer exist. is_complete: nothing was left out because of its size or the
-    time that it takes."""
+class EndedRun(msgspec.Struct, frozen=True, kw_only=True):
+    """The last output of a task that has ended. Without `lines`, they are on the disk. `last_ns` is the time of the
+    last line. is_cut: there were earlier lines."""
 
-    found: tuple[tuple[ObservedReplica, tuple[OutputLine, ...]], ...] = ()
-    is_complete: bool = True
+    replica: ObservedReplica
+    last_ns: int
+    is_cut: bool = False
+    lines: tuple[OutputLine, ...] = ()
+
+    @property
+    def task(self) -> int:
+        return self.replica.key.task
+
+
+class OutputSources(msgspec.Struct, frozen=True, kw_only=True):
+    """What an Engine knows of the replicas whose output is read. The runtime adds the runs on its disk."""
+
+    present: tuple[ObservedReplica, ...] = ()
+    remembered: tuple[EndedRun, ...] = ()
 
 
 class ReplicaUsage(msgspec.Struct, frozen=True, kw_only=True):
@@ -633,8 +652,16 @@ class Runtime(Protocol):
         """Store the last lines of a replica that is about to be removed, and return them."""
         ...
 
-    def ended_output(self, asked: ReadOutput, there: frozenset[int]) -> EndedOutput:
-        """Read the stored output that matches, without that of the tasks `there`, whose replicas still exist."""
+    def begin_reading(self, number: int, asked: ReadOutput, sources: OutputSources) -> OutputPage:
+        """Read the first page of the output of several replicas (`output_reading.py`)."""
+        ...
+
+    def continue_reading(self, number: int) -> OutputPage:
+        """Read the next page, if the previous one has announced more."""
+        ...
+
+    def end_reading(self, number: int) -> None:
+        """Close a reading before its last page."""
         ...
 
     def usage(self, ids: tuple[str, ...]) -> dict[str, ReplicaUsage]:

@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Sequence
 
 from ..messages import ReadOutput
 from ..units import ns_from_s
-from .interface import ObservedReplica, OutputLine, ReplicaKey
+from .interface import EndedRun, ObservedReplica, OutputLine, ReplicaKey
 
 LINES = 1_000
 """The limit for each replica."""
@@ -24,47 +24,40 @@ class LastOutput:
     """Kept in memory, and lost when the program ends."""
 
     def __init__(self) -> None:
-        self._kept: dict[ReplicaKey, tuple[int, ObservedReplica, tuple[OutputLine, ...]]] = {}
-        """(when it was read, the replica, the lines), oldest first."""
+        self._kept: dict[ReplicaKey, tuple[int, EndedRun]] = {}
+        """Each run with the time at which it was read, oldest first."""
 
-    def keep(self, seen: ObservedReplica, lines: Iterable[OutputLine], now_ns: int) -> None:
+    def keep(self, seen: ObservedReplica, lines: Sequence[OutputLine], now_ns: int) -> None:
         """Add the last lines of a replica that is about to be removed."""
         self._kept.pop(seen.key, None)
-        if lines := end_of(tuple(lines)[-LINES:], _MOST_BYTES):
-            self._kept[seen.key] = now_ns, seen, lines
-        slot = [key for key, (_, other, _) in self._kept.items() if _slot(other) == _slot(seen)]
+        if last := end_of(tuple(lines[-LINES:]), _MOST_BYTES):
+            run = EndedRun(replica=seen, last_ns=last[-1].time_ns, is_cut=len(last) < len(lines), lines=last)
+            self._kept[seen.key] = now_ns, run
+        slot = [key for key, (_, other) in self._kept.items() if _slot(other.replica) == _slot(seen)]
         gone = dict.fromkeys(slot[:-PER_SLOT]) | dict.fromkeys(list(self._kept)[:-_MOST_REPLICAS])
-        gone |= {key: None for key, (at_ns, _, _) in self._kept.items() if now_ns - at_ns > ns_from_s(KEPT_S)}
+        gone |= {key: None for key, (at_ns, _) in self._kept.items() if now_ns - at_ns > ns_from_s(KEPT_S)}
         for key in gone:
             del self._kept[key]
 
-    def asked_for(
-        self, question: ReadOutput, others: Collection[ReplicaKey], now_ns: int
-    ) -> list[tuple[ObservedReplica, tuple[OutputLine, ...]]]:
-        """The matching lines, without those of replicas that the engine still has (`others`)."""
-        after = dict(question.after)
-        outputs = []
-        for key, (at_ns, seen, lines) in self._kept.items():
-            is_asked_for = key.cluster == question.cluster and (
-                question.service == seen.service if question.task is None else question.task == key.task
-            )
-            is_asked_for = is_asked_for and question.slot in (None, seen.slot)
-            is_asked_for = is_asked_for and (question.stacks is None or seen.stack in question.stacks)
-            if is_asked_for and key not in others and now_ns - at_ns <= ns_from_s(KEPT_S):
-                since_ns = after.get(key.task, question.since_ns)
-                outputs.append((seen, matching([line for line in lines if line.time_ns > since_ns], question)))
-        return outputs
+    def asked_for(self, question: ReadOutput, now_ns: int) -> list[EndedRun]:
+        """List the runs that a question is about."""
+        oldest_ns = now_ns - ns_from_s(KEPT_S)
+        return [run for at_ns, run in self._kept.values() if at_ns >= oldest_ns and is_asked_for(run.replica, question)]
+
+
+def is_asked_for(replica: ObservedReplica, question: ReadOutput) -> bool:
+    """Check whether a question is about this replica. Users know it by its slot, or by the number in its name."""
+    return (
+        replica.key.cluster == question.cluster
+        and question.service in (None, replica.service)
+        and question.task in (None, replica.key.task)
+        and question.slot in (None, replica.slot, replica.number or None)
+        and (question.stacks is None or replica.stack in question.stacks)
+    )
 
 
 def _slot(seen: ObservedReplica) -> tuple[str, str, int]:
     return seen.key.cluster, seen.service, seen.slot
-
-
-def matching(lines: Sequence[OutputLine], question: ReadOutput) -> tuple[OutputLine, ...]:
-    """The last `tail` of the lines that contain the text."""
-    if search := question.search.lower():
-        lines = [line for line in lines if search in line.text.lower()]
-    return tuple(lines[max(len(lines) - question.tail, 0) :])
 
 
 def end_of(lines: tuple[OutputLine, ...], most_bytes: int) -> tuple[OutputLine, ...]:

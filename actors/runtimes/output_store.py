@@ -8,38 +8,32 @@ from __future__ import annotations
 
 import logging
 import os
-import re
 import shutil
 import sqlite3
 import time
 import zlib
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from threading import Lock
-from typing import TypeVar
+from typing import Any, TypeVar
 from weakref import finalize
 
 import msgspec
 
 from ..messages import ReadOutput
-from .interface import EndedOutput, ObservedReplica, OutputLine, ReplicaKey
-from .last_output import end_of, matching
+from .interface import EndedRun, ObservedReplica, OutputLine, ReplicaKey
+from .last_output import end_of
 
 OUTPUT = "output.sqlite"
 """The name of the database, in the directory of the runtimes."""
 LINES = 10_000
-"""The limit for each replica, which is also the most that a client can request of one."""
-_SEARCH_S = 3.0
-"""The front door does not wait much longer."""
-_MOST_LINES = 20_000
-_MOST_BYTES = 8 << 20
-"""An answer with more is not extended. Messages between hosts have a limit."""
+"""The limit for each replica."""
+_MAX_RECENT_RUNS = 200
+"""How many runs are considered unless a question is about ended ones."""
 _DISK_SHARE = 10
 _MIB = 1 << 20
 _NS_PER_DAY = 86_400 * 10**9
-_IN_JSON = re.compile(r"[ !#-\[\]-~]+")
-"""Text that is the same in JSON."""
 _SCHEMA = """
     PRAGMA auto_vacuum = FULL;
     PRAGMA journal_mode = WAL;
@@ -51,6 +45,13 @@ _SCHEMA = """
     CREATE INDEX IF NOT EXISTS by_service ON output (cluster, service, task);
     CREATE INDEX IF NOT EXISTS by_end ON output (ended_ns, id, size);
 """
+_LATER_COLUMNS = {
+    "version": "INTEGER NOT NULL DEFAULT 0",
+    "number": "INTEGER NOT NULL DEFAULT 0",
+    "is_cut": "INTEGER NOT NULL DEFAULT 0",
+    "engine": "TEXT NOT NULL DEFAULT ''",
+}
+"""Files of earlier releases lack these. Those releases can still use a file that has them."""
 _logger = logging.getLogger("raftyard")
 _Found = TypeVar("_Found")
 
@@ -78,12 +79,12 @@ class OutputStore:
         self._lock = Lock()
         self._database: sqlite3.Connection | None = None
 
-    def keep(self, seen: ObservedReplica, lines: tuple[OutputLine, ...]) -> tuple[OutputLine, ...]:
+    def keep(self, seen: ObservedReplica, lines: tuple[OutputLine, ...], engine: str = "") -> tuple[OutputLine, ...]:
         """Store the last lines of a replica that is about to be removed, and return them."""
         if not self._limits.days:
             return lines
-        lines, now_ns = end_of(lines, self._limits.replica_mib * _MIB), self._wall_ns()
-        data = zlib.compress(msgspec.json.encode(lines), 1)
+        last, now_ns = end_of(lines[-LINES:], self._limits.replica_mib * _MIB), self._wall_ns()
+        data = zlib.compress(msgspec.json.encode(last), 1)
         row = {
             "cluster": seen.key.cluster,
             "task": seen.key.task,
@@ -92,6 +93,9 @@ class OutputStore:
             "stack": seen.stack,
             "node": seen.node,
             "version": seen.version,
+            "number": seen.number,
+            "is_cut": len(last) < len(lines),
+            "engine": engine,
             "ended_ns": now_ns,
             "last_ns": lines[-1].time_ns if lines else now_ns,
             "size": len(data),
@@ -126,75 +130,54 @@ class OutputStore:
     def _begin_ns(self, now_ns: int) -> int:
         return now_ns - self._limits.days * _NS_PER_DAY
 
-    def find(self, asked: ReadOutput, there: Collection[int] = ()) -> EndedOutput:
-        """The lines that match, without those of the tasks `there`. If it is too much, the newest replicas count."""
-        until_s = time.monotonic() + _SEARCH_S
-        outputs: list[tuple[ObservedReplica, tuple[OutputLine, ...]]] = []
-        slots: dict[int, None] = {}
-        count = size = 0
-        for id, seen in self._replicas(asked):
-            if seen.key.task in there or (asked.is_previous and seen.slot in slots):
-                continue
-            if time.monotonic() > until_s or count > _MOST_LINES or size > _MOST_BYTES:
-                return EndedOutput(found=tuple(outputs), is_complete=False)
-            lines = self._lines(id, asked.search.lower())
-            lines = matching([line for line in lines if line.time_ns > asked.since_ns], asked)
-            outputs.append((seen, lines))
-            slots[seen.slot] = None
-            count += len(lines)
-            size += sum([len(line.text.encode()) for line in lines])
-        return EndedOutput(found=tuple(outputs))
-
-    def _replicas(self, asked: ReadOutput) -> list[tuple[int, ObservedReplica]]:
-        """The rows of the replicas that match, newest first, with what is still known of the replicas."""
+    def find(self, asked: ReadOutput, engine: str = "") -> list[EndedRun]:
+        """List the runs of this engine that a question is about, newest first."""
         terms: dict[str, object] = {
             "cluster = ?": asked.cluster,
+            "engine IN ('', ?)": engine,
             "ended_ns > ?": self._begin_ns(self._wall_ns()),
             "last_ns > ?": asked.since_ns,
             "service = ?" if asked.task is None else "task = ?": asked.service if asked.task is None else asked.task,
         }
         if asked.slot is not None:
-            terms["slot = ?"] = asked.slot
+            terms["? IN (slot, nullif(number, 0))"] = asked.slot
         if asked.stacks is not None:
             terms["stack IN (SELECT value FROM json_each(?))"] = msgspec.json.encode(asked.stacks).decode()
-        columns = "id, task, service, slot, node, version"
+        columns = "last_ns, is_cut, task, service, slot, number, node, version"
         query = f"SELECT {columns} FROM output WHERE {' AND '.join(terms)} ORDER BY task DESC"
-        rows: list[tuple[int, int, str, int, str, int]] = []
+        if not (asked.with_ended or asked.is_previous):
+            query += f" LIMIT {_MAX_RECENT_RUNS}"
+        rows: list[Any] = []
         if self._file.exists():
             rows = self._run(lambda database: database.execute(query, tuple(terms.values())).fetchall(), rows)
-        return [
-            (
-                id,
-                ObservedReplica(
-                    id="",
-                    key=ReplicaKey("", asked.cluster, task),
-                    kind="container",
-                    state="ended",
-                    digest="",
-                    service=service,
-                    slot=slot,
-                    node=node,
-                    version=version,
-                ),
+        runs = []
+        for last_ns, is_cut, task, service, slot, number, node, version in rows:
+            replica = ObservedReplica(
+                id="",
+                key=ReplicaKey("", asked.cluster, task),
+                kind="container",
+                state="ended",
+                digest="",
+                service=service,
+                slot=slot,
+                number=number,
+                node=node,
+                version=version,
             )
-            for id, task, service, slot, node, version in rows
-        ]
+            runs.append(EndedRun(replica=replica, last_ns=last_ns, is_cut=bool(is_cut)))
+        return runs
 
-    def _lines(self, id: int, search: str) -> tuple[OutputLine, ...]:
-        """All lines, or none if no line contains the text."""
-        query = "SELECT lines FROM output WHERE id = ?"
-        row = self._run(lambda database: database.execute(query, (id,)).fetchone(), None)
+    def read_lines(self, run: EndedRun) -> tuple[OutputLine, ...] | None:
+        """Read the lines of a run. None if they are damaged, or were deleted since it was found."""
+        query, key = "SELECT lines FROM output WHERE cluster = ? AND task = ?", (run.replica.key.cluster, run.task)
+        row = self._run(lambda database: database.execute(query, key).fetchone(), None)
         if row is None:
-            return ()
+            return None
         try:
-            data = zlib.decompress(row[0])
-            # Decoding takes longer than this. Other characters may look different in JSON.
-            if _IN_JSON.fullmatch(search) and search.encode() not in data.lower():
-                return ()
-            return msgspec.json.decode(data, type=tuple[OutputLine, ...])
+            return msgspec.json.decode(zlib.decompress(row[0]), type=tuple[OutputLine, ...])
         except (zlib.error, msgspec.DecodeError, TypeError):
-            _logger.warning("stored output is damaged, and left out file=%s row=%s", self._file, id)
-            return ()
+            _logger.warning("stored output is damaged, and left out file=%s task=%s", self._file, run.task)
+            return None
 
     def _run(self, use: Callable[[sqlite3.Connection], _Found], otherwise: _Found) -> _Found:
         """What `use` returns in a transaction, or `otherwise` after an error, which is logged."""
@@ -217,9 +200,10 @@ class OutputStore:
         database = sqlite3.connect(self._file, timeout=1.0, check_same_thread=False)
         finalize(self, database.close)
         database.executescript(_SCHEMA)
-        # Files of earlier releases lack this column. Those releases can still use a file that has it.
-        if all(name != "version" for _, name, *_ in database.execute("PRAGMA table_info(output)").fetchall()):
-            database.execute("ALTER TABLE output ADD COLUMN version INTEGER NOT NULL DEFAULT 0")
+        columns = [name for _, name, *_ in database.execute("PRAGMA table_info(output)").fetchall()]
+        for name, definition in _LATER_COLUMNS.items():
+            if name not in columns:
+                database.execute(f"ALTER TABLE output ADD COLUMN {name} {definition}")
         return database
 
     def _set_aside(self) -> None:

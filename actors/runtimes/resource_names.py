@@ -123,4 +123,4 @@ def compose_number(wanted: DesiredReplica) -> int:
     """Return the number of a container among those of its service. Each host has one member of a database, too."""
     if wanted.like_compose is None:
         return wanted.slot
-    return 1 if wanted.like_compose.is_single else wanted.like_compose.numbers.get(wanted.slot, wanted.slot)
+    return wanted.like_compose.number_container(wanted.slot)

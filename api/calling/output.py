@@ -26,11 +26,14 @@ _PATIENCE_S = 30.0
 """How long the server of a running command can be unreachable."""
 _PAUSE_S = 0.2
 
+Tail = int | Literal["all"] | None
+
 
 class LogLine(TypedDict):
     """A line of output of a replica. `time` is in UTC, such as 2027-01-31T12:00:00.123456789Z."""
 
     time: str
+    name: NotRequired[str]
     service: str
     slot: int
     task: int
@@ -78,28 +81,29 @@ class OutputVerbs(HttpClient):
 
     @overload
     def logs(
-        self, service: str, *, tail: int | None = None, since: str | datetime | None = None, search: str | None = None,
+        self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
         previous: bool = False, follow: Literal[False] = False,
     ) -> list[LogLine]: ...
 
     @overload
     def logs(
-        self, service: str, *, tail: int | None = None, since: str | datetime | None = None, search: str | None = None,
+        self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
         follow: Literal[True],
     ) -> Following[LogLine]: ...
 
     @overload
     def logs(
-        self, service: str, *, tail: int | None = None, since: str | datetime | None = None, search: str | None = None,
+        self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
         previous: bool = False, follow: bool,
     ) -> Iterable[LogLine]: ...
 
     def logs(
-        self, service: str, *, tail: int | None = None, since: str | datetime | None = None, search: str | None = None,
+        self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
         previous: bool = False, follow: bool = False,
     ) -> Iterable[LogLine]:
-        """Return the last `tail` lines of each replica of a service, or of one replica, such as `web.2`. `since` is a
-        duration or a time. `follow` continues with new lines until the service is removed."""
+        """Return the last `tail` lines of each replica of a service, or of one replica, such as `web.2`. The default is
+        1,000, or "all" with `search` or `since`, which is a duration or a time. What is missing is logged as a
+        warning. `follow` continues with new lines until the service is removed."""
         if previous and follow:
             raise InvalidRequest("previous and follow cannot be combined", hint="ended replicas write nothing")
         service, slot = self._find_service(service)
@@ -108,7 +112,12 @@ class OutputVerbs(HttpClient):
         path = path_of("services", service, "logs")
         if follow:
             return Following(self._follow_logs(path, query))
-        return list(self.ask("GET", path, **query)["results"])
+        answer = self.ask("GET", path, **query)
+        for omission in answer["metadata"].get("omitted", ()):
+            import logging  # Imported here, because commands start faster without it.
+
+            logging.getLogger("raftyard").warning("logs are incomplete service=%s reason=%s", service, omission)
+        return list(answer["results"])
 
     def _follow_logs(self, path: str, query: Answer) -> Generator[LogLine, None, None]:
         # Opened here, so that nothing is missed before the first line is requested.

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from falcon import Request
 
+from raftyard.actors.messages.replicas import ALL_LINES
 from raftyard.actors.parsing.errors import did_you_mean
 from raftyard.actors.requests import DescribeHistory, DescribeLogs
 from raftyard.actors.units import NS_PER_MS, NS_PER_S, duration_ns
@@ -26,8 +27,8 @@ MAX_VERDICT_WAIT_S = 3_600.0
 MAX_LOG_ENTRIES = 1000
 MAX_PAGE = 1000
 DEFAULT_TAIL = 1000
-MAX_TAIL = 10_000
 MAX_HOURS = 24
+_MAX_TIME_NS = 2**63 - 1
 
 
 _WHOLE = {"type": "integer", "minimum": 0, "maximum": 10**18 - 1}
@@ -51,12 +52,16 @@ _UNTIL = {"type": "string", "pattern": f"^executed$|{DURATION}"}
 WAIT = {"wait": _UNTIL | {"examples": ["executed", "5s"]}, "timeout": _DURATION}
 VERDICT = WAIT | {"wait": _UNTIL | {"examples": ["5m"], "description": "Wait this long for the verdict, at most 1h."}}
 LOGS = {
-    "tail": _WHOLE | {"maximum": MAX_TAIL, "default": DEFAULT_TAIL},
+    "tail": {
+        "anyOf": [_WHOLE, {"type": "string", "enum": ["all"]}],
+        "description": f"Lines of each replica. The default is {DEFAULT_TAIL}, or all with since or search.",
+    },
     "since": {"type": "string", "examples": ["10m", "2027-01-31T12:00:00Z"]},
     "follow": {"type": "boolean", "default": False},
     "search": {"type": "string"},
     "previous": {"type": "boolean", "default": False},
     "slot": _WHOLE,
+    "pages": {"type": "boolean", "default": False},
 }
 """Values for a resource's `asks`: parameters with their JSON schemas. One of the functions below reads each group."""
 
@@ -72,7 +77,7 @@ def check_names(req: Request, known: Collection[str]) -> None:
 
 def seconds(text: str, name: str) -> float:
     """Parse `5s`, `500ms` or `1.5m` as seconds."""
-    length_ns = duration_ns(text) if re.match(DURATION, text) else None
+    length_ns = duration_ns(text)
     if length_ns is None:
         hint = (
             f"add a unit: {name}={text}s"
@@ -247,14 +252,12 @@ def log_query(
     req: Request, service: str | None, task: int | None, now_ns: int, stacks: tuple[str, ...] | None = None
 ) -> DescribeLogs:
     """`?tail=100&since=10m&search=TEXT&slot=2&previous=true`; `since` may also be a time: 2027-01-31T12:00:00Z."""
-    tail = _whole(req, "tail", DEFAULT_TAIL)
-    if tail > MAX_TAIL:
-        raise Malformed(f"tail={tail} is too large", f"use at most {MAX_TAIL} lines per replica")
-    text = req.get_param("since")
+    text, search, is_previous = req.get_param("since"), req.get_param("search") or "", _flag(req, "previous")
+    is_narrowed = bool(search) or text is not None
+    tail = _tail(req, ALL_LINES if is_narrowed else DEFAULT_TAIL)
     since_ns = 0 if text is None else _since_ns(text, now_ns)
     if is_followed(req) and not tail:
         since_ns = max(since_ns, now_ns)
-    search, is_previous = req.get_param("search") or "", _flag(req, "previous")
     if is_previous and is_followed(req):
         raise Malformed("previous and follow cannot be combined", "replicas that have ended write nothing; omit follow")
     return DescribeLogs(
@@ -265,37 +268,18 @@ def log_query(
         search=search,
         slot=None if req.get_param("slot") is None else _whole(req, "slot", 0),
         stacks=stacks,
-        with_ended=bool(search or text is not None),
+        with_ended=is_narrowed or tail == ALL_LINES,
         is_previous=is_previous,
     )
 
 
-class LogFilter(NamedTuple):
-    """`?search=TEXT&slot=2`: only lines that contain the text, ignoring case, and only those of one replica."""
-
-    search: str
-    slot: int | None
-    tail: int
-
-    def of(self, lines: list[dict[str, Any]]) -> list[dict[str, Any]]:
-        """The matching lines, of each replica at most the last `tail`."""
-        left: dict[int, int] = {}
-        selected = []
-        for line in reversed(lines):
-            task = line["task"]
-            if self.slot not in (None, line["slot"]) or self.search not in line["text"].lower():
-                continue
-            left[task] = left.get(task, self.tail) - 1
-            if left[task] >= 0:
-                selected.append(line)
-        return selected[::-1]
+def _tail(req: Request, default: int) -> int:
+    return ALL_LINES if req.get_param("tail", default="").lower() == "all" else _whole(req, "tail", default)
 
 
-def log_filter(query: DescribeLogs) -> LogFilter | None:
-    """The same selection as that of the hosts, for lines that they have not searched. None if all are wanted."""
-    if not query.search and query.slot is None:
-        return None
-    return LogFilter(query.search.lower(), query.slot, query.tail)
+def wants_pages(req: Request) -> bool:
+    """`?pages=true`"""
+    return _flag(req, "pages")
 
 
 def is_followed(req: Request) -> bool:
@@ -311,15 +295,16 @@ def _flag(req: Request, name: str) -> bool:
 
 
 def _since_ns(text: str, now_ns: int) -> int:
-    if re.match(DURATION, text):
-        return max(0, now_ns - round(seconds(text, "since") * 1e9))
+    if (age_ns := duration_ns(text)) is not None:
+        return max(0, now_ns - age_ns)
     try:
         # A plus sign in a query is a space.
         time = datetime.fromisoformat(text.replace(" ", "+"))
     except ValueError:
         hint = "for example since=10m, or since=2027-01-31T12:00:00Z"
         raise Malformed(f"since={text} is neither a duration nor a time", hint) from None
-    return max(0, round((time if time.tzinfo else time.replace(tzinfo=UTC)).timestamp() * 1e9))
+    time_ns = round((time if time.tzinfo else time.replace(tzinfo=UTC)).timestamp() * 1e9)
+    return min(max(0, time_ns), _MAX_TIME_NS)
 
 
 def _suggest(word: str, known: Collection[str]) -> str:

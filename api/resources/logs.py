@@ -2,31 +2,28 @@
 
 from __future__ import annotations
 
+import secrets
 import time
-from collections.abc import Iterable
+from collections.abc import Iterator
 
-import msgspec
 from falcon import Request, Response
 from msgspec.structs import replace
 
 from raftyard.actors.errors import command_line
+from raftyard.actors.messages.replicas import ALL_LINES
 from raftyard.actors.requests import DescribeLogs
 
 from ..access import caller_of
 from ..errors import NotFound, Problem
-from ..formats.json_responses import answer
-from ..formats.query import LOGS, WHOLE, LogFilter, is_followed, log_filter, log_query
-from ..interface import ANSWER_S, Answer, Clusters, LogLines
+from ..formats.log_pages import JSON_LINES, TEXT, AsJsonLines, AsList, AsPages, AsText, LogFormat
+from ..formats.query import LOGS, WHOLE, is_followed, log_query, wants_pages
+from ..interface import ANSWER_S, Clusters, LogLines
 from ..schemas import LogList
 from ..table import Resource
 from .event_streams import MAX_UNSENT_BYTES, SLOW_CLIENT_S, EventFilter, Watcher, Watchers
 
-JSON_LINES = "application/jsonl"
-TEXT = "text/plain"
 POLL_S = 0.5
 """How often a stream asks for new lines."""
-MOST_AT_ONCE = 10_000
-"""The maximum number of lines of one replica that a stream reads at a time. Earlier ones are skipped."""
 
 
 class LogsResource(Resource):
@@ -51,91 +48,130 @@ class LogsResource(Resource):
         caller = caller_of(req.env)
         stacks = None if caller.reads_all else caller.stacks_in(cluster)
         query = log_query(req, service, None if task is None else int(task), time.time_ns(), stacks)
-        wanted = log_filter(query)
-        is_text = TEXT in (req.accept or "")
-        if is_followed(req):
-            self._watchers.check_room()
-            resp.content_type = TEXT if is_text else JSON_LINES
-            # For proxies such as nginx, which would otherwise buffer lines.
-            resp.set_header("X-Accel-Buffering", "no")
-            resp.stream = LogStream(self._watchers, self._clusters, cluster, query, wanted, is_text=is_text)
+        format = _select_format(req)
+        reading = _Reading(query, format, is_followed=is_followed(req), has_tail=req.has_param("tail"))
+        # The first page decides the status, and is usually the only one.
+        first = b"" if reading.is_followed else reading.take(self._clusters.logs(cluster, reading.query))
+        if reading.is_over:
+            resp.content_type, resp.data = format.content_type, first
             return
-        found = self._clusters.logs(cluster, query)
-        lines = found.lines if wanted is None else wanted.of(found.lines)
-        if is_text:
-            resp.content_type, resp.data = TEXT, as_text(lines)
+        self._watchers.check_room()
+        resp.content_type = format.content_type
+        # For proxies such as nginx, which would otherwise buffer lines.
+        resp.set_header("X-Accel-Buffering", "no")
+        resp.stream = LogStream(self._watchers, self._clusters, cluster, reading, first)
+
+
+def _select_format(req: Request) -> LogFormat:
+    if wants_pages(req):
+        return AsPages()
+    if TEXT in (req.accept or ""):
+        return AsText()
+    return AsJsonLines() if is_followed(req) else AsList()
+
+
+class _Reading:
+    """The position of a response in the logs. `query` asks for its next page."""
+
+    def __init__(self, query: DescribeLogs, format: LogFormat, *, is_followed: bool, has_tail: bool) -> None:
+        self._format = format
+        self._has_tail = has_tail
+        self.is_followed = is_followed
+        self.is_over = False
+        self._begin(query)
+
+    def _begin(self, query: DescribeLogs) -> None:
+        self.query: DescribeLogs = replace(query, reading=secrets.token_hex(8), step="begin")
+
+    def take(self, page: LogLines) -> bytes:
+        """Advance past a page, and encode it."""
+        if page.has_earlier and not self._has_tail:
+            omission = f"only the last {self.query.tail:,} lines of each replica are included; add tail=all"
+            page = page._replace(is_complete=False, omitted=(*page.omitted, omission))
+        if page.has_more:
+            # A request that was deferred has asked under the name from its first pass.
+            self.query = replace(self.query, reading=page.reading, step="continue")
+        elif self.is_followed:
+            after = {**self.query.after, **page.after}
+            self._begin(replace(self.query, tail=ALL_LINES, after=after, with_ended=False))
         else:
-            metadata = {"count": len(lines), "replicas": found.replicas, "is_complete": found.is_complete}
-            answer(resp, {"metadata": metadata, "results": lines})
+            self.is_over = True
+        return self._format.encode(page)
 
+    def fail(self, problem: Problem) -> bytes:
+        """End the response, unless a followed log is only unavailable for a moment."""
+        if self.query.step == "continue":
+            return self.break_off(problem.detail)
+        self.is_over = problem.retry_after_s is None
+        self._begin(self.query)
+        return b""
 
-def as_text(lines: Iterable[Answer]) -> bytes:
-    """`web.1 | GET /`"""
-    return "".join(f"{line['service']}.{line['slot']} | {line['text']}\n" for line in lines).encode()
-
-
-def as_json_lines(lines: Iterable[Answer]) -> bytes:
-    """The objects in `results`, one per line."""
-    return msgspec.json.Encoder().encode_lines(lines)
+    def break_off(self, reason: str) -> bytes:
+        """End the response, and say why if pages are missing."""
+        self.is_over = True
+        return self._format.break_off(reason) if self.query.step == "continue" else b""
 
 
 class LogStream(Watcher):
-    """Sends new lines until the client disconnects or the port closes. Scheduled together with all other streams."""
+    """Sends pages as fast as the client reads them, and then new lines if it follows the log. Scheduled together with
+    all other streams."""
 
-    def __init__(
-        self,
-        watchers: Watchers,
-        clusters: Clusters,
-        cluster: str,
-        query: DescribeLogs,
-        wanted: LogFilter | None = None,
-        *,
-        is_text: bool,
-    ) -> None:
+    def __init__(self, watchers: Watchers, clusters: Clusters, cluster: str, reading: _Reading, first: bytes) -> None:
         super().__init__(watchers, EventFilter(), 0)
         self._clusters = clusters
         self._cluster = cluster
-        self._query = query
-        self._filter = wanted
-        self._write = as_text if is_text else as_json_lines
+        self._reading = reading
+        self._unsent = first
         self._due = 0.0
         self._is_asking = False
         self._found: LogLines | Problem | None = None
 
+    def __iter__(self) -> Iterator[bytes]:
+        """Another web server does not say how much its client has read, so its own thread asks for the pages."""
+        reading = self._reading
+        if reading.is_followed:
+            yield from super().__iter__()
+            return
+        try:
+            yield self._unsent
+            while not reading.is_over:
+                yield reading.take(self._clusters.logs(self._cluster, reading.query))
+        except Problem as problem:
+            yield reading.fail(problem)
+        finally:
+            self.closed()
+
+    def closed(self) -> None:
+        """Also let the engines close the logs that nobody will read."""
+        super().closed()
+        reading = self._reading
+        if not reading.is_over and reading.query.step == "continue":
+            reading.is_over = True
+            self._clusters.logs_later(self._cluster, replace(reading.query, step="end"), lambda _: None)
+
     def turn(self) -> float | None:
-        """Write the lines that have arrived, and ask again when it is time."""
-        now = self._watchers.now()
+        """Write the page that has arrived, and ask again when it is time."""
+        now, reading = self._watchers.now(), self._reading
         if self._is_stopping:
-            self.line.end()
-            return None
-        if self.line.unsent() > MAX_UNSENT_BYTES:
+            self._unsent += reading.break_off("the server is stopping")
+        elif self.line.unsent() > MAX_UNSENT_BYTES:
             return now + SLOW_CLIENT_S
-        found, self._found = self._found, None
-        if found is not None and not self._take(found, now):
+        elif (found := self._found) is not None:
+            self._found, self._is_asking = None, False
+            self._unsent += reading.fail(found) if isinstance(found, Problem) else reading.take(found)
+            self._due = now if reading.query.step == "continue" else now + POLL_S
+        data, self._unsent = self._unsent, b""
+        if data and not self.line.send(data):
+            return None
+        if reading.is_over:
+            self.line.end()
             return None
         if not self._is_asking and now >= self._due:
             self._is_asking = True
-            self._clusters.logs_later(self._cluster, self._query, self._answered)
-            return now + ANSWER_S
+            self._clusters.logs_later(self._cluster, reading.query, self._answered)
         return now + ANSWER_S if self._is_asking else self._due
 
     def _answered(self, found: LogLines | Problem) -> None:
         """Called on any thread."""
         self._found = found
         self._watchers.wake()
-
-    def _take(self, found: LogLines | Problem, now: float) -> bool:
-        """Whether the stream continues."""
-        self._is_asking, self._due = False, now + POLL_S
-        if isinstance(found, Problem):
-            if found.retry_after_s is not None:
-                return True  # Temporarily unavailable; try again later.
-            self.line.end()
-            return False
-        # Hosts only search what was there before. Otherwise they would read lines that do not match again and again.
-        after = {**self._query.after, **found.after}
-        self._query = replace(self._query, tail=MOST_AT_ONCE, after=after, search="", with_ended=False)
-        lines = found.lines
-        if self._filter is not None:
-            lines, self._filter = self._filter.of(lines), self._filter._replace(tail=MOST_AT_ONCE)
-        return not lines or self.line.send(self._write(lines))

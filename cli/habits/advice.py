@@ -147,7 +147,6 @@ VALUES = {
     "up": {"--pull": "write `raftyard up --pull always`; without it, only missing images are pulled"},
     "run": {"--interactive": "to ignore standard input, use -n"},
     "exec": {"--interactive": "to ignore standard input, use -n"},
-    "logs": {"--tail": "for older output, use `raftyard logs --tail 10000 --since 7d`, perhaps with --grep"},
     "restore": {"file": "this restores a whole cluster; for a volume, use `raftyard volume restore VOLUME`"},
 }
 """For wrong values of options and arguments."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from datetime import UTC, datetime
-from functools import cached_property
+from functools import cached_property, lru_cache
 from threading import Lock
 from typing import Any
 
@@ -235,26 +235,33 @@ class PortKeeper:
                 self._server.close(port)
 
 
-def _log_lines(output: Answer) -> interface.LogLines:
-    after = {line["task"]: line["time_ns"] for line in output["lines"]}
-    lines = [_log_line(line) for line in output["lines"]]
-    return interface.LogLines(lines, output["replicas"], after, output["is_complete"])
-
-
-def _log_line(line: Answer) -> Answer:
-    return {
-        "time": _utc(line["time_ns"]),
-        **{name: line[name] for name in ("service", "slot", "task", "node")},
-        "version": line.get("version") or None,
-        "stream": "stderr" if line["is_error"] else "stdout",
-        "text": line["text"],
-    }
+def _log_lines(page: Answer) -> interface.LogLines:
+    lines = [
+        {
+            "time": _utc(line["time_ns"]),
+            "name": line["name"],
+            "service": line["service"],
+            "slot": line["slot"],
+            "task": line["task"],
+            "node": line["node"],
+            "version": line.get("version") or None,
+            "stream": "stderr" if line["is_error"] else "stdout",
+            "text": line["text"],
+        }
+        for line in page["lines"]
+    ]
+    return interface.LogLines(**page)._replace(lines=lines, omitted=tuple(page["omitted"]))
 
 
 def _utc(time_ns: int) -> str:
     """RFC 3339, in nanosecond precision."""
-    time = datetime.fromtimestamp(time_ns // 1_000_000_000, UTC)
-    return f"{time:%Y-%m-%dT%H:%M:%S}.{time_ns % 1_000_000_000:09}Z"
+    return f"{_utc_second(time_ns // 1_000_000_000)}.{time_ns % 1_000_000_000:09}Z"
+
+
+@lru_cache(1)
+def _utc_second(time_s: int) -> str:
+    """Cached, because lines of a log often have the same second."""
+    return datetime.fromtimestamp(time_s, UTC).isoformat().removesuffix("+00:00")
 
 
 def _wanted(request: NewCluster) -> tuple[AddNodeRequest, ...]:

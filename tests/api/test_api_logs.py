@@ -61,7 +61,10 @@ def test_stored_output_is_only_read_if_it_is_asked_for(ask, clusters, query, wit
     ("query", "status"),
     [
         ("tail=x", 400),
-        ("tail=10001", 400),
+        ("tail=10001", 200),
+        ("tail=all", 200),
+        ("since=7d", 200),
+        ("since=1h30m", 200),
         ("since=yesterday", 400),
         ("follow=1", 400),
         ("slot=x", 400),

@@ -50,6 +50,7 @@ def test_past_usage_is_read(recorded: Path) -> None:
 
 def test_the_output_of_ended_replicas_is_read(recorded: Path) -> None:
     store = OutputStore(recorded / "output.sqlite", OutputLimits(), lambda: RECORDED_NS)
-    [(replica, lines)] = store.find(ReadOutput(ref=1, reply_to="", cluster="0", service="web"), ()).found
+    [run] = store.find(ReadOutput(ref=1, reply_to="", cluster="0", service="web"), "process")
+    replica, lines = run.replica, store.read_lines(run)
     assert replica.version == 0, "that release did not store it"
     assert (replica.key.task, [line.text for line in lines]) == (1, ["started", "no database"])

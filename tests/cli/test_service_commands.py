@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterator
+from contextlib import closing
+from itertools import islice
 from typing import Any
 
 import click.testing
@@ -12,7 +14,7 @@ import pytest
 from waiting import until
 
 from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
-from raftyard.actors.runtimes import output_store
+from raftyard.actors.runtimes import last_output, output_store
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.api import Client, create_server
 from raftyard.cli import main
@@ -257,5 +259,26 @@ def test_the_output_of_a_crashed_replica_is_found_after_it_was_replaced_and_its_
     until(lambda: run("logs", "crash", "--previous").stdout.startswith("crash.1 | works\n"))
     assert run("logs", "crash", "--since", "1h").stdout.startswith("crash.1 | No Database\ncrash.1 | works\n")
     until(lambda: run("logs", "crash").exit_code == 4)
-    monkeypatch.setattr(output_store, "_MOST_LINES", -1)
-    assert "not all stored output" in run("logs", "crash", "--since", "1h").stderr
+    monkeypatch.setattr(output_store.OutputStore, "read_lines", lambda *_: None)
+    monkeypatch.setattr(last_output, "KEPT_S", 0)
+    assert "the stored log of an ended crash.1 cannot be read" in run("logs", "crash", "--since", "1h").stderr
+
+
+def test_a_long_log_is_complete_or_says_that_it_is_not(run: Run, client: Client):
+    make(client, "long", command=["sh", "-c", "echo payment failed; seq 12000; exec sleep 1000"])
+    until(lambda: run("logs", "long", "-n", "1").stdout == "long.1 | 12000\n")
+    texts = ["payment failed", *map(str, range(1, 12_001))]
+    printed = [f"long.1 | {text}" for text in texts]
+
+    for options in (("--tail", "all"), ("--since", "7d")):
+        assert run("logs", "long", *options).output.splitlines() == printed
+    assert run("logs", "long", "--tail", "11000").output.splitlines() == printed[-11_000:]
+    assert run("logs", "long", "--grep", "PAYMENT").output.splitlines() == printed[:1]
+    assert [line["text"] for line in client.logs("long", since="1h")] == texts
+    with closing(client.logs("long", tail="all", follow=True)) as followed:
+        assert [line["text"] for line in islice(followed, len(texts))] == texts
+
+    cut = run("logs", "long")
+    assert (cut.stdout.splitlines(), "use --tail all" in cut.stderr) == (printed[-1_000:], True)
+    assert not json.loads(run("logs", "long", "--json").stdout)["metadata"]["is_complete"]
+    assert not client.ask("GET", "services/long/logs")["metadata"]["is_complete"]

@@ -14,7 +14,13 @@ from waiting import until
 
 from raftyard.actors.messages import ReadOutput
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
-from raftyard.actors.runtimes.interface import DesiredReplica, EngineConflict, EngineRefused, Runtime
+from raftyard.actors.runtimes.interface import (
+    DesiredReplica,
+    EngineConflict,
+    EngineRefused,
+    OutputSources,
+    Runtime,
+)
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.state.specs.containers import Healthcheck, Mount, MountedFile
 from raftyard.actors.state.specs.service import HostPort, Limits
@@ -78,9 +84,8 @@ def test_the_output_of_a_removed_replica_can_be_searched(case: Case):
     assert sorted(line.text for line in case.runtime.keep_output(one)) == ["No Database", "ready"]
     case.runtime.remove(id)
     asked = ReadOutput(ref=1, reply_to="", cluster="0", service="shop_web", search="database", stacks=("shop",))
-    [(found, lines)] = case.runtime.ended_output(asked, frozenset()).found
-    assert (found.key.task, found.slot, found.node) == (1, 1, "node_0")
-    assert [line.text for line in lines] == ["No Database"]
+    [line] = case.runtime.begin_reading(1, asked, OutputSources())["lines"]
+    assert (line["task"], line["slot"], line["node"], line["text"]) == (1, 1, "node_0", "No Database")
 
 
 def test_a_task_has_one_replica(case: Case):

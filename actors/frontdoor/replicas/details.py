@@ -1,29 +1,21 @@
-"""What the engines of all hosts know of a cluster's replicas: their output, their health, where they are reached."""
+"""What the engines of all hosts know of a cluster's replicas: their health, and where they are reached."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from operator import itemgetter
 from typing import Any
 
-from msgspec.structs import asdict
-
-from ...errors import InvalidRequest
 from ...leader.answers.stacks import STACK
-from ...leader.answers.tasks import TASKS
-from ...messages import DescribeReplicas, ReadOutput, RemoveEngineVolume
+from ...messages import DescribeReplicas, RemoveEngineVolume
 from ...problems.engines import engine_problems
-from ...requests import DescribeLogs
 from ...responses import ProblemView, ServiceDetail, StackDetail, TaskList
 from ...system import Promise
-from ..base.part import Part, PartContext, handles, kept
+from ..base.part import Part, PartContext, kept
 from ..base.questions import Answers
-from ..base.refusals import unknown_service
 from .port_views import show_ports, with_free_numbers
 
-OUTPUT_S = 5.0
-"""Output that is not read by then is omitted."""
+VOLUMES_S = 5.0
 VIEW_S = 0.5
 MEASURE_S = 2.0
 
@@ -42,43 +34,6 @@ class ReplicaDetails(Part):
     def has_engines(self) -> bool:
         """Whether replicas here are real."""
         return bool(self._engines)
-
-    @handles(DescribeLogs)
-    def logs(self, request: DescribeLogs) -> Promise:
-        """Read the output of the replicas of a service, or of one task."""
-        if (request.service is None) == (request.task is None):
-            raise InvalidRequest("expected a service or a task", path="$")
-
-        def read(answers: Answers) -> Promise | dict[str, Any]:
-            outputs = [answer.value for answer in answers.values()]
-            lines = [self._addressed(line) for output in outputs for line in output["lines"]]
-            lines.sort(key=itemgetter("time_ns"))
-            replicas = sum(output["replicas"] for output in outputs)
-            removed = sum(output["removed"] for output in outputs)
-            if request.is_previous:
-                # Older versions do not list them, and also answer with other replicas.
-                last = dict(sorted([replica for output in outputs for replica in output.get("ended", ())]))
-                lines = [line for line in lines if last.get(line["slot"]) == line["task"]]
-                replicas, removed = 0, len(last)
-            is_complete = all(output.get("is_complete", True) for output in outputs)
-            logs = {"replicas": replicas + removed, "lines": lines, "is_complete": is_complete}
-            is_stored = removed > 0 and (request.with_ended or request.is_previous)
-            if replicas or is_stored or request.service is None:
-                return logs
-            # No engine has a replica of it. Empty logs are only the right answer if the service exists.
-            asked = TASKS(request.service, limit=1)
-            missing = unknown_service(request.service, self._door.id)
-            return self._questions.ask_leader(asked, missing).then(lambda _: logs)
-
-        def message(ref: int, _: str) -> ReadOutput:
-            wanted: dict[str, Any] = asdict(request) | {"after": tuple(request.after.items())}
-            return ReadOutput(ref=ref, reply_to=self._door.context.name, cluster=self._cluster, **wanted)
-
-        return self._ask(message, OUTPUT_S).then(read)
-
-    def _addressed(self, line: dict[str, Any]) -> dict[str, Any]:
-        """Add the address of the node, which users know."""
-        return line | {"node": self._directory.address_of(line["node"])}
 
     def add_to_tasks(self, shown: TaskList) -> Promise[TaskList]:
         """Add what only the engines know to a list of tasks."""
@@ -164,7 +119,7 @@ class ReplicaDetails(Part):
         def read(answers: Answers) -> list[dict[str, Any]]:
             return [volumes for answer in answers.values() for volumes in answer.value.get("volumes", ())]
 
-        return self._describe(OUTPUT_S, with_volumes=True).then(read)
+        return self._describe(VOLUMES_S, with_volumes=True).then(read)
 
     def machines(self) -> Promise[dict[str, Any]]:
         """Measure what the hosts use, by ID. Hosts that answer late, or have an older version, are omitted."""
@@ -193,7 +148,7 @@ class ReplicaDetails(Part):
         def read(answers: Answers) -> str:
             return "; ".join([answer.value["problem"] for answer in answers.values() if answer.value["problem"]])
 
-        return self._ask(message, OUTPUT_S).then(read)
+        return self._ask(message, VOLUMES_S).then(read)
 
     def find(self, task: int) -> Promise[str | None]:
         """Find the engine that has the replica of a task: `engine/container@HOST`, without a host if it is this one.

@@ -1,23 +1,19 @@
-"""Answers questions about replicas that only the engine can answer, such as their output."""
+"""Answers questions about replicas that only the engine can answer, such as their health."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from operator import itemgetter
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ...ingress.ports.proxy_interface import PortStatus
 from ...ingress.ports.request_samples import FailingPort
-from ...messages import ReadOutput
 from ...problems.clients import FailingRequests
 from ...problems.engines import ClosedPort, DiskHealth, EngineHealth, UnhealthyReplicas
 from ...runtimes.interface import (
     DesiredReplica,
-    EndedOutput,
     FullDisk,
     Kind,
     ObservedReplica,
-    OutputLine,
     PullProgress,
     ReplicaKey,
     ReplicaUsage,
@@ -26,66 +22,6 @@ from ...runtimes.resource_names import names_in_cluster
 from ...state.specs.volumes import is_anonymous
 from .health import HealthChecks
 from .output_secrets import without_own_secrets
-
-Replica = tuple[DesiredReplica, ObservedReplica]
-
-
-def replicas_asked_for(
-    question: ReadOutput,
-    wanted: Mapping[ReplicaKey, DesiredReplica],
-    current: Mapping[ReplicaKey, ObservedReplica],
-) -> list[Replica]:
-    """The replicas of the service or task that the engine has."""
-    return [
-        (wanted[key], seen)
-        for key, seen in current.items()
-        if key.cluster == question.cluster
-        and key in wanted
-        and question.service in (None, wanted[key].service)
-        and question.task in (None, key.task)
-        and question.slot in (None, seen.slot)
-    ]
-
-
-class OutputCollector:
-    """Collects the output of several replicas, one after the other, and that of `removed` ones. `done` receives all
-    of it, as described in `ReadOutput`."""
-
-    def __init__(
-        self,
-        replicas: Iterable[Replica],
-        removed: EndedOutput,
-        done: Callable[[dict[str, Any]], None],
-    ) -> None:
-        self._missing = {wanted.key.task for wanted, _ in replicas}
-        self._replicas = len(self._missing)
-        self._ended = [[seen.slot, seen.key.task] for seen, _ in removed.found]
-        self._is_complete = removed.is_complete
-        self._lines: list[dict[str, Any]] = []
-        self._done = done
-        for seen, lines in removed.found:
-            self._add(seen, lines)
-        self._end()
-
-    def add(self, wanted: DesiredReplica, lines: tuple[OutputLine, ...]) -> None:
-        """The output of a replica. Empty if it was removed in the meantime."""
-        self._missing.discard(wanted.key.task)
-        self._add(wanted, lines)
-        self._end()
-
-    def _add(self, replica: DesiredReplica | ObservedReplica, lines: tuple[OutputLine, ...]) -> None:
-        whose = {"service": replica.service, "slot": replica.slot, "task": replica.key.task, "node": replica.node}
-        whose["version"] = replica.version
-        self._lines += [
-            {"time_ns": line.time_ns, **whose, "text": line.text, "is_error": line.is_error} for line in lines
-        ]
-
-    def _end(self) -> None:
-        if not self._missing:
-            # Sorting is stable, so lines of a replica with the same time keep their order.
-            self._lines.sort(key=itemgetter("time_ns"))
-            ended = {"removed": len(self._ended), "ended": self._ended, "is_complete": self._is_complete}
-            self._done({"replicas": self._replicas, "lines": self._lines} | ended)
 
 
 def port_view(port: PortStatus) -> dict[str, Any]:

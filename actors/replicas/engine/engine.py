@@ -32,12 +32,10 @@ from ...runtimes.interface import (
     Kind,
     Observation,
     ObservedReplica,
-    OutputLine,
     ReplicaKey,
     Routing,
     Runtime,
 )
-from ...runtimes.last_output import LastOutput
 from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.values.task_states import TaskState
 from ...system import Actor, Timer
@@ -62,6 +60,7 @@ from .members import EngineMembers
 from .monitor import ReplicaMonitor
 from .names import ContainerNames
 from .outage import Outage
+from .output import EngineOutput
 from .ports import EnginePorts
 from .predecessors import Predecessors, without_superseded
 from .questions import EngineQuestions
@@ -167,7 +166,8 @@ class Engine(Actor):
         self._cleanup = Cleanup(context, table, self._images, self._volumes.storage, is_busy=lambda: bool(self._busy))
 
         # What users of Docker Compose rely on
-        self._kept = KeptContainers(table, refresh, self._pools.has_stopped, self._store_output)
+        self._output = EngineOutput(context, table, calls)
+        self._kept = KeptContainers(table, refresh, self._pools.has_stopped, self._output.store)
         self._habits = ComposeHabits(table, calls)
         self._names = ContainerNames(context, table, calls, refresh)
 
@@ -191,7 +191,6 @@ class Engine(Actor):
         self._outage = Outage(context, kind, runtime, table, checks, self._lost_after_s, self._follow_outage)
 
         # Reports and answers
-        self._last_output = LastOutput()
         self._channels = EngineChannels(context, runtime, table)
         self._reports = AgentReports(
             context, kind, table, self._images, self._volumes, checks, self._predecessors, self._outage, self._habits
@@ -205,7 +204,6 @@ class Engine(Actor):
             self._volumes,
             self._ports,
             checks,
-            self._last_output,
             self._habits,
         )
 
@@ -213,6 +211,7 @@ class Engine(Actor):
         self._receivers = (
             self._monitor,
             questions,
+            self._output,
             self._volumes,
             self._images,
             self._cleanup,
@@ -243,6 +242,7 @@ class Engine(Actor):
             self._volumes.listed,
             self._traefik.listed,
             self._second_writers.listed,
+            self._output.listed,
         )
 
     def on_receive(self, message: Any) -> None:
@@ -582,17 +582,9 @@ class Engine(Actor):
         self._begin_call(replica.key)
         self._kept.dismiss(replica.id)
         if replica.has_run:
-            self._store_output(replica, remove)
+            self._output.store(replica, remove)
         else:
             remove()
-
-    def _store_output(self, replica: ObservedReplica, then: Callable[[], None]) -> None:
-        def stored(result: CallResult[tuple[OutputLine, ...]]) -> None:
-            if not result.problem:
-                self._last_output.keep(replica, result.value, self.context.now_ns())
-            then()
-
-        self.calls.run(Runtime.keep_output, replica, lane="save", then=stored)
 
     # -- calls in progress -----------------------------------------------------------------------------------
 

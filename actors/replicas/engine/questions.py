@@ -7,20 +7,17 @@ from typing import Any
 
 from msgspec import structs
 
-from ...messages import AskMetrics, DescribeReplicas, MeasureMemory, MemoryReport, NodeAnswer, ReadOutput
+from ...messages import AskMetrics, DescribeReplicas, MeasureMemory, MemoryReport, NodeAnswer
 from ...messages.drills import BlockTraffic
 from ...runtimes.interface import (
     DesiredReplica,
-    EndedOutput,
     Kind,
     MachineUsage,
     MemoryUse,
-    OutputLine,
     ReplicaKey,
     ReplicaUsage,
     Runtime,
 )
-from ...runtimes.last_output import LastOutput, matching
 from ...runtimes.permissions import HostAccess
 from ...runtimes.resource_names import name_on_engine
 from ...system import Context
@@ -32,22 +29,16 @@ from ..runtime_calls import RuntimeCalls
 from ..usage import used_by_service
 from ..volumes.engine_volumes import EngineVolumes
 from .answers import (
-    OutputCollector,
     engine_health,
     failing_view,
     port_view,
     pull_view,
     replica_view,
-    replicas_asked_for,
 )
 from .compose_habits import ComposeHabits
 from .health import HealthChecks
 from .ports import EnginePorts
 
-SEARCHED_LINES = 10_000
-"""The last lines of a present replica that are searched."""
-MOST_SEARCHES = 8
-"""Questions about stored output that wait at the same time. The next ones are answered without it."""
 MEASURED_S = 60.0
 """After this time, a measurement says nothing about the present. While there is a leader, it repeats them."""
 
@@ -65,7 +56,6 @@ class EngineQuestions:
         volumes: EngineVolumes,
         ports: EnginePorts,
         checks: HealthChecks,
-        last_output: LastOutput,
         habits: ComposeHabits,
     ) -> None:
         self._context = context
@@ -76,19 +66,15 @@ class EngineQuestions:
         self._volumes = volumes
         self._ports = ports
         self._checks = checks
-        self._last_output = last_output
         self._habits = habits
         self._used: Mapping[str, ReplicaUsage] = {}
         """The last measured usage of running replicas, by the engine's ID."""
         self._used_ns = 0
         """When some of them were last measured."""
-        self._searches = 0
 
     def receive(self, question: object) -> bool:
         """Answer a question. Returns False for all other messages."""
         match question:
-            case ReadOutput():
-                self._read_output(question)
             case DescribeReplicas():
                 self._describe(question)
             case MeasureReplicas():
@@ -106,41 +92,6 @@ class EngineQuestions:
             case _:
                 return False
         return True
-
-    def _read_output(self, question: ReadOutput) -> None:
-        present = {key.task: key for key in self._table.current() if key.cluster == question.cluster}
-        remembered = self._last_output.asked_for(question, present.values(), self._context.now_ns())
-
-        def searched(result: CallResult[EndedOutput]) -> None:
-            # The disk has more output than the memory, but it may be missing there.
-            self._searches -= 1
-            stored = EndedOutput(is_complete=False) if result.problem else result.value
-            ended = {seen.key.task: (seen, lines) for seen, lines in (*remembered, *stored.found)}
-            self._collect(question, EndedOutput(found=tuple(ended.values()), is_complete=stored.is_complete))
-
-        is_stored = question.with_ended or question.is_previous
-        if is_stored and self._searches < MOST_SEARCHES:
-            self._searches += 1
-            self._calls.run(Runtime.ended_output, question, frozenset(present), lane="search", then=searched)
-        else:
-            self._collect(question, EndedOutput(found=tuple(remembered), is_complete=not is_stored))
-
-    def _collect(self, question: ReadOutput, removed: EndedOutput) -> None:
-        """Answer with this output of removed replicas, and that of the present ones."""
-        replicas = replicas_asked_for(question, self._table.wanted, self._table.current())
-        if question.is_previous:
-            # Only the front door knows the removed replicas of all hosts.
-            replicas = []
-        gathering = OutputCollector(replicas, removed, lambda output: self._answer(question, output))
-        after = dict(question.after)
-        tail = SEARCHED_LINES if question.search else question.tail
-        for wanted, seen in replicas:
-
-            def done(result: CallResult[tuple[OutputLine, ...]], wanted: DesiredReplica = wanted) -> None:
-                gathering.add(wanted, () if result.problem else matching(result.value, question))
-
-            since_ns = after.get(wanted.key.task, question.since_ns)
-            self._calls.run(Runtime.logs, seen.id, since_ns, tail, lane="read", then=done)
 
     def _describe(self, question: DescribeReplicas) -> None:
         asked = {
@@ -294,7 +245,7 @@ class EngineQuestions:
 
         self._calls.run(Runtime.block_traffic, outage, True, lane="call", then=tried)
 
-    def _answer(self, question: ReadOutput | DescribeReplicas | AskMetrics, value: Any) -> None:
+    def _answer(self, question: DescribeReplicas | AskMetrics, value: Any) -> None:
         self._context.send(
             question.reply_to, NodeAnswer(ref=question.ref, node=self._context.name, value=value)
         )

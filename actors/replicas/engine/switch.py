@@ -26,6 +26,7 @@ from ...messages import (
     ReceiveVolume,
     RemoveEngineVolume,
 )
+from ...messages.replicas import empty_output_page
 from ...messages.uploads import OpenUpload, SurveyImage, UploadPart
 from ...system import Actor
 from ..desired_replicas import place_of
@@ -48,7 +49,7 @@ class _Question:
     def __init__(self, question: _Asked, engines: tuple[str, ...]) -> None:
         self.question = question
         self.missing = dict.fromkeys(engines)
-        self.values: list[Any] = []
+        self.values: dict[str, Any] = {}
 
 
 class EngineSwitch(Actor):
@@ -84,7 +85,7 @@ class EngineSwitch(Actor):
                 asked = self._open[message.ref]
                 if message.node in asked.missing:
                     del asked.missing[message.node]
-                    asked.values.append(message.value)
+                    asked.values[message.node] = message.value
                 if not asked.missing:
                     self._answer(message.ref)
             case _Late() if message.ref in self._open:
@@ -100,26 +101,35 @@ class EngineSwitch(Actor):
 
     def _ask(self, question: _Asked) -> None:
         self._ref += 1
-        self._open[self._ref] = _Question(question, self._engines)
-        for engine in self._engines:
+        engines = self._engines
+        if isinstance(question, ReadOutput) and question.engine in engines:
+            engines = (question.engine,)
+        self._open[self._ref] = _Question(question, engines)
+        for engine in engines:
             mine = msgspec.structs.replace(question, ref=self._ref, reply_to=self.context.name)
             self.context.send(engine, mine)
         self.context.after(PATIENCE_S, _Late(ref=self._ref))
 
     def _answer(self, ref: int) -> None:
         asked = self._open.pop(ref)
-        value = _JOINED[type(asked.question)](asked.values)
+        if isinstance(asked.question, ReadOutput) and asked.question.reading:
+            late = {engine: empty_output_page("an engine has not answered in time") for engine in asked.missing}
+            value = {"pages": asked.values | late}
+        else:
+            value = _JOINED[type(asked.question)](list(asked.values.values()))
         answer = NodeAnswer(ref=asked.question.ref, node=self.context.name, value=value)
         self.context.send(asked.question.reply_to, answer)
 
 
 def _joined_output(values: list[dict[str, Any]]) -> dict[str, Any]:
-    """Combine the answers of several engines to `ReadOutput`. The front door sorts the lines."""
+    """Combine the answers of several engines to a `ReadOutput` without pages. The front door sorts the lines."""
     return {
+        **empty_output_page(*[omission for value in values for omission in value["omitted"]]),
+        "after": [position for value in values for position in value["after"]],
+        "has_earlier": any(value["has_earlier"] for value in values),
         "replicas": sum(value["replicas"] for value in values),
         "removed": sum(value["removed"] for value in values),
         "ended": [replica for value in values for replica in value["ended"]],
-        "is_complete": all(value["is_complete"] for value in values),
         "lines": [line for value in values for line in value["lines"]],
     }
 

@@ -50,8 +50,9 @@ class LaterTasks:
                 _logger.warning("a restart of Raftyard will replace a container id=%s reason=%s", id[:12], error)
 
     def relabelled(self, row: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Return a row of the engine's list with the labels of its current task."""
+        """Return a row of the engine's list with the labels of its current task, and what preceded that task."""
         later = self.known.get(row["Id"])
         if later is None:
             return row
-        return {**row, "Labels": row["Labels"] | {f"{LABEL}task": str(later.task), f"{LABEL}node": later.node}}
+        labels = row["Labels"] | {f"{LABEL}task": str(later.task), f"{LABEL}node": later.node}
+        return {**row, "Labels": labels, "FirstTask": int(row["Labels"][f"{LABEL}task"]), "ResumedNs": later.since_ns}

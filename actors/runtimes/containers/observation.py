@@ -110,6 +110,8 @@ class ReplicaObserver:
             shows_health=shows_health,
             traefik_ports=find_traefik_ports(row["Labels"], list_exposed_ports(row)) if shows_health else (),
             has_lost_network=shares_network and progress.state == "running" and self._has_lost_network(id, owner),
+            first_task=row.get("FirstTask", 0),
+            resumed_ns=row.get("ResumedNs", 0),
         )
 
     def _has_lost_network(self, id: str, owner: str) -> bool:

@@ -23,6 +23,7 @@ from ...causes.kinds import NotStarted
 from ...causes.stored import encode
 from ...messages import ChannelTarget, ReadOutput
 from ...messages.drills import HostOutage
+from ...messages.replicas import OutputPage
 from ...state.specs.containers import Healthcheck
 from ...state.specs.service import ServiceSpec
 from ...storage.disk_space import Disk
@@ -32,7 +33,6 @@ from ..channels.transfer import Transfer
 from ..full_disks import full_disks
 from ..interface import (
     DesiredReplica,
-    EndedOutput,
     EngineConflict,
     EngineRefused,
     FullDisk,
@@ -41,11 +41,13 @@ from ..interface import (
     Observation,
     ObservedReplica,
     OutputLine,
+    OutputSources,
     PortCheck,
     ReplicaUsage,
     Routing,
 )
 from ..machine_usage import MachineMeter
+from ..output_reading import Block, OutputReadings
 from ..output_store import LINES, OUTPUT, OutputStore
 from ..permissions import HostAccess, Policy
 from ..reasons import why_ended
@@ -78,7 +80,7 @@ from .images.store import Images
 from .labels import LABEL
 from .later_tasks import LaterTask, LaterTasks
 from .listening import check_ports
-from .logs.frames import read_logs
+from .logs.frames import read_logs, stream_logs
 from .logs.podman import PodmanLogs
 from .networks.spanning_networks import SpanningNetworks
 from .observation import ReplicaObserver, inspect_state
@@ -154,6 +156,7 @@ class DockerRuntime:
         self._podman_logs = PodmanLogs(self._api)
         self._meter = MachineMeter(self._folder)
         self._output = output or OutputStore(self._folder / OUTPUT)
+        self._readings = OutputReadings(self._output, Path(images).stem.replace("images", "container"))
         self._gateway: str | None = None
         self._list = ContainerList(self._api, f"{LABEL}home={home}")
         self._seen: tuple[object, tuple[ObservedReplica, ...]] = None, ()
@@ -541,24 +544,32 @@ class DockerRuntime:
         return Transfer(buffers, lambda: ContainerCommand(self._api, seen.id, target))
 
     def logs(self, id: str, since_ns: int, tail: int | None) -> tuple[OutputLine, ...]:
-        details = inspect_state(self._api, id)
-        has_ended = details is not None and not details["Running"]
         if (later := self._later.known.get(id)) is not None:
             since_ns = max(since_ns, later.since_ns)
+        return tuple([line for block in self._read_blocks(id, since_ns, tail) for line in block])
+
+    def _read_blocks(self, id: str, since_ns: int, tail: int | None) -> Iterator[Block]:
+        details = inspect_state(self._api, id)
+        has_ended = details is not None and not details["Running"]
         with refusing(self._api) as client:
-            if self._api.is_podman:
-                lines = self._podman_logs.read(id, since_ns, tail, None if has_ended else time.time_ns())
-                if lines is not None:
-                    return lines
-            return read_logs(
-                client, id, since_ns, tail, counts_seconds=self._api.is_podman, has_ended=has_ended
-            )
+            if self._podman_logs.can_read(id):
+                yield from self._podman_logs.read_blocks(id, since_ns, tail, None if has_ended else time.time_ns())
+            elif tail is None:
+                yield from stream_logs(client, id, since_ns, counts_seconds=self._api.is_podman, has_ended=has_ended)
+            else:
+                yield read_logs(client, id, since_ns, tail, counts_seconds=self._api.is_podman, has_ended=has_ended)
 
     def keep_output(self, seen: ObservedReplica) -> tuple[OutputLine, ...]:
-        return self._output.keep(seen, self.logs(seen.id, 0, LINES))
+        return self._output.keep(seen, self.logs(seen.id, 0, LINES + 1), self._readings.engine)
 
-    def ended_output(self, asked: ReadOutput, there: frozenset[int]) -> EndedOutput:
-        return self._output.find(asked, there)
+    def begin_reading(self, number: int, asked: ReadOutput, sources: OutputSources) -> OutputPage:
+        return self._readings.begin(number, asked, sources, self._read_blocks)
+
+    def continue_reading(self, number: int) -> OutputPage:
+        return self._readings.next_page(number)
+
+    def end_reading(self, number: int) -> None:
+        self._readings.end(number)
 
     def usage(self, ids: tuple[str, ...]) -> dict[str, ReplicaUsage]:
         return self._usage.read(ids)

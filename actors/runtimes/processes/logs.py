@@ -14,18 +14,20 @@ import ctypes
 import os
 import struct
 from bisect import bisect_left
+from collections.abc import Iterator
 from pathlib import Path
 from threading import Lock
 
 from ...state.specs.containers import Logging
 from ...storage.disk_space import is_disk_unwritable
 from ...storage.durable_files import replace_file
-from ..interface import OutputLine
+from ..interface import EngineRefused, OutputLine
 
 _MARK = struct.Struct("<QQ")
 """A size of the log, and the time at which it was reached."""
 _MIB = 1024 * 1024
 _BLOCK = 4096
+_READ_BYTES = 16 * 1024
 _TAIL_BYTES = 256 * 1024
 _TAIL_LINE = 256
 """The size that is read if only the last lines are requested, at least this much for each."""
@@ -123,6 +125,33 @@ class ProcessLog:
                 shown = line.rstrip(b"\r").decode("utf-8", "replace")
                 found.append(OutputLine(time_ns=time_ns, text=_CUT + shown if is_cut and not found else shown))
         return tuple(found if tail is None else found[max(len(found) - tail, 0) :])
+
+    def read_blocks(self, since_ns: int, *, has_ended: bool) -> Iterator[list[OutputLine]]:
+        """Yield all lines after that time, a few at once. Raises EngineRefused if they are dropped meanwhile."""
+        with self._lock:
+            marks = self._marks() if self._try_mark() else self._unstored_marks()
+        sizes = [size for size, _ in marks]
+        after, end = max(size for size, time_ns in marks if time_ns <= since_ns), sizes[-1]
+        if after == end:
+            return
+        with open(self._log, "rb") as log:
+            # A line that was incomplete at that time belongs to this answer as a whole.
+            offset = log.seek(max(after - _MIB, sizes[0]))
+            position = log.seek(offset + log.read(after - offset).rfind(b"\n") + 1)
+            while position < end:
+                text = (log.read(_READ_BYTES) + log.readline(_REACHES[-1]))[: end - position]
+                if not text or (b"\0" in text and self._marks()[0][0] > position):
+                    raise EngineRefused("it was rotated faster than it was read")
+                *rows, unfinished = text.split(b"\n")
+                text_end, block = position + len(text), []
+                if unfinished and (has_ended or text_end < end):
+                    rows.append(unfinished)
+                for row in rows:
+                    position = min(position + len(row) + 1, text_end)
+                    _, time_ns = marks[bisect_left(sizes, position)]
+                    block.append(OutputLine(time_ns=time_ns, text=row.rstrip(b"\r").decode("utf-8", "replace")))
+                position = text_end
+                yield block
 
 
 def _free(descriptor: int, end: int) -> bool:

@@ -46,6 +46,7 @@ from ...causes.memory import OutOfMemory
 from ...causes.stored import encode
 from ...messages import ChannelTarget, ReadOutput
 from ...messages.drills import HostOutage
+from ...messages.replicas import OutputPage
 from ...programs import launcher
 from ...state.specs.containers import Healthcheck, Logging
 from ...state.specs.service import ServiceSpec
@@ -56,7 +57,6 @@ from ..channels.transfer import Transfer
 from ..full_disks import full_disks
 from ..interface import (
     DesiredReplica,
-    EndedOutput,
     EngineAway,
     EngineConflict,
     EngineRefused,
@@ -66,6 +66,7 @@ from ..interface import (
     Observation,
     ObservedReplica,
     OutputLine,
+    OutputSources,
     PortCheck,
     ReplicaKey,
     ReplicaUsage,
@@ -74,6 +75,7 @@ from ..interface import (
 from ..listening import check_process
 from ..machine_usage import MachineMeter
 from ..oom_scores import unprotected
+from ..output_reading import Block, OutputReadings
 from ..output_store import LINES, OUTPUT, OutputStore
 from ..permissions import HostAccess
 from ..process_table import ProcessId, group_usage
@@ -133,6 +135,7 @@ class ProcessRuntime:
         self.pools = None
         self.volumes = VolumeFolders(self._volumes, home, self._volume_users, self._start_in)
         self._output = output or OutputStore(folder / OUTPUT)
+        self._readings = OutputReadings(self._output, "process")
         if os.geteuid() == 0:
             # Processes of other users must be able to reach their own directories.
             for passed in (folder, self._folder, self._volumes):
@@ -469,11 +472,24 @@ class ProcessRuntime:
         has_ended = _state(self._folder / id)[0] == "ended"
         return self._log(id, replica).lines(since_ns, tail, has_ended=has_ended)
 
-    def keep_output(self, seen: ObservedReplica) -> tuple[OutputLine, ...]:
-        return self._output.keep(seen, self.logs(seen.id, 0, LINES))
+    def _read_blocks(self, id: str, since_ns: int, tail: int | None) -> Iterator[Block]:
+        if tail is None:
+            log = self._log(id, self._known(id))
+            yield from log.read_blocks(since_ns, has_ended=_state(self._folder / id)[0] == "ended")
+        else:
+            yield self.logs(id, since_ns, tail)
 
-    def ended_output(self, asked: ReadOutput, there: frozenset[int]) -> EndedOutput:
-        return self._output.find(asked, there)
+    def keep_output(self, seen: ObservedReplica) -> tuple[OutputLine, ...]:
+        return self._output.keep(seen, self.logs(seen.id, 0, LINES + 1), self._readings.engine)
+
+    def begin_reading(self, number: int, asked: ReadOutput, sources: OutputSources) -> OutputPage:
+        return self._readings.begin(number, asked, sources, self._read_blocks)
+
+    def continue_reading(self, number: int) -> OutputPage:
+        return self._readings.next_page(number)
+
+    def end_reading(self, number: int) -> None:
+        self._readings.end(number)
 
     def usage(self, ids: tuple[str, ...]) -> dict[str, ReplicaUsage]:
         groups = {id: process.group for id in ids if (process := _process(self._folder / id))}

@@ -12,6 +12,7 @@ live clock.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from heapq import heappop, heappush
 from operator import attrgetter
 from threading import RLock
@@ -19,8 +20,9 @@ from typing import Any, Literal
 
 import msgspec
 
-from ...messages import ChannelTarget
+from ...messages import ChannelTarget, ReadOutput
 from ...messages.drills import HostOutage
+from ...messages.replicas import OutputPage
 from ...raft.events import RandomStream
 from ...standbys.driver import TALK
 from ...state.specs.domains import DEFAULT_PORT
@@ -32,7 +34,6 @@ from ..interface import (
     ComposeRival,
     ComposeStray,
     DesiredReplica,
-    EndedOutput,
     EngineAway,
     EngineConflict,
     EngineRefused,
@@ -43,12 +44,14 @@ from ..interface import (
     ObservedReplica,
     OpenEnd,
     OutputLine,
+    OutputSources,
     PortCheck,
     ReplicaKey,
     ReplicaUsage,
     Routing,
 )
 from ..last_output import LINES
+from ..output_reading import Block, OutputReadings
 from ..permissions import HostAccess
 from ..resource_names import public_name
 from ..traefik_labels import find_traefik_ports, needs_shown_health
@@ -181,6 +184,7 @@ class SimulatedEngine:
         self._stopped_ns: list[int] = []
         """When the engine has stopped."""
         self._made = 0
+        self._readings = OutputReadings()
         self._due: list[tuple[int, int, PendingStep | _Replica]] = []
         """Future events by time: requests to carry out, and replicas that end by themselves."""
         self._sequence = 0
@@ -199,18 +203,16 @@ class SimulatedEngine:
                 return of_part
             case (
                 "create" | "logs" | "usage" | "prune" | "refusals" | "host_access" | "check_ports" | "probe_replicas"
-                | "block_traffic" | "observe" | "stop"
+                | "block_traffic" | "observe" | "stop" | "begin_reading" | "continue_reading" | "end_reading"
             ):
                 own: Steps[Any] = getattr(self, f"_{method}")(*arguments)
                 return own
             case "keep_output":
-                return self._logs(arguments[0].id, 0, LINES)
+                return self._logs(arguments[0].id, 0, LINES + 1)
             case "measure_memory":
                 return self._measure_memory(*arguments)
             case "machine_usage":
                 return self._machine_usage()
-            case "ended_output":
-                return self._ended_output()
             case "is_healthy":
                 return _single(Step(kind="test", id=arguments[0].id))
             case "why_ended":
@@ -299,10 +301,26 @@ class SimulatedEngine:
         newer = [line for line in lines if line.time_ns > since_ns]
         return tuple(newer if tail is None else newer[max(len(newer) - tail, 0) :])
 
-    def _ended_output(self) -> Steps[EndedOutput]:
-        """Return no output, because nothing is stored on a disk. The engine's actor remembers the last output."""
+    def _begin_reading(self, number: int, asked: ReadOutput, sources: OutputSources) -> Steps[OutputPage]:
+        outputs: dict[str, Block] = {}
+        for replica in sources.present:
+            with suppress(EngineRefused):
+                outputs[replica.id] = yield Step(kind="logs", id=replica.id)
+
+        def read_blocks(id: str, since_ns: int, _tail: int | None) -> list[Block]:
+            if id not in outputs:
+                raise EngineRefused("no such replica", is_gone=True)
+            return [[line for line in outputs[id] if line.time_ns > since_ns]]
+
+        return self._readings.begin(number, asked, sources, read_blocks)
+
+    def _continue_reading(self, number: int) -> Steps[OutputPage]:
         yield from ()
-        return EndedOutput()
+        return self._readings.next_page(number)
+
+    def _end_reading(self, number: int) -> Steps[None]:
+        yield from ()
+        self._readings.end(number)
 
     def _usage(self, ids: tuple[str, ...]) -> Steps[dict[str, ReplicaUsage]]:
         used: dict[str, ReplicaUsage] = yield Step(kind="usage")

@@ -27,6 +27,7 @@ def describe_likeness(service: Service, siblings: tuple[str, ...]) -> LikeCompos
     return LikeCompose(
         is_kept=_keeps_containers(service),
         is_single=spec.replicas == 1 and spec.autoscale is None,
+        is_per_host=spec.is_global or bool(spec.standbys),
         siblings=siblings,
         expose=spec.expose,
         labels=service.compose_labels,

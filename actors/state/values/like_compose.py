@@ -31,6 +31,16 @@ class LikeCompose(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """Whether updates start new replicas before they stop old ones."""
     logging: Logging | None = None
     """The driver and options of the spec, if the template omits them (`Logging.only_rotates`)."""
+    is_per_host: bool = False
+    """Whether each host has one replica, so that the numbers of the containers do not tell them apart."""
+
+    def number_container(self, slot: int) -> int:
+        """Return the number in the name of a container: `shop-web-1`."""
+        return 1 if self.is_single else self.numbers.get(slot, slot)
+
+    def number_replica(self, slot: int) -> int:
+        """Return the number in the name of a replica, for `ps` and logs: `shop_web.1`."""
+        return slot if self.is_per_host else self.number_container(slot)
 
 
 KeptSlot = tuple[str, int, int]

@@ -3,28 +3,42 @@
 from __future__ import annotations
 
 import heapq
-import json
 import os
 import sys
 from collections.abc import Iterator, Sequence
+from itertools import chain, islice
+from operator import itemgetter
 from queue import Queue
 from threading import Thread
-from typing import Any
 
 import click
 
 from raftyard.actors.errors import command_line
+from raftyard.api.calling.log_pages import read_log_pages
 from raftyard.api.client import Client
 
 from ...client.declaring import as_json, with_client
-from ...errors import Invalid
-from ...output.log_lines import for_terminal
-from ...output.printing import Answer, echo_json
+from ...client.lookups import current_project
+from ...errors import Failed, Invalid
+from ...output.log_lines import LogPrinter, LogSummary, echo_json_lines, echo_json_list
+from ...output.printing import Answer
 from ...output.screen import interruptible
 from ..options import with_selection
 from ..selection import Selected, Selection
 
-MAX_UNPRINTED_LINES = 1000
+DEFAULT_TAIL = 1000
+MAX_UNPRINTED_PAGES = 4
+LINES_AT_ONCE = 500
+
+
+def _read_tail(_context: click.Context, _option: click.Parameter, text: str | None) -> int | str | None:
+    if text is None:
+        return None
+    if text.lower() in ("all", "-1"):
+        return "all"
+    if not (text.isdecimal() and len(text) <= 18):
+        raise click.BadParameter(f"{text} is neither a number of lines nor `all`")
+    return int(text)
 
 
 @click.command("logs")
@@ -33,15 +47,15 @@ MAX_UNPRINTED_LINES = 1000
 @click.option(
     "-n",
     "--tail",
-    type=click.IntRange(0, 10_000),
-    default=1000,
-    show_default=True,
-    help="Number of lines to print for each replica.",
+    metavar="N|all",
+    callback=_read_tail,
+    help=f"Number of lines for each replica [default: {DEFAULT_TAIL}; all with --since or --grep, "
+    "or if a project's logs are piped].",
 )
 @click.option(
     "--since",
     metavar="TIME",
-    help="Show lines since this time, including from ended replicas: 24h, or 2027-01-31T12:00:00Z.",
+    help="Show lines since this time, including from ended replicas: 30m, 7d, or 2027-01-31T12:00:00Z.",
 )
 @click.option("--grep", metavar="TEXT", help="Show only lines that contain this text, ignoring case.")
 @click.option("-p", "--previous", is_flag=True, help="Print the output of the previous replicas.")
@@ -53,7 +67,7 @@ def logs(
     client: Client,
     selection: Selection,
     follow: bool,
-    tail: int,
+    tail: int | str | None,
     since: str | None,
     grep: str | None,
     previous: bool,
@@ -64,31 +78,46 @@ def logs(
 
     NAME is a service, such as web, one of its replicas, such as web.2, or a stack.
     """
-    query: dict[str, Any] = {"tail": tail, "since": since, "search": grep, "previous": "true" if previous else None}
     matches = selection.resolve(client)
     _point_out_misread_options(selection, matches, follow=follow, previous=previous)
-    selected = [(match.service["name"], match.slot) for match in matches]
+    is_project = _is_project(selection, matches)
+    summary = LogSummary(default_tail=DEFAULT_TAIL if tail is None else None)
+    if tail is None:
+        # `logs | grep ERROR` has to find what it finds under Compose.
+        is_piped = is_project and not is_json and not sys.stdout.isatty()
+        tail = "all" if since or grep or is_piped else DEFAULT_TAIL
+    query = {"tail": tail, "since": since, "search": grep, "previous": previous or None, "follow": follow or None}
+    logs = [
+        read_log_pages(client, f"services/{service['name']}/logs", query | {"slot": slot})
+        for service, slot, _ in matches
+    ]
+    names = [f"{match.service['name']}.1" for match in matches]
+    printer = LogPrinter(names, has_times=timestamps, uses_stderr=not is_project)
     if follow:
-        streams = [client.follow(f"services/{name}/logs", **query, slot=slot, follow="true") for name, slot in selected]
         with interruptible():
-            for line in _merge_streams(streams):
-                _echo_line(line, timestamps, is_json)
+            for page in _merge_streams(logs):
+                (echo_json_lines if is_json else printer.echo)(page["results"])
+                summary.add(page["metadata"])
+                summary.echo_omissions()
         return
-    merged = _merge_answers([client.ask("GET", f"services/{name}/logs", **query, slot=slot) for name, slot in selected])
+    lines = heapq.merge(*[chain.from_iterable(summary.read(pages)) for pages in logs], key=itemgetter("time"))
     if is_json:
-        echo_json(merged)
+        echo_json_list(lines, summary)
         return
-    for line in merged["results"]:
-        _echo_line(line, timestamps, is_json)
-    if not merged["metadata"]["replicas"]:
-        missing, names = "earlier replica" if previous else "replica", ", ".join(selection.names) or "the stack"
-        click.echo(f"raftyard: no {missing} of {names} has any output; simulated ones never do", err=True)
-    if not merged["metadata"]["is_complete"]:
-        click.echo(
-            "raftyard: this is not all stored output; narrow it down with --grep, a lower --tail, "
-            f"or a single replica, such as {selected[0][0]}.1",
-            err=True,
-        )
+    while batch := list(islice(lines, LINES_AT_ONCE)):
+        printer.echo(batch)
+    summary.echo_omissions()
+    if not summary.replicas:
+        missing, given = "earlier replica" if previous else "replica", ", ".join(selection.names) or "the stack"
+        click.echo(f"raftyard: no {missing} of {given} has any output; simulated ones never do", err=True)
+
+
+def _is_project(selection: Selection, matches: Sequence[Selected]) -> bool:
+    """Check whether the user expects `docker compose logs`, rather than `docker service logs`."""
+    if selection.project or any(match.service.get("like_compose") for match in matches):
+        return True
+    project = current_project()
+    return bool(project) and any(match.service["name"].startswith(f"{project}_") for match in matches)
 
 
 def _point_out_misread_options(
@@ -105,22 +134,18 @@ def _point_out_misread_options(
         click.echo(f"raftyard: after `logs`, -p means --previous; for the current output, run: {current}", err=True)
 
 
-def _merge_answers(answers: Sequence[Answer]) -> Answer:
-    """Combine the output of several services in the order of time."""
-    lines = list(heapq.merge(*[answer["results"] for answer in answers], key=lambda line: line["time"]))
-    replicas = sum(answer["metadata"]["replicas"] for answer in answers)
-    is_complete = all(answer["metadata"].get("is_complete", True) for answer in answers)  # Older versions store none.
-    return {"metadata": {"count": len(lines), "replicas": replicas, "is_complete": is_complete}, "results": lines}
-
-
 def _merge_streams(streams: Sequence[Iterator[Answer]]) -> Iterator[Answer]:
-    """Yield the lines of all streams as they arrive, until all have ended or one fails."""
-    arrived: Queue[Answer | Exception | None] = Queue(MAX_UNPRINTED_LINES)
+    """Yield the pages of all streams as they arrive, until all have ended or one fails."""
+    arrived: Queue[Answer | Exception | None] = Queue(MAX_UNPRINTED_PAGES)
 
     def read(stream: Iterator[Answer]) -> None:
         try:
-            for line in stream:
-                arrived.put(line)
+            has_more = False
+            for page in stream:
+                has_more = page["metadata"].get("has_more")
+                arrived.put(page)
+            if has_more:
+                raise Failed("the server has not sent the end of the logs; try again")
         except Exception as error:
             arrived.put(error)
         arrived.put(None)
@@ -132,13 +157,3 @@ def _merge_streams(streams: Sequence[Iterator[Answer]]) -> Iterator[Answer]:
             if isinstance(item, Exception):
                 raise item
             yield item
-
-
-def _echo_line(line: dict[str, Any], has_time: bool, is_json: bool) -> None:
-    if is_json:
-        click.echo(json.dumps(line, ensure_ascii=False))
-        return
-    time = f"{line['time']} " if has_time else ""
-    is_error = line["stream"] == "stderr"
-    text = for_terminal(line["text"]) if (sys.stderr if is_error else sys.stdout).isatty() else line["text"]
-    click.echo(f"{time}{line['service']}.{line['slot']} | {text}", err=is_error)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from raftyard.actors.messages import ReadOutput
-from raftyard.actors.runtimes.interface import ObservedReplica, OutputLine, ReplicaKey
+from raftyard.actors.runtimes.interface import ObservedReplica, OutputLine, OutputSources, ReplicaKey
 from raftyard.actors.runtimes.last_output import KEPT_S, LastOutput
+from raftyard.actors.runtimes.output_reading import OutputReadings
 from raftyard.actors.units import ns_from_s
 
 
@@ -22,13 +23,11 @@ def replica(task: int, slot: int = 1, service: str = "web") -> ObservedReplica:
     )
 
 
-def read(
-    kept: LastOutput, now_ns: int = 0, others: tuple[ReplicaKey, ...] = (), **question: Any
-) -> dict[int, list[str]]:
+def read(kept: LastOutput, now_ns: int = 0, **question: Any) -> dict[int, list[str]]:
     asked = ReadOutput(ref=1, reply_to="", cluster="0", **question)
-    return {
-        seen.key.task: [line.text for line in lines] for seen, lines in kept.asked_for(asked, others, now_ns)
-    }
+    sources = OutputSources(remembered=tuple(kept.asked_for(asked, now_ns)))
+    page = OutputReadings().begin(1, asked, sources, lambda *_: ())
+    return {task: [line["text"] for line in page["lines"] if line["task"] == task] for _, task in page["ended"]}
 
 
 def test_the_last_five_outputs_of_a_crashing_replica_are_kept_for_two_days() -> None:
@@ -49,7 +48,6 @@ def test_only_new_lines_are_told_and_of_many_the_last() -> None:
     assert read(kept, service="web", since_ns=3) == {1: ["4", "5"]}
     assert read(kept, service="web", after=((1, 4),)) == {1: ["5"]}
     assert read(kept, service="web", tail=0) == {1: []}
-    assert read(kept, service="web", others=(ReplicaKey("home", "0", 1),)) == {}
 
 
 def test_long_output_is_cut_at_its_beginning() -> None:

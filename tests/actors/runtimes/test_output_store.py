@@ -8,10 +8,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from raftyard.actors.messages import ReadOutput
-from raftyard.actors.runtimes import output_store
-from raftyard.actors.runtimes.interface import EndedOutput, ObservedReplica, OutputLine, ReplicaKey
+from raftyard.actors.messages.replicas import OutputPage
+from raftyard.actors.runtimes.interface import ObservedReplica, OutputLine, OutputSources, ReplicaKey
+from raftyard.actors.runtimes.output_reading import OutputReadings
 from raftyard.actors.runtimes.output_store import OutputLimits, OutputStore
 
 DAY_NS = 86_400 * 10**9
@@ -43,12 +45,18 @@ class Disk:
         self.now_ns += 1
         self.store.keep(seen, tuple([OutputLine(time_ns=self.now_ns, text=text) for text in texts]))
 
-    def find(self, there: tuple[int, ...] = (), **asked: Any) -> EndedOutput:
-        question = {"cluster": "0"} | ({} if "task" in asked else {"service": "web"}) | asked
-        return self.store.find(ReadOutput(ref=1, reply_to="", **question), there)
+    def read(self, there: tuple[int, ...] = (), **asked: Any) -> OutputPage:
+        """Read a page. The tasks `there` still run, and have the stored lines in their own logs."""
+        fields = {"cluster": "0", "with_ended": True} | ({} if "task" in asked else {"service": "web"}) | asked
+        question = ReadOutput(ref=1, reply_to="", **fields)
+        runs = {str(run.task): run for run in self.store.find(question) if run.task in there}
+        sources = OutputSources(present=tuple(replace(run.replica, id=id, state="running") for id, run in runs.items()))
+        return OutputReadings(self.store).begin(1, question, sources, lambda id, *_: [self.store.read_lines(runs[id])])
 
     def texts(self, there: tuple[int, ...] = (), **asked: Any) -> dict[int, list[str]]:
-        return {seen.key.task: [line.text for line in lines] for seen, lines in self.find(there, **asked).found}
+        page = self.read(there, **asked)
+        tasks = sorted([task for _, task in page["ended"]], reverse=True)
+        return {task: [line["text"] for line in page["lines"] if line["task"] == task] for task in tasks}
 
 
 @pytest.fixture
@@ -60,7 +68,7 @@ def test_the_version_of_a_replica_is_stored_with_its_output(disk: Disk) -> None:
     disk.end(1, "a")
     disk.store = disk.opened()
 
-    assert [seen.version for seen, _ in disk.find().found] == [11]
+    assert [line["version"] for line in disk.read()["lines"]] == [11]
 
 
 def test_output_is_found_by_service_task_slot_stack_and_time(disk: Disk) -> None:
@@ -102,7 +110,7 @@ def test_a_replica_that_was_stored_before_a_crash_is_stored_once(disk: Disk) -> 
     disk.store = disk.opened()
     disk.end(1, "a", "b")
     assert disk.texts() == {1: ["a", "b"]}
-    assert disk.texts(there=(1,)) == {}
+    assert disk.texts(there=(1,)) == {1: ["a", "b"]}
 
 
 def test_output_is_deleted_after_its_time(disk: Disk) -> None:
@@ -132,16 +140,16 @@ def test_of_a_long_output_the_end_is_stored(tmp_path: Path) -> None:
     disk = Disk(tmp_path, replica_mib=1)
     disk.end(1, "first", "x" * 600_000, "y" * 600_000, "last")
     assert [text[:5] for text in disk.texts()[1]] == ["yyyyy", "last"]
+    assert set(disk.read(search="first")["omitted"]) == {"only the last lines of ended replicas of web are stored"}
+    assert not disk.read(tail=1)["omitted"]
 
 
-def test_an_answer_has_a_limit_and_says_so(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(output_store, "_MOST_LINES", 3)
-    for task in range(1, 6):
-        disk.end(task, "a", "b")
-    found = disk.find()
-    assert [seen.key.task for seen, _ in found.found] == [5, 4]
-    assert not found.is_complete
-    assert disk.find(tail=1, slot=1, since_ns=disk.now_ns - 1).is_complete
+def test_each_engine_of_a_host_finds_only_its_own_output(disk: Disk) -> None:
+    disk.end(1, "a")
+    asked = ReadOutput(ref=1, reply_to="", cluster="0", service="web")
+    [run] = disk.store.find(asked, "process")
+    disk.store.keep(run.replica, disk.store.read_lines(run), "container")
+    assert (disk.store.find(asked, "container"), disk.store.find(asked, "process")) == ([run], [])
 
 
 def test_damaged_output_is_left_out(disk: Disk) -> None:
@@ -151,6 +159,7 @@ def test_damaged_output_is_left_out(disk: Disk) -> None:
         database.execute("UPDATE output SET lines = x'00' WHERE task = 1")
     database.close()
     assert disk.texts() == {2: ["text"], 1: []}
+    assert disk.read()["omitted"] == ["the stored log of an ended web.1 cannot be read"]
 
 
 @pytest.mark.parametrize("damage", [b"", b"no database" * 1_000])

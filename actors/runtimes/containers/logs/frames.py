@@ -5,14 +5,16 @@ from __future__ import annotations
 import re
 import struct
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
+from contextlib import closing
 from datetime import datetime
-from functools import lru_cache
-from typing import Any, NamedTuple
+from functools import lru_cache, partial
+from itertools import chain
+from typing import Any
 
 import msgspec
 
-from ...interface import OutputLine
+from ...interface import EngineRefused, OutputLine
 from ..client.sdk_internals import request
 
 _SECOND = 1_000_000_000
@@ -22,27 +24,45 @@ SPARE = 16
 """How many more lines to read than requested. The beginning of the first ones may be missing: that of a long line is
 before its end, and lines of the other stream can be in between."""
 _TIME = re.compile(rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+Z ")
+_WHOLE_LINE = re.compile(rb"(.{19})\.(\d{9})Z (.*)\n")
+"""Nearly every frame of Docker."""
+_HEADER = struct.Struct(">BxxxL")
+_STDERR, _ENGINE_ERROR = 2, 3
+_READ_BYTES = 32 << 10
+_MAX_PIECES = 256
+"""A line with more continues as another one, because it is held in memory."""
+_TRIED_TAILS = (128, 8_192)
+_SCAN_S = 600.0
+"""An engine sends nothing while it looks for a time."""
 
 
 def read_logs(
-    client: Any, id: str, since_ns: int, tail: int | None, *, counts_seconds: bool, has_ended: bool
-) -> tuple[OutputLine, ...]:
-    """The last `tail` lines after that time.
+    client: Any, id: str, since_ns: int, tail: int, *, counts_seconds: bool, has_ended: bool
+) -> list[OutputLine]:
+    """Read the last `tail` lines after that time.
 
     counts_seconds: the engine's times are whole seconds (Podman). Lines of the same second are then numbered in
     nanoseconds, which requires all lines of that second.
     has_ended: the container will write no more, so its last line is complete, even without a line break.
     """
-    lines = numbered(_last_lines(client, id, since_ns, tail, has_ended))
-    if counts_seconds and tail is not None and lines:
+    lines = _last_lines(client, id, since_ns, tail, has_ended)
+    if counts_seconds and lines:
         second = lines[-1].time_ns // _SECOND * _SECOND
-        last = numbered(_last_lines(client, id, second, None, has_ended))
-        lines = [line for line in lines if line.time_ns < second] + last
+        lines = [line for line in lines if line.time_ns < second] + _last_lines(client, id, second, None, has_ended)
     found = [line for line in lines if line.time_ns > since_ns]
-    return tuple(found if tail is None else found[max(len(found) - tail, 0) :])
+    return found[max(len(found) - tail, 0) :]
 
 
-class Piece(NamedTuple):
+def stream_logs(
+    client: Any, id: str, since_ns: int, *, counts_seconds: bool, has_ended: bool
+) -> Iterator[list[OutputLine]]:
+    """Yield all lines after that time, a few at once. The arguments are those of `read_logs`."""
+    now_ns = None if has_ended else time.time_ns()
+    start_ns = since_ns // _SECOND * _SECOND - 1 if counts_seconds else since_ns
+    return join_blocks(_fetch_since(client, id, start_ns), since_ns, now_ns)
+
+
+class Piece(msgspec.Struct, gc=False):
     """Engines store a long line in pieces, of which only the last one ends the line."""
 
     time_ns: int
@@ -51,53 +71,119 @@ class Piece(NamedTuple):
     is_end: bool
 
 
-def joined(pieces: Iterable[Piece], now_ns: int | None) -> list[OutputLine]:
-    """Lines in the order of their ends, each with the time of its last piece. The pieces of stdout and stderr can
-    alternate. A line that is still being written is left for later, unless nothing was added for a second.
-    now_ns: None if the container had ended before."""
+def join_blocks(blocks: Iterable[Iterable[Piece]], since_ns: int, now_ns: int | None) -> Iterator[list[OutputLine]]:
+    """Yield the lines after `since_ns` that end in each block. A line has the time of its last piece, but is later than
+    the previous line. The pieces of stdout and stderr can alternate. A line that is still being written is left for
+    later, unless nothing was added for a second. now_ns: None if the container had ended before."""
     begun: dict[bool, list[Piece]] = {False: [], True: []}
-    found: list[OutputLine] = []
-    for piece in pieces:
-        begun[piece.is_error].append(piece)
-        if piece.is_end:
-            found.append(_line(begun[piece.is_error]))
-            begun[piece.is_error] = []
-    rest = [
-        parts
-        for parts in begun.values()
-        if parts and (now_ns is None or not 0 <= now_ns - parts[-1].time_ns < _SECOND)
-    ]
-    return found + sorted(map(_line, rest), key=lambda line: line.time_ns)
+    last_ns = 0
+
+    def join(pieces: Iterable[Piece]) -> list[OutputLine]:
+        nonlocal last_ns
+        lines = []
+        for piece in pieces:
+            text, earlier = piece.text, begun[piece.is_error]
+            if not piece.is_end and len(earlier) < _MAX_PIECES:
+                earlier.append(piece)
+                continue
+            if earlier:
+                text = b"".join([part.text for part in earlier]) + text
+                earlier.clear()
+            last_ns = piece.time_ns if piece.time_ns > last_ns else last_ns + 1
+            if last_ns > since_ns:
+                decoded = text.rstrip(b"\r").decode("utf-8", "replace")
+                lines.append(OutputLine(time_ns=last_ns, text=decoded, is_error=piece.is_error))
+        return lines
+
+    yield from map(join, blocks)
+    for last in sorted([pieces[-1] for pieces in begun.values() if pieces], key=lambda piece: piece.time_ns):
+        if now_ns is None or abs(now_ns - last.time_ns) >= _SECOND:
+            yield join([Piece(last.time_ns, b"", last.is_error, True)])
 
 
-def _line(pieces: list[Piece]) -> OutputLine:
-    text = b"".join([piece.text for piece in pieces]).rstrip(b"\r").decode("utf-8", "replace")
-    return OutputLine(time_ns=pieces[-1].time_ns, text=text, is_error=pieces[-1].is_error)
+def join_pieces(pieces: Iterable[Piece], since_ns: int, now_ns: int | None) -> list[OutputLine]:
+    """Return the lines of a single block, as in `join_blocks`."""
+    return list(chain.from_iterable(join_blocks([pieces], since_ns, now_ns)))
 
 
 def _last_lines(client: Any, id: str, since_ns: int, tail: int | None, has_ended: bool) -> list[OutputLine]:
     """At least the last `tail` lines. Engines count pieces, so more are requested until there are lines to spare."""
     count = None if tail is None else tail + SPARE
     while True:
-        pieces = _fetch(client, id, since_ns, count)
-        lines = joined(pieces, None if has_ended else time.time_ns())
+        pieces = list(chain.from_iterable(_fetch(client, id, since_ns, count)))
+        lines = join_pieces(pieces, 0, None if has_ended else time.time_ns())
         if tail is None or count is None or len(pieces) < count or len(lines) > tail:
             return lines
         count *= 4
 
 
-def _fetch(client: Any, id: str, since_ns: int, tail: int | None) -> list[Piece]:
+def _fetch_since(client: Any, id: str, since_ns: int) -> Iterator[list[Piece]]:
+    """Yield at least the pieces after that time. Docker scans its whole log for a time, but finds the last lines at
+    once, so these are tried first."""
+    if since_ns > 0:
+        for tail in _TRIED_TAILS:
+            with closing(_fetch(client, id, 0, tail)) as blocks:
+                first = next(filter(None, blocks), [])
+                if not first or first[0].time_ns <= since_ns:
+                    yield first
+                    yield from blocks
+                    return
+    yield from _fetch(client, id, max(since_ns, 0), None)
+
+
+def _fetch(client: Any, id: str, since_ns: int, tail: int | None) -> Generator[list[Piece], None, None]:
     wanted = {"stdout": 1, "stderr": 1, "timestamps": 1, "since": since_ns // _SECOND}
     params = {**wanted, "tail": "all" if tail is None else tail}
-    with request(client, "GET", "/containers/{}/logs", id, params=params) as answer:
-        content = answer.content
-    found: list[Piece] = []
-    for is_error, text in _frames(content):
-        *rows, rest = text.split(b"\n")
-        for row in rows:
-            found += _pieces(row, is_error, is_whole=True)
-        found += _pieces(rest, is_error, is_whole=False)
-    return found
+    timeout_s = _SCAN_S if tail is None else client.timeout
+    with request(client, "GET", "/containers/{}/logs", id, params=params, stream=True, timeout=timeout_s) as answer:
+        # Docker sends each line as a chunk of its own, which `iter_content` would return one by one.
+        chunks = iter(partial(answer.raw.read, _READ_BYTES), b"")
+        first = next(chunks, b"")
+        # With a terminal there are no frames, and each line starts with its time.
+        parse = _parse_rows if first[:1].isdigit() else _parse_frames
+        yield from parse(chain([first], chunks))
+
+
+def _parse_frames(chunks: Iterable[bytes]) -> Iterator[list[Piece]]:
+    data = b""
+    for chunk in chunks:
+        data += chunk
+        pieces: list[Piece] = []
+        position, length = 0, len(data)
+        while (start := position + _HEADER.size) <= length:
+            stream, size = _HEADER.unpack_from(data, position)
+            if start + size > length:
+                break
+            position = start + size
+            if stream == _ENGINE_ERROR:
+                yield pieces
+                raise EngineRefused(data[start:position].decode(errors="replace").strip())
+            if whole := _WHOLE_LINE.fullmatch(data, start, position):
+                second, fraction, text = whole.groups()
+                pieces.append(Piece(_utc_second_ns(second) + int(fraction), text, stream == _STDERR, True))
+            else:
+                pieces += _split_rows(data[start:position], stream == _STDERR)
+        data = data[position:]
+        yield pieces
+
+
+def _parse_rows(chunks: Iterable[bytes]) -> Iterator[list[Piece]]:
+    data = b""
+    for chunk in chunks:
+        rows, line_break, data = (data + chunk).rpartition(b"\n")
+        pieces = _split_rows(rows + line_break, False)
+        # A progress bar may never end its line.
+        while (stamp := _TIME.match(data)) and _TIME.match(data, end := stamp.end() + _PIECE_BYTES):
+            pieces += _pieces(data[:end], False, is_whole=False)
+            data = data[end:]
+        yield pieces
+    yield _split_rows(data, False)
+
+
+def _split_rows(text: bytes, is_error: bool) -> list[Piece]:
+    *rows, rest = text.split(b"\n")
+    pieces = [piece for row in rows for piece in _pieces(row, is_error, is_whole=True)]
+    return [*pieces, *_pieces(rest, is_error, is_whole=False)]
 
 
 def _pieces(row: bytes, is_error: bool, *, is_whole: bool) -> Iterator[Piece]:
@@ -114,19 +200,6 @@ def _pieces(row: bytes, is_error: bool, *, is_whole: bool) -> Iterator[Piece]:
         )
 
 
-def _frames(content: bytes) -> Iterator[tuple[bool, bytes]]:
-    """(whether it is from stderr, its bytes). With a terminal there are no frames, and each line starts with its
-    time."""
-    if content[:1].isdigit():
-        yield False, content
-        return
-    position = 0
-    while position + 8 <= len(content):
-        stream, size = struct.unpack_from(">BxxxL", content, position)
-        yield stream == 2, content[position + 8 : position + 8 + size]
-        position += 8 + size
-
-
 def nanoseconds(time: str) -> int:
     """Parse `2026-01-02T03:04:05.678901234Z`. Python itself drops everything after the microseconds."""
     zone = time[19:].lstrip(".0123456789")
@@ -140,11 +213,6 @@ def _seconds(time: str) -> int:
     return int(datetime.fromisoformat(time).timestamp())
 
 
-def numbered(lines: list[OutputLine]) -> list[OutputLine]:
-    """Make each line later than the previous one."""
-    found: list[OutputLine] = []
-    for line in lines:
-        if found and line.time_ns <= found[-1].time_ns:
-            line = msgspec.structs.replace(line, time_ns=found[-1].time_ns + 1)
-        found.append(line)
-    return found
+@lru_cache(64)
+def _utc_second_ns(time: bytes) -> int:
+    return _seconds(f"{time.decode()}Z") * _SECOND

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -18,9 +18,10 @@ from threading import Lock
 from ...interface import OutputLine
 from ..client.api import EngineApi, EngineFailure
 from .folder_watch import FolderWatch
-from .frames import SPARE, Piece, joined, nanoseconds, numbered
+from .frames import SPARE, Piece, join_blocks, join_pieces, nanoseconds
 
 _BLOCK_BYTES = 1 << 16
+_BLOCK_LINES = 1_000
 _SAME_WRITE_NS = 1_000_000
 """Lines that Podman reads together have the same time, and are numbered in nanoseconds from there."""
 
@@ -64,17 +65,23 @@ class PodmanLogs:
                 current.replace(older)
                 os.link(file, current)
 
-    def read(
-        self, id: str, since_ns: int, tail: int | None, now_ns: int | None
-    ) -> tuple[OutputLine, ...] | None:
-        """The last `tail` lines after that time. None if they cannot be read here. now_ns: see `joined`."""
+    def can_read(self, id: str) -> bool:
+        """Check whether the files of a container can be read here."""
         file = self._file(id)
-        if file is None or not file.exists():
-            return None
+        return file is not None and file.exists()
+
+    def read_blocks(self, id: str, since_ns: int, tail: int | None, now_ns: int | None) -> Iterator[list[OutputLine]]:
+        """Yield the last `tail` lines after that time, or all of them. now_ns: see `join_blocks`."""
+        file = self._file(id)
+        if file is None:
+            return
         self.keep(id)
-        lines = numbered(joined(reversed(_newest(_rows(file), since_ns, tail)), now_ns))
-        found = [line for line in lines if line.time_ns > since_ns]
-        return tuple(found if tail is None else found[max(len(found) - tail, 0) :])
+        wanted = _BLOCK_LINES if tail is None else tail
+        lines = join_pieces(reversed(_newest(_rows(file), since_ns, wanted)), since_ns, now_ns)
+        if tail is None and len(lines) >= wanted:
+            yield from join_blocks(_read_forwards(file), since_ns, now_ns)
+        else:
+            yield lines[max(len(lines) - wanted, 0) :]
 
     def _file(self, id: str) -> Path | None:
         if self._api.is_remote or not self._api.is_podman:
@@ -119,23 +126,36 @@ def _backwards(file: Path) -> Iterator[bytes]:
         yield rest
 
 
-def _newest(rows: Iterator[bytes], since_ns: int, tail: int | None) -> list[Piece]:
+def _read_forwards(file: Path) -> Iterator[list[Piece]]:
+    """Yield the pieces of all files, oldest first. Both are opened at once, because Podman may replace them."""
+    with ExitStack() as stack:
+        files = []
+        for path in (_names(file)[1], file):
+            with suppress(FileNotFoundError):
+                files.append(stack.enter_context(path.open("rb")))
+        for opened in files:
+            while rows := opened.readlines(_BLOCK_BYTES):
+                yield [piece for row in rows if row.endswith(b"\n") and (piece := _parse_row(row[:-1]))]
+
+
+def _newest(rows: Iterator[bytes], since_ns: int, tail: int) -> list[Piece]:
     """The pieces after that time, newest first, which suffice for the last `tail` lines."""
     found: list[Piece] = []
     ends = 0
-    last_ns = 0
-    for row in rows:
-        # 2026-01-01T00:00:00.123456789+00:00 stdout F text, or P for a piece that does not end its line
-        time, _, rest = row.partition(b" ")
-        stream, _, rest = rest.partition(b" ")
-        kind, _, text = rest.partition(b" ")
-        if kind not in (b"F", b"P"):
-            continue
-        time_ns = nanoseconds(time.decode())
-        is_enough = tail is not None and ends >= tail + SPARE and time_ns != last_ns
-        if time_ns < since_ns - _SAME_WRITE_NS or is_enough:
+    for piece in filter(None, map(_parse_row, rows)):
+        is_enough = ends >= tail + SPARE and piece.time_ns != found[-1].time_ns
+        if piece.time_ns < since_ns - _SAME_WRITE_NS or is_enough:
             break
-        last_ns = time_ns
-        ends += kind == b"F"
-        found.append(Piece(time_ns, text, stream == b"stderr", kind == b"F"))
+        ends += piece.is_end
+        found.append(piece)
     return found
+
+
+def _parse_row(row: bytes) -> Piece | None:
+    """Parse `2026-01-01T00:00:00.123456789+00:00 stdout F text`, with P for a piece that does not end its line."""
+    time, _, rest = row.partition(b" ")
+    stream, _, rest = rest.partition(b" ")
+    kind, _, text = rest.partition(b" ")
+    if kind not in (b"F", b"P"):
+        return None
+    return Piece(nanoseconds(time.decode()), text, stream == b"stderr", kind == b"F")

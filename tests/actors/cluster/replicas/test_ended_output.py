@@ -7,7 +7,7 @@ from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard
 
 from raftyard.actors.errors import UnknownService
-from raftyard.actors.replicas.engine.questions import MOST_SEARCHES
+from raftyard.actors.replicas.engine.output import MAX_READINGS
 from raftyard.actors.requests import ChangeService, DescribeLogs, RemoveService, UpdateNodeRequest
 
 pytestmark = pytest.mark.slow
@@ -51,11 +51,11 @@ def test_every_host_tells_the_previous_output_wherever_the_replica_was() -> None
             texts(hosts, "b")
 
 
-def test_too_many_searches_at_a_time_are_answered_without_stored_output() -> None:
+def test_too_many_readings_at_a_time_are_answered_as_incomplete() -> None:
     with EngineYard() as yard:
         yard.serve()
         yard.until_running(1)
-        asked = [yard.later(DescribeLogs(service="web", with_ended=True)) for _ in range(MOST_SEARCHES + 1)]
+        asked = [yard.later(DescribeLogs(service="web", with_ended=True)) for _ in range(MAX_READINGS + 1)]
         yard.until(lambda: all(promise.kept for promise in asked))
-        assert [promise.result()["is_complete"] for promise in asked] == [True] * MOST_SEARCHES + [False]
+        assert [promise.result()["is_complete"] for promise in asked] == [True] * MAX_READINGS + [False]
         assert yard.ask(DescribeLogs(service="web", with_ended=True))["is_complete"]

@@ -35,7 +35,7 @@ def framed(pieces: list[tuple[int, bytes]]) -> bytes:
 
 
 def read(
-    tmp_path: Path, content: bytes | None, pieces: list[tuple[int, bytes]], tail: int | None
+    tmp_path: Path, content: bytes | None, pieces: list[tuple[int, bytes]], tail: int | None, since_ns: int = 0
 ) -> list[str]:
     def answer(asked: Asked) -> tuple[int, bytes]:
         count = asked.query["tail"]
@@ -47,7 +47,7 @@ def read(
         runtime = engine.runtime()
         id = runtime.create(wanted())
         engine.answers[f"GET /containers/{id}/logs"] = answer
-        return [line.text for line in runtime.logs(id, 0, tail)]
+        return [line.text for line in runtime.logs(id, since_ns, tail)]
 
 
 @pytest.mark.slow
@@ -86,3 +86,11 @@ def test_a_long_line_of_a_terminal_is_one_line(tmp_path: Path) -> None:
     content = b"".join(piece for _, piece in timed(stored("short", LONG, "2026-01-01T00:00:00.1Z is a time")))
     expected = ["short", LONG, "2026-01-01T00:00:00.1Z is a time"]
     assert read(tmp_path, content.replace(b"\n", b"\r\n"), [], None) == expected
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("newer", [0, 127, 128, 129, 8_500])
+def test_all_lines_after_a_time_are_read(tmp_path: Path, newer: int) -> None:
+    lines = [str(number) for number in range(9_000)]
+    since_ns = logs.nanoseconds("2026-01-01T00:00:00Z") + len(lines) - newer
+    assert read(tmp_path, None, timed(stored(*lines)), None, since_ns) == lines[len(lines) - newer :]

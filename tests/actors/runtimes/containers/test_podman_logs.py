@@ -56,9 +56,8 @@ def podman(tmp_path: Path) -> Iterator[Podman]:
 
 
 def read(logs: PodmanLogs, since_ns: int = 0, tail: int | None = None) -> list[str]:
-    found = logs.read("1", since_ns, tail, NOW_NS)
-    assert found is not None
-    return [line.text for line in found]
+    assert logs.can_read("1")
+    return [line.text for block in logs.read_blocks("1", since_ns, tail, NOW_NS) for line in block]
 
 
 def test_earlier_output_remains_when_podman_replaces_a_full_file(podman: Podman) -> None:
@@ -112,7 +111,7 @@ def test_a_long_line_is_one_line(podman: Podman, monkeypatch: pytest.MonkeyPatch
 def test_lines_of_the_same_time_are_told_apart(podman: Podman) -> None:
     logs = PodmanLogs(podman)
     podman.write("a", "b", "c")
-    lines = logs.read("1", 0, None, NOW_NS)
+    [lines] = logs.read_blocks("1", 0, None, NOW_NS)
     assert lines is not None
     assert read(logs, since_ns=lines[0].time_ns) == ["b", "c"]
     assert read(logs, since_ns=lines[1].time_ns, tail=5) == ["c"]
@@ -129,7 +128,7 @@ def test_a_row_that_is_being_written_is_left_for_later(podman: Podman) -> None:
 
 def test_files_that_cannot_be_read_here_are_left_to_the_engine(podman: Podman) -> None:
     podman.file = Path("/nowhere/ctr.log")
-    assert PodmanLogs(podman).read("1", 0, None, NOW_NS) is None
+    assert not PodmanLogs(podman).can_read("1")
 
 
 def test_nothing_is_watched_after_the_last_container_was_removed(podman: Podman) -> None:
@@ -141,3 +140,12 @@ def test_nothing_is_watched_after_the_last_container_was_removed(podman: Podman)
     for thread in watching:
         thread.join(30)
     assert [thread.is_alive() for thread in watching] == ([False] if sys.platform == "linux" else [])
+
+
+def test_a_long_log_is_read_from_the_start_of_its_older_file(podman: Podman) -> None:
+    logs, texts = PodmanLogs(podman), [str(number) for number in range(1_500)]
+    podman.write(*texts[:700])
+    logs.keep("1")
+    podman.replace()
+    podman.write(*texts[700:])
+    assert read(logs) == texts

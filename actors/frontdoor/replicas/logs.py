@@ -1,0 +1,217 @@
+"""Merges the output from the engines of all hosts by time, one page after the other.
+
+A line is passed on once every engine has sent a later one, or has no more. An engine is asked for its next page when
+its lines are used up, so a reading holds about one page of each.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from operator import itemgetter
+from typing import Any, cast
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from ...errors import Conflict, InvalidRequest
+from ...leader.answers.tasks import TASKS
+from ...messages import ReadOutput
+from ...messages.replicas import MAX_SHORT_TAIL, OutputPage, empty_output_page
+from ...requests import DescribeLogs
+from ...system import Promise
+from ..base.part import Part, PartContext, handles, kept
+from ..base.questions import Answers
+from ..base.refusals import unknown_service
+
+ANSWER_S = 5.0
+IDLE_S = 60.0
+"""A reading ends if its client has not asked for this long."""
+REMIND_S = 30.0
+"""An engine whose lines are not due yet is still asked this often, because it would end an idle reading."""
+
+
+class _Source(msgspec.Struct, kw_only=True):
+    """An engine, and its lines that were not passed on yet. `host` is empty for this one. `engine` names one of several
+    that the `actor` represents."""
+
+    host: str
+    actor: str
+    engine: str = ""
+    lines: list[dict[str, Any]] = []
+    has_more: bool = True
+    asked_s: float = 0.0
+
+
+class _Reading(msgspec.Struct, kw_only=True):
+    """What the pages have said so far."""
+
+    sources: list[_Source]
+    used_s: float = 0.0
+    replicas: int = 0
+    removed: int = 0
+    last_ended: dict[int, int] = {}
+    """The last task that has ended in each slot."""
+    after: dict[int, int] = {}
+    omitted: dict[str, None] = {}
+    has_earlier: bool = False
+
+    @property
+    def unfinished(self) -> list[_Source]:
+        return [source for source in self.sources if source.has_more]
+
+    def add_page(self, source: _Source, page: OutputPage) -> None:
+        source.lines += page["lines"]
+        source.has_more = page["has_more"]
+        self.replicas += page["replicas"]
+        self.removed += page["removed"]
+        self.has_earlier |= page["has_earlier"]
+        self.omitted |= dict.fromkeys(page["omitted"])
+        for slot, task in page["ended"]:
+            self.last_ended[slot] = max(task, self.last_ended.get(slot, 0))
+        for task, time_ns in page["after"]:
+            self.after[task] = time_ns
+
+    def take_due_lines(self) -> list[dict[str, Any]]:
+        """Remove and return the lines before which no engine can have another."""
+        known_ns = [source.lines[-1]["time_ns"] if source.lines else -1 for source in self.unfinished]
+        due_ns = min(known_ns, default=float("inf"))
+        due = []
+        for source in self.sources:
+            due += [line for line in source.lines if line["time_ns"] <= due_ns]
+            source.lines = [line for line in source.lines if line["time_ns"] > due_ns]
+        # Sorting is stable, so the lines of a replica that have the same time keep their order.
+        return sorted(due, key=itemgetter("time_ns"))
+
+
+class Logs(Part):
+    """Asks the actors in `engines`, where the cluster is called `cluster`."""
+
+    def __init__(self, shared: PartContext, engines: tuple[str, ...], cluster: str) -> None:
+        super().__init__(shared)
+        self._engines = engines
+        self._cluster = cluster
+        self._readings: dict[str, _Reading] = {}
+
+    @handles(DescribeLogs)
+    def logs(self, request: DescribeLogs) -> Promise[dict[str, Any]]:
+        """Read a page of the output of a service's replicas, or of one task."""
+        if (request.service is None) == (request.task is None):
+            raise InvalidRequest("expected a service or a task", path="$")
+        reading = self._begin() if request.step == "begin" else self._readings.get(request.reading)
+        if reading is None:
+            raise Conflict(f"the logs were not read for {IDLE_S:g} s", hint="request them again")
+        now_s = reading.used_s = self._door.context.now()
+        sources = reading.unfinished
+        if request.step == "continue":
+            sources = [source for source in sources if not source.lines or now_s - source.asked_s > REMIND_S]
+        return self._fetch_pages(request, reading, sources).then(lambda _: self._answer(request, reading))
+
+    def _begin(self) -> _Reading:
+        hosts = self._directory.hosts
+        connected = ("", *hosts.connected)
+        reading = _Reading(sources=[_Source(host=host, actor=actor) for host in connected for actor in self._engines])
+        if self._engines:
+            reading.omitted = {self._describe_silence(host): None for host in hosts.others if host not in connected}
+        return reading
+
+    def _fetch_pages(self, request: DescribeLogs, reading: _Reading, sources: Sequence[_Source]) -> Promise[None]:
+        """Add the next page of each of these sources to the reading."""
+        if not sources:
+            return kept(None)
+        promise: Promise[None] = self._door.context.promise()
+        waiting, responding = len(sources), set[str]()
+
+        def answered(source: _Source, answers: Promise[Answers]) -> None:
+            nonlocal waiting
+            source.has_more = False
+            if (answer := answers.result().get(source.actor)) is not None:
+                responding.add(source.host)
+                self._take_answer(request, reading, source, answer.value)
+            elif request.step != "begin" or source.host not in responding:  # A host need not have both runtimes.
+                reading.omitted[self._describe_silence(source.host)] = None
+            waiting -= 1
+            if not waiting:
+                promise.keep(None)
+
+        for source in sources:
+            source.asked_s = reading.used_s
+            actors = {source.actor: f"{source.actor}@{source.host}" if source.host else source.actor}
+            question = partial(self._make_question, request, source)
+            self._questions.ask_actors(actors, question, ANSWER_S).on_settled(partial(answered, source))
+        return promise
+
+    def _make_question(self, request: DescribeLogs, source: _Source, ref: int, _: str) -> ReadOutput:
+        fields: dict[str, Any] = asdict(request) | {"after": tuple(request.after.items()), "engine": source.engine}
+        if request.tail > MAX_SHORT_TAIL:
+            fields |= {"tail": MAX_SHORT_TAIL, "long_tail": request.tail}
+        return ReadOutput(ref=ref, reply_to=self._door.context.name, cluster=self._cluster, **fields)
+
+    def _take_answer(self, request: DescribeLogs, reading: _Reading, source: _Source, answer: dict[str, Any]) -> None:
+        if "has_more" in answer:
+            reading.add_page(source, cast(OutputPage, answer))
+        elif "pages" not in answer:
+            reading.add_page(source, _page_of_older_host(request, answer, self._name_host(source.host)))
+        elif source.engine:
+            reading.add_page(source, answer["pages"][source.engine])
+        else:
+            for engine, page in answer["pages"].items():
+                reading.sources.append(replace(source, engine=engine, lines=[]))
+                reading.add_page(reading.sources[-1], page)
+
+    def _answer(self, request: DescribeLogs, reading: _Reading) -> Promise[dict[str, Any]] | dict[str, Any]:
+        lines, replicas = reading.take_due_lines(), reading.replicas + reading.removed
+        if request.is_previous:
+            # Each engine only knows which of its own replicas was the last.
+            lines = [line for line in lines if reading.last_ended.get(line["slot"]) == line["task"]]
+            replicas = len(reading.last_ended)
+        addresses = {node: self._directory.address_of(node) for node in dict.fromkeys(map(itemgetter("node"), lines))}
+        has_more = bool(reading.unfinished)
+        page = {
+            "replicas": replicas,
+            "lines": [line | {"node": addresses[line["node"]]} for line in lines],
+            "is_complete": not reading.omitted,
+            "omitted": list(reading.omitted),
+            "has_earlier": reading.has_earlier,
+            "has_more": has_more,
+            "reading": request.reading,
+            "after": {} if has_more else reading.after,
+        }
+        if not has_more:
+            self._readings.pop(request.reading, None)
+        elif request.step == "begin":
+            self._readings[request.reading] = reading
+            self._forget_if_idle(request.reading)
+        is_stored = reading.removed > 0 and (request.with_ended or request.is_previous)
+        if request.step != "begin" or reading.replicas or is_stored or request.service is None:
+            return page
+        # No engine has a replica of it. Empty logs are only the right answer if the service exists.
+        missing = unknown_service(request.service, self._door.id)
+        return self._questions.ask_leader(TASKS(request.service, limit=1), missing).then(lambda _: page)
+
+    def _forget_if_idle(self, name: str) -> None:
+        if name not in self._readings:
+            return
+        if self._door.context.now() - self._readings[name].used_s >= IDLE_S:
+            del self._readings[name]
+        else:
+            self._questions.later(IDLE_S / 4, partial(self._forget_if_idle, name))
+
+    def _name_host(self, host: str) -> str:
+        return (self._directory.hostname_of(host) or self._directory.hosts.address_of(host)) if host else "this host"
+
+    def _describe_silence(self, host: str) -> str:
+        return f"{self._name_host(host)} does not respond, so its logs are missing"
+
+
+def _page_of_older_host(request: DescribeLogs, answer: dict[str, Any], host: str) -> OutputPage:
+    """Convert the only answer of a host with release 0.5.0 or earlier. The first releases did not search."""
+    page, search = empty_output_page(), request.search.lower()
+    page["replicas"], page["removed"], page["ended"] = answer["replicas"], answer["removed"], answer.get("ended", [])
+    for line in answer["lines"]:
+        page["after"].append([line["task"], line["time_ns"]])
+        if request.slot in (None, line["slot"]) and search in line["text"].lower():
+            page["lines"].append(line | {"name": f"{line['service']}.{line['slot']}"})
+    if not answer.get("is_complete", True) or (request.with_ended and answer["replicas"]):
+        page["omitted"].append(f"{host} has an older version, which only reads the last {MAX_SHORT_TAIL:,} lines")
+    return page

@@ -1,0 +1,264 @@
+"""Reads the output that one engine has of a service, in the order of time, one page after the other.
+
+Docker finds a time by scanning its log from the start, so asking it anew for each page would take quadratic time.
+A reading therefore keeps the engine's responses open between pages, and holds one block of each replica.
+"""
+
+from __future__ import annotations
+
+import heapq
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from operator import itemgetter
+from typing import Any
+
+from ..messages import ReadOutput
+from ..messages.replicas import ALL_LINES, MAX_SHORT_TAIL, OutputPage, empty_output_page
+from .interface import EndedRun, EngineAway, EngineRefused, ObservedReplica, OutputLine, OutputSources
+from .output_store import OutputStore
+
+Block = Sequence[OutputLine]
+ReadBlocks = Callable[[str, int, int | None], Iterable[Block]]
+"""Reads the last lines of a replica after a time, or all of them. The arguments are those of `Runtime.logs`."""
+
+MAX_PAGE_LINES = 2_000
+MAX_PAGE_CHARACTERS = 256 << 10
+MAX_PAGE_BLOCKS = 100
+"""A search that finds nothing also ends its pages, so that others get the worker."""
+PAGES_AT_ONCE = 25
+"""The size of the answer for those who do not ask for further pages. Messages between hosts have a limit."""
+
+_Entry = dict[str, Any]
+"""A line as in `OutputPage`. One that only has a time says that no earlier line of its replica follows."""
+_BLOCK_DONE: _Entry = {"time_ns": 0}
+
+
+class OutputReadings:
+    """The open readings of a runtime. Several threads can use it, each for another reading."""
+
+    def __init__(self, store: OutputStore | None = None, engine: str = "") -> None:
+        self._store = store
+        self.engine = engine
+        """The name under which the runtime stores output."""
+        self._open: dict[int, _Reading] = {}
+
+    def begin(self, number: int, asked: ReadOutput, sources: OutputSources, read_blocks: ReadBlocks) -> OutputPage:
+        """Open a reading, and return its first page."""
+        stored = [] if self._store is None else self._store.find(asked, self.engine)
+        ended = _select_ended(asked, sources, stored)
+        present = () if asked.is_previous else sources.present
+        self._open[number] = _Reading(asked, present, ended, read_blocks, self._store)
+        return self.next_page(number)
+
+    def next_page(self, number: int) -> OutputPage:
+        """Continue a reading. It ends with its last page, or with an error."""
+        reading = self._open.pop(number)
+        page = reading.next_page()
+        if page["has_more"]:
+            self._open[number] = reading
+        return page
+
+    def end(self, number: int) -> None:
+        """End a reading before its last page."""
+        if (reading := self._open.pop(number, None)) is not None:
+            reading.close()
+
+
+def _select_ended(asked: ReadOutput, sources: OutputSources, stored: list[EndedRun]) -> list[EndedRun]:
+    """Select the ended runs that a question is about, oldest first."""
+    runs = {run.task: run for run in sources.remembered}
+    slots = {run.replica.slot for run in sources.remembered} | {replica.slot for replica in sources.present}
+    for run in stored:
+        if run.task in runs:
+            is_wanted = runs[run.task].is_cut  # The disk has more lines than the memory.
+        else:
+            # A finished job still has its output after the server has restarted.
+            is_wanted = asked.with_ended or asked.is_previous or run.replica.slot not in slots
+        if is_wanted:
+            runs[run.task] = run
+            slots.add(run.replica.slot)
+    ordered = [runs[task] for task in sorted(runs)]
+    if asked.is_previous:
+        running = {replica.key.task for replica in sources.present if replica.state == "running"}
+        return list({run.replica.slot: run for run in ordered if run.task not in running}.values())
+    return ordered
+
+
+class _Reading:
+    """Merges the lines of present replicas and ended runs."""
+
+    def __init__(
+        self,
+        asked: ReadOutput,
+        present: Sequence[ObservedReplica],
+        ended: Sequence[EndedRun],
+        read_blocks: ReadBlocks,
+        store: OutputStore | None,
+    ) -> None:
+        self._asked = asked
+        self._tail = asked.long_tail or asked.tail
+        self._search = asked.search.lower()
+        self._after = dict(asked.after)
+        self._read_blocks = read_blocks
+        self._store = store
+        self._page = empty_output_page()
+        self._page["ended"] = [[run.replica.slot, run.task] for run in ended]
+        sources = []
+        for replica in present:
+            sources.append(self._read_present(replica, [run for run in ended if _ran_in(run, replica)]))
+            ended = [run for run in ended if not _ran_in(run, replica)]
+        running = sum(replica.state == "running" for replica in present)
+        self._page["replicas"], self._page["removed"] = running, len(present) - running + len(ended)
+        merged = heapq.merge(*map(self._read_ended, ended), *sources, key=itemgetter("time_ns"))
+        self._entries: Iterator[_Entry] = iter(merged)
+
+    def close(self) -> None:
+        """Release the generators, which closes their connections and files."""
+        self._entries = iter(())
+
+    def next_page(self) -> OutputPage:
+        page, pages = self._page, 1 if self._asked.reading else PAGES_AT_ONCE
+        lines, max_lines = page["lines"], pages * MAX_PAGE_LINES
+        characters_left, blocks_left = pages * MAX_PAGE_CHARACTERS, pages * MAX_PAGE_BLOCKS
+        for entry in self._entries:
+            if "text" in entry:
+                lines.append(entry)
+                characters_left -= len(entry["text"])
+            else:
+                blocks_left -= 1
+            if len(lines) >= max_lines or characters_left <= 0 or not blocks_left:
+                page["has_more"] = True
+                break
+        self._page = empty_output_page()
+        return page
+
+    def _read_present(self, replica: ObservedReplica, earlier: Sequence[EndedRun]) -> Iterator[_Entry]:
+        """Read a replica's log, which includes the `earlier` runs of a container that was started again."""
+        tasks = [replica.first_task or replica.key.task, *[run.task for run in earlier], replica.key.task]
+        since_ns = max([self._after[task] for task in tasks if task in self._after], default=self._asked.since_ns)
+        if self._asked.task is not None:
+            since_ns = max(since_ns, replica.resumed_ns)
+        read_ns = since_ns
+
+        def read(tail: int | None) -> Iterator[Block]:
+            nonlocal read_ns
+            for block in self._read_blocks(replica.id, since_ns, tail):
+                if block:
+                    read_ns = block[-1].time_ns
+                yield block
+
+        try:
+            if earlier and self._asked.with_ended:
+                yield from self._read_rotated(replica, earlier)
+            for block in self._select_tail(read):
+                entries = _as_entries(replica, block)
+                _assign_to_runs(entries, replica, earlier)
+                yield from entries
+                yield _BLOCK_DONE
+        except (EngineAway, EngineRefused) as error:
+            if not (isinstance(error, EngineRefused) and error.is_gone):
+                self._page["omitted"].append(f"the log of {_name_of(replica)} cannot be read: {error}")
+            if read_ns == since_ns:  # It may have been removed just now.
+                for run in earlier:
+                    yield from self._read_ended(run)
+                return
+        self._page["after"] += [[task, read_ns] for task in tasks]
+
+    def _read_rotated(self, replica: ObservedReplica, earlier: Sequence[EndedRun]) -> Iterator[_Entry]:
+        """Read the stored lines of earlier runs that the engine has dropped from the container's log."""
+        first_block = next(filter(None, self._read_blocks(replica.id, 0, None)), None)
+        first_ns = first_block[0].time_ns if first_block else replica.resumed_ns + 1
+        for run in earlier:
+            yield from self._read_ended(run, before_ns=first_ns)
+            if run.last_ns >= first_ns:
+                return
+
+    def _read_ended(self, run: EndedRun, before_ns: int | None = None) -> Iterator[_Entry]:
+        since_ns = self._after.get(run.task, self._asked.since_ns)
+        self._page["after"].append([run.task, max(since_ns, run.last_ns)])
+        if run.last_ns <= since_ns:
+            return
+        # There can be thousands of runs. Each is read once to find its turn, and again when that has come.
+        yield _BLOCK_DONE
+        for first in self._select_stored(run, since_ns, before_ns)[:1]:
+            yield {"time_ns": first.time_ns}
+            for line in self._select_stored(run, since_ns, before_ns):
+                yield from _as_entries(run.replica, (line,))
+
+    def _select_stored(self, run: EndedRun, since_ns: int, before_ns: int | None) -> Block:
+        stored = run.lines if run.lines or self._store is None else self._store.read_lines(run)
+        if stored is None:
+            self._page["omitted"].append(f"the stored log of an ended {_name_of(run.replica)} cannot be read")
+            return ()
+        lines = [line for line in stored if line.time_ns > since_ns and (before_ns is None or line.time_ns < before_ns)]
+        matches = self._match(lines)
+        is_from_start = lines[:1] == list(stored[:1])
+        if run.is_cut and is_from_start and len(matches) <= self._tail:
+            self._page["omitted"].append(f"only the last lines of ended replicas of {run.replica.service} are stored")
+        return self._cut(matches)
+
+    def _select_tail(self, read: Callable[[int | None], Iterator[Block]]) -> Iterator[Block]:
+        """Yield the last matching lines, and an empty block for each that was only scanned."""
+        if self._tail >= ALL_LINES:
+            yield from map(self._match, read(None))
+        elif self._tail <= MAX_SHORT_TAIL:
+            last: deque[OutputLine] = deque(maxlen=self._tail + 1)  # One more shows whether there are earlier ones.
+            for block in read(None if self._search else last.maxlen):
+                last.extend(self._match(block))
+                yield ()
+            yield self._cut(list(last))
+        else:
+            # So many lines may not fit into memory, so they are counted first.
+            surplus = -self._tail
+            for block in map(self._match, read(None)):
+                surplus += len(block)
+                yield ()
+            self._page["has_earlier"] |= surplus > 0
+            for block in map(self._match, read(None)):
+                yield block[max(surplus, 0) :]
+                surplus -= len(block)
+
+    def _match(self, lines: Block) -> Block:
+        return [line for line in lines if self._search in line.text.lower()] if self._search else lines
+
+    def _cut(self, lines: Block) -> Block:
+        surplus = max(len(lines) - self._tail, 0)
+        self._page["has_earlier"] |= surplus > 0
+        return lines[surplus:]
+
+
+def _ran_in(run: EndedRun, container: ObservedReplica) -> bool:
+    first_task = container.first_task or container.key.task
+    return run.replica.slot == container.slot and first_task <= run.task <= container.key.task
+
+
+def _assign_to_runs(entries: Iterable[_Entry], container: ObservedReplica, earlier: Sequence[EndedRun]) -> None:
+    """Give the lines from before a container's last start the tasks that wrote them, as far as these are known."""
+    for entry in entries:
+        if not container.first_task or entry["time_ns"] > container.resumed_ns:
+            return
+        position = bisect_left(earlier, entry["time_ns"], key=lambda run: run.last_ns)
+        entry["task"] = earlier[position].task if position < len(earlier) else container.first_task
+
+
+def _name_of(replica: ObservedReplica) -> str:
+    return f"{replica.service}.{replica.number or replica.slot}"
+
+
+def _as_entries(replica: ObservedReplica, lines: Block) -> list[_Entry]:
+    service, slot, task, node, name = replica.service, replica.slot, replica.key.task, replica.node, _name_of(replica)
+    return [
+        {
+            "time_ns": line.time_ns,
+            "name": name,
+            "service": service,
+            "slot": slot,
+            "task": task,
+            "node": node,
+            "version": replica.version,
+            "text": line.text,
+            "is_error": line.is_error,
+        }
+        for line in lines
+    ]

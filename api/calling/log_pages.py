@@ -1,0 +1,71 @@
+"""Reads logs of any length from a server, page by page."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import takewhile
+
+from .http_client import Answer, HttpClient, NoServer, UnknownParameter
+
+
+def read_log_pages(client: HttpClient, path: str, query: Answer) -> Iterator[Answer]:
+    """Yield the pages of a log, each with `metadata` and `results`. Raises RaftyardError."""
+    try:
+        if query.get("follow"):
+            yield from client.follow(path, **query, pages=True)
+        else:
+            yield from _read_to_the_end(client, path, query)
+    except UnknownParameter:
+        from .older_servers.logs import read_without_pages
+
+        yield from read_without_pages(client, path, query)
+
+
+def _read_to_the_end(client: HttpClient, path: str, query: Answer) -> Iterator[Answer]:
+    """The server hangs up on a reader that pauses for long, as `less` does. Then continue after the last line."""
+    position = _Position()
+    while True:
+        has_advanced = False
+        try:
+            for page in client.follow(path, **query, pages=True):
+                page["results"] = position.take_new(page["results"])
+                has_advanced |= bool(page["results"])
+                yield page
+                if not page["metadata"].get("has_more"):
+                    return
+            raise NoServer("the server has not sent the end of the logs", hint="try again")
+        except NoServer:
+            if not has_advanced:
+                raise
+        query = query | {"since": position.rewind()}
+
+
+class _Position:
+    """The time of the last line that was read, and how many lines had that time."""
+
+    def __init__(self) -> None:
+        self._time = ""
+        self._count = 0
+        self._repeated = 0
+        """How many of these lines are still to come for a second time."""
+
+    def rewind(self) -> str:
+        """Return a time shortly before the last line, and expect the lines since then again."""
+        from datetime import datetime, timedelta
+
+        self._repeated = self._count
+        return (datetime.fromisoformat(self._time) - timedelta(milliseconds=1)).isoformat()
+
+    def take_new(self, lines: list[Answer]) -> list[Answer]:
+        """Return the lines that were not read before, and advance past them."""
+        first = 0
+        while self._repeated and first < len(lines) and lines[first]["time"] <= self._time:
+            self._repeated -= lines[first]["time"] == self._time
+            first += 1
+        new = lines[first:]
+        if new:
+            time = new[-1]["time"]
+            count = len(list(takewhile(lambda line: line["time"] == time, reversed(new))))
+            self._count = count + self._count if time == self._time else count
+            self._time, self._repeated = time, 0
+        return new
