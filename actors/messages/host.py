@@ -96,6 +96,8 @@ class DescribeDomains(Message, frozen=True, kw_only=True, gc=False):
     reply_to: str
     name: str
     cluster: str
+    retries: tuple[str, ...] = ()
+    """Services that were just deployed, so that their failed certificates are requested again."""
 
 
 class DataDestroyed(Message, frozen=True, kw_only=True, gc=False):

@@ -9,7 +9,14 @@ import click
 from raftyard.api.client import Client
 
 from ..client.declaring import name_of, shown_as, with_client
-from ..client.lookups import list_all_replicas, list_replicas_here, read_stack, replicas_of
+from ..client.lookups import (
+    current_project,
+    find_stack,
+    list_all_replicas,
+    list_replicas_here,
+    read_stack,
+    replicas_of,
+)
 from ..client.node_names import with_node_names
 from ..client.stated_project import stated_project
 from ..output.past_usage import past_usage
@@ -43,9 +50,14 @@ def ps(client: Client, selection: Selection, is_all: bool) -> TaskList:
 @click.option("--since", metavar="TIME", help="Print the usage of services over this period, such as 24h.")
 @with_client
 def stats(client: Client, names: tuple[str, ...], no_stream: bool, since: str | None) -> None:
-    """Show the CPU and memory usage of replicas until q or Ctrl-C is pressed. 100 % is one core."""
+    """Show the CPU and memory usage of replicas until q or Ctrl-C is pressed. 100 % is one core.
+
+    The default is the project in this directory if it is deployed, and otherwise all services.
+    """
     if not names and (project := stated_project()):
         names = tuple([service["name"] for service in read_stack(client, project)["services"]])
+    elif not names and (project := current_project()) and (stack := find_stack(client, project)):
+        names = tuple([service["name"] for service in stack["services"]])
     if since is not None:
         for line in past_usage(client, names, since).lines(None):
             click.echo(line)

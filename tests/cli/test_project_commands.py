@@ -173,3 +173,10 @@ def test_a_project_has_the_name_that_compose_gives_it(files, here, sources, tmp_
     monkeypatch.setenv("PWD", str(tmp_path / here))
     config = subprocess.check_output([*reference_loader(), *sources.file_options(), "config", "--format", "json"])
     assert find_project_name(sources) == json.loads(config)["name"]
+
+
+def test_stats_shows_the_project_of_its_directory(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    run("-p other up")
+    assert "shop_web" in (shown := run("stats --no-stream")) and "other_web" not in shown
+    monkeypatch.chdir("/")
+    assert "other_web" in run("stats --no-stream")

@@ -87,6 +87,12 @@ class Domains(Part):
             if any(domain.name == reserved for domain in spec.domains):
                 raise Conflict(f"{reserved} is the domain of the dashboard", hint=f"give {name} another domain")
 
+    def retry_certificates(self, services: Iterable[tuple[str, ServiceSpec]]) -> None:
+        """Have the failed certificates of deployed services requested again: the user may have corrected their DNS."""
+        names = tuple([name for name, spec in services if spec.domains])
+        if names and self.are_served:
+            self._ask_publishers(self._serving_hosts(), retries=names)
+
     def _has_sites(self) -> bool:
         return self._door.view is not None and bool(self._door.view.sites)
 
@@ -146,12 +152,12 @@ class Domains(Part):
         table = self._directory.hosts
         return [host for host in (table.me, *table.connected) if host not in table.hosts.workers]
 
-    def _ask_publishers(self, hosts: list[str]) -> Promise[Answers]:
+    def _ask_publishers(self, hosts: list[str], retries: tuple[str, ...] = ()) -> Promise[Answers]:
         here, me = self._directory.hosts.me, self._door.context.name
         actors = {host: f"{DOMAIN_PUBLISHER}@{host}" if host != here else DOMAIN_PUBLISHER for host in hosts}
 
         def message(ref: int, host: str) -> DescribeDomains:
-            return DescribeDomains(ref=ref, reply_to=me, name=host, cluster=self._offer.cluster)
+            return DescribeDomains(ref=ref, reply_to=me, name=host, cluster=self._offer.cluster, retries=retries)
 
         return self._questions.ask_actors(actors, message, ANSWER_S)
 

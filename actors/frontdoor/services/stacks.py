@@ -119,6 +119,7 @@ class Stacks(Part):
         permitted = self._others.check(request.stack, stack.services, request.by)
         adapted = permitted.then(lambda _: self._settings.adapt_to_rules(command))
         deployed = adapted.then(lambda command: self._send_deployment(command, request.by))
+        deployed.then(lambda _: self._domains.retry_certificates(stack.services))
         return deployed.then(lambda detail: self._add_warnings_and_notes(detail, stack))
 
     def _make_command(self, request: ChangeStack, stack: StackSpec, project: SentProject) -> commands.PutStack:

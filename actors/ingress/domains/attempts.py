@@ -17,6 +17,8 @@ _HOUR_S, _DAY_S = 3_600.0, 86_400.0
 _PAUSES_S = ((1, 60.0), (2, 300.0), (3, 900.0), (4, 1_800.0), (50, _HOUR_S), (100, 6 * _HOUR_S))
 """The pause after up to that many failures in a row. After more, it is a day."""
 _PER_HOUR = 5
+_MAX_FAILURES_ON_REQUEST = 500
+"""After so many failures in a row, deployments no longer end the pause, or a busy CI would reach the limit."""
 _ORDERS_S, _MOST_ORDERS = 3 * _HOUR_S, 300
 _MOST_RETRIES = _MOST_ORDERS // 2
 """Domains that keep failing leave the other orders to new domains and renewals."""
@@ -55,6 +57,8 @@ class Attempts:
         self._stored = stored if stored and stored.authority == authority else _Stored(authority=authority)
         self._tried: set[str] = set()
         """The domains that were tried since this program has started, and since they were last added."""
+        self.requested: set[str] = set()
+        """The domains whose pause a deployment has ended. The limits of the authority still apply."""
 
     def failures(self, domain: str) -> Failures:
         return self._stored.domains.get(domain, Failures())
@@ -62,18 +66,22 @@ class Attempts:
     def next_of(self, domains: Collection[str], now_s: float) -> str | None:
         """Which of the domains that need a certificate to try now: the one that has failed least."""
         self._tried.intersection_update(domains)
+        self.requested.intersection_update(domains)
         ready = [domain for domain in domains if self._is_due(domain, now_s)]
         first = min(ready, key=lambda domain: self.failures(domain).count, default=None)
-        if first is None:
-            return None
+        return first if first is not None and self.allows(first, now_s) else None
+
+    def allows(self, domain: str, now_s: float) -> bool:
+        """Check whether the authority may be asked for a domain now."""
         orders = sum(now_s - at_s <= _ORDERS_S for at_s in self._stored.orders_s)
-        return first if orders < (_MOST_RETRIES if self.failures(first).count else _MOST_ORDERS) else None
+        return self._is_due(domain, now_s) and orders < (_MOST_RETRIES if self.failures(domain).count else _MOST_ORDERS)
 
     def begin(self, domain: str, now_s: float) -> None:
         """An attempt counts as failed until it has succeeded, because this program may end before it does."""
         before = self.failures(domain)
         latest_s = (*before.latest_s, now_s)[-_PER_HOUR:]
         self._tried.add(domain)
+        self.requested.discard(domain)
         self._stored.domains[domain] = Failures(count=before.count + 1, latest_s=latest_s, reason=before.reason)
         self._stored.orders_s = [*self._stored.orders_s, now_s][-_MOST_ORDERS:]
         self._save(now_s)
@@ -98,6 +106,8 @@ class Attempts:
             return True
         if now_s < failures.refused_until_s or sum(now_s - at_s <= _HOUR_S for at_s in failures.latest_s) >= _PER_HOUR:
             return False
+        if domain in self.requested and failures.count < _MAX_FAILURES_ON_REQUEST:
+            return True
         # Whoever restarts the server or adds the domain again has probably corrected something.
         is_new = domain not in self._tried
         pause_s = next((0.0 if is_new else pause_s for most, pause_s in _PAUSES_S if failures.count <= most), _DAY_S)

@@ -30,6 +30,7 @@ _WILDCARD = (
     "the authority only issues a wildcard certificate after a DNS challenge; "
     "obtain one yourself, and supply it with `raftyard certificate add`"
 )
+_LIMITED = "; the authority's limits allow no attempt now, and the next one follows automatically"
 _WRONG_CLOCK = "the new certificate is already due for renewal; correct the clock of the server"
 
 
@@ -48,6 +49,8 @@ class Certbot:
         self._attempts = Attempts(self._folder / "attempts.json", authority)
         self._running: CertbotRun | None = None
         self._started_s = 0.0
+        self._is_requested = False
+        """Whether a deployment waits for the current run."""
         self._asked_s = 0.0
         """When domains were last asked for, or 0 if there were none."""
         self._since_s = 0.0
@@ -80,11 +83,22 @@ class Certbot:
         for name, before in missing.items():
             failures = self._attempts.failures(name)
             # That a renewal fails once does not matter, because there is enough time.
-            if failures.reason and (not before or before in foreign or failures.count > 1):
-                problems[name] = failures.reason
+            has_failed = failures.reason and (not before or before in foreign or failures.count > 1)
+            if has_failed and not (name in untrusted and self._is_retrying(name, now_s)):
+                is_held = name in self._attempts.requested and not self._attempts.allows(name, now_s)
+                problems[name] = failures.reason + (_LIMITED if is_held else "")
             elif name in untrusted:
                 problems[name] = PENDING
         return Obtained(found, problems)
+
+    def retry(self, domains: Collection[str]) -> None:
+        self._attempts.requested.update(domains)
+
+    def _is_retrying(self, domain: str, now_s: float) -> bool:
+        """Check whether a deployment has caused an attempt, so that the last failure is not its verdict."""
+        if self._running is not None and self._running.domain == domain and self._is_requested:
+            return True
+        return domain in self._attempts.requested and self._attempts.allows(domain, now_s)
 
     def close(self) -> None:
         """This program is ending, and nobody would read the result."""
@@ -103,6 +117,7 @@ class Certbot:
             # unless all of it has passed.
             options += ["--pre-hook", f"sleep $(($(date +%s) < {int(self._since_s + _SPREAD_S)}))"]
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._is_requested = domain in self._attempts.requested
         self._attempts.begin(domain, now_s)
         self._started_s = now_s
         try:

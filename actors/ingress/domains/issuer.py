@@ -28,6 +28,10 @@ class Issuer(Protocol):
         """Called again and again with all domains. What takes long is returned by a later call."""
         ...
 
+    def retry(self, domains: Collection[str]) -> None:
+        """End the pauses of these domains, whose last attempts have failed."""
+        ...
+
     def close(self) -> None:
         """This program is ending."""
         ...
@@ -37,6 +41,9 @@ class LocalIssuer:
     """The cluster's own authority, which is created when the first domain needs it."""
 
     port = 0
+
+    def retry(self, domains: Collection[str]) -> None:
+        """It has no pauses."""
 
     def close(self) -> None:
         """Nothing runs."""

@@ -214,6 +214,8 @@ class DomainPublisher(Actor):
                     self._ports = ports
                     self._poll_after(0)
             case DescribeDomains():
+                if message.retries:
+                    self._retry_certificates(message.cluster, message.retries)
                 answer = NodeAnswer(ref=message.ref, node=message.name, value=self._report_of(message.cluster))
                 self.context.send(message.reply_to, answer)
             case _Poll():
@@ -397,6 +399,18 @@ class DomainPublisher(Actor):
                 self._certified = frozenset(selected)
                 return
             self._selection.refuse(selected, refused)
+
+    def _retry_certificates(self, cluster: str, services: tuple[str, ...]) -> None:
+        """Ask the authority again for the failed domains of these services."""
+        failed = [
+            site.domain
+            for site in self._sites.get(cluster, ())
+            if site.service in services
+            if site.domain in self._renewals or self._problems.get(f"{site.domain}{site.path}", "") not in ("", PENDING)
+        ]
+        if failed and self._issuer.port:
+            self._issuer.retry(failed)
+            self._poll_after(0)
 
     def _is_renewal(self, domain: str, known: tuple[CertificateRecord, ...]) -> bool:
         """Whether the former certificate of a domain is still valid."""

@@ -66,6 +66,9 @@ class _InstantIssuer:
 
     port = 0
 
+    def retry(self, domains: Collection[str]) -> None:
+        """It has no pauses."""
+
     def obtain(self, domains: Collection[str], known: Sequence[CertificateRecord], now_s: float) -> Obtained:
         missing = due(domains, known, "local", now_s)
         return Obtained(tuple([(_make_certificate(domain, now_s), before) for domain, before in missing.items()]))

@@ -239,3 +239,16 @@ def test_the_parser_of_certbot_ignores_the_settings_of_the_machine(tmp_path: Pat
     program.chmod(0o755)
     until(CertbotRun(str(program), tmp_path, "https://10.0.0.9/directory", None, "shop.example.com", []).has_ended)
     assert (tmp_path / "output").read_text() == "False https://10.0.0.9/directory\n"
+
+
+@pytest.mark.slow
+def test_a_deployment_tries_again_at_once_but_only_five_times_an_hour(certbot: Certbot, tmp_path: Path) -> None:
+    obtained(certbot, NOW_S)
+    for _ in range(4):
+        certbot.retry(["shop.example.com"])
+        assert certbot.obtain(["shop.example.com"], LOCAL, NOW_S).problems == {"shop.example.com": PENDING}
+        assert obtained(certbot, NOW_S).problems["shop.example.com"].endswith("to this cluster")
+    install_issuing(tmp_path)
+    certbot.retry(["shop.example.com"])
+    assert "allow no attempt now" in obtained(certbot, NOW_S).problems["shop.example.com"]
+    assert obtained(certbot, NOW_S + 3_601).certificates
