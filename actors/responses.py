@@ -519,6 +519,8 @@ class TaskView(TypedDict):
     """One attempt to run the replica of a slot."""
 
     id: int
+    name: NotRequired[str]
+    """The name of its replica: shop_web.1."""
     service: str
     slot: int
     node: str
@@ -554,6 +556,8 @@ class TaskView(TypedDict):
     """Only if the service has a health check."""
     health_problem: NotRequired[str | None]
     """The message of the last failed check."""
+    engine_problem: NotRequired[str]
+    """Present if its engine does not answer, so that these fields are only the last known ones."""
     start_s: NotRequired[float | None]
     """How long it needed to pass its health check and open its ports, if it has either, and its server saw it start."""
     usage: NotRequired[dict[str, float] | None]
@@ -566,6 +570,63 @@ class TaskList(TypedDict):
 
     metadata: Metadata
     results: list[TaskView]
+
+
+ReplicaState = Literal[
+    "waiting", "starting", "running", "unhealthy", "crashing", "restarting", "out-of-memory", "cannot-start",
+    "stopping", "stopped", "exited", "completed", "scheduled", "unknown",
+]  # fmt: skip
+
+
+class ReplicaEnd(TypedDict):
+    """How a replica last ended by itself, with its present version."""
+
+    state: ReplicaState
+    count: int
+    """How often it has ended, as counted by the restart policy."""
+    age_s: float
+    exit_code: int | None
+    reason: str
+    """What has happened, followed by the last lines of output."""
+
+
+class ReplicaView(TypedDict):
+    """A replica that should run, or has finished or was stopped."""
+
+    name: str
+    """As in logs: shop_web.1. During an update, the old and the new replica can have the same."""
+    service: str
+    slot: int
+    version: int
+    release: int | None
+    """The release of its stack that last changed it. Without a stack, its version."""
+    state: ReplicaState
+    """It is `crashing` after an error and `restarting` after exit code 0 if it will start again, and otherwise
+    `exited` or `completed`."""
+    age_s: float | None
+    status: str
+    """The state and its age in words: up 3 min (healthy)."""
+    reason: NotRequired[str]
+    last_end: NotRequired[ReplicaEnd]
+    published_ports: NotRequired[list[PublishedPortView]]
+    ports: NotRequired[list[str]]
+    """The same in words: 0.0.0.0:8080->80/tcp (proxy)."""
+    task: NotRequired[int]
+    """Its current task, if it has one. The remaining fields are as in a task."""
+    node: NotRequired[str]
+    role: NotRequired[Literal["primary", "standby"]]
+    is_simulated: NotRequired[bool]
+    runtime: NotRequired[Literal["container", "process"]]
+    address: NotRequired[str | None]
+    health: NotRequired[Literal["starting", "healthy", "unhealthy"] | None]
+    usage: NotRequired[dict[str, float] | None]
+
+
+class ReplicaList(TypedDict):
+    """The replicas of a cluster, a stack or a service."""
+
+    metadata: Metadata
+    results: list[ReplicaView]
 
 
 class UploadPlan(TypedDict):

@@ -30,6 +30,14 @@ def span(seconds: float) -> str:
     return counted(round(seconds / 86_400), "day")
 
 
+def short_span(seconds: float) -> str:
+    """`40 s`, `3 min`, `2 h`, `5 days`, for tables."""
+    for size, unit, most in ((1, "s", 60), (60, "min", 60), (3_600, "h", 48)):
+        if seconds < size * most:
+            return f"{int(seconds // size)} {unit}"
+    return counted(int(seconds // 86_400), "day")
+
+
 def some(names: Sequence[str], noun: str = "node") -> str:
     """`node_1`, `node_1 and node_2`, or `12 nodes`"""
     if len(names) > 3:

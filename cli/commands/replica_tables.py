@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import click
 
+from raftyard.actors.errors import NotPermitted, UnknownStack
 from raftyard.api.client import Client
 
 from ..client.declaring import name_of, shown_as, with_client
@@ -13,6 +15,7 @@ from ..client.lookups import (
     current_project,
     find_stack,
     list_all_replicas,
+    list_for_ps,
     list_replicas_here,
     read_stack,
     replicas_of,
@@ -20,9 +23,10 @@ from ..client.lookups import (
 from ..client.node_names import with_node_names
 from ..client.stated_project import stated_project
 from ..output.past_usage import past_usage
-from ..output.printing import Rows
+from ..output.printing import Answer, Rows
+from ..output.replicas import lay_out_replicas
 from ..output.screen import keep_showing
-from ..output.tables import TASKS, USAGE
+from ..output.tables import USAGE
 from ..stacks.options import with_selection
 from ..stacks.selection import Selection
 
@@ -33,15 +37,20 @@ if TYPE_CHECKING:
 @click.command("ps")
 @with_selection()
 @click.option("-a", "--all", "is_all", is_flag=True, help="List all services, also in a project's directory.")
-@shown_as(TASKS, has_addresses=True)
-def ps(client: Client, selection: Selection, is_all: bool) -> TaskList:
+@shown_as(lay_out_replicas, has_addresses=True)
+def ps(client: Client, selection: Selection, is_all: bool) -> Answer:
     """List the replicas of services or stacks.
 
     The default is the project in this directory if it is deployed, and otherwise all services.
     """
-    if not (selection.names or selection.project):
-        return list_all_replicas(client) if is_all else list_replicas_here(client)
-    return replicas_of(client, [match.service["name"] for match in selection.resolve_services(client)])
+    if selection.names or selection.project:
+        names = [match.service["name"] for match in selection.resolve_services(client)]
+        paths = [f"services/{name}/replicas" for name in sorted(names)]
+        return list_for_ps(client, paths, lambda: replicas_of(client, names))
+    if not is_all and (project := current_project()):
+        with suppress(UnknownStack, NotPermitted):
+            return list_for_ps(client, [f"stacks/{project}/replicas"], lambda: list_replicas_here(client))
+    return list_for_ps(client, ["replicas"], lambda: list_all_replicas(client))
 
 
 @click.command("stats")

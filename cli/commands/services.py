@@ -15,11 +15,12 @@ from raftyard.actors.problems.words import counted
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, add_actions, name_of, shown_as, with_client
-from ..client.lookups import replicas_of
+from ..client.lookups import list_for_ps, read_replicas, replicas_of
 from ..client.short_names import full_service_name
 from ..errors import Failed, Invalid
 from ..output.deployment_notes import finish
 from ..output.printing import Answer, Rows
+from ..output.replicas import REPLICAS, lay_out_replicas
 from ..output.rollout import follow_removal, follow_services, with_removal_wait, with_wait
 from ..output.service_settings import settings_of
 from ..output.standbys import describe_upgrade, standbys_of
@@ -31,7 +32,7 @@ from .service_options import ServiceChange, version_option, with_change, with_ne
 from .standbys import rebuild_standby, revert_upgrade, switchover, upgrade
 
 if TYPE_CHECKING:
-    from raftyard.actors.responses import TaskList
+    pass
 
 _SCALED = re.compile(r"(?P<name>.+)=(?P<replicas>\d{1,9})", re.ASCII)
 _yes_option = click.option("-y", "--yes", "is_agreed", is_flag=True, help="Do not ask about dangerous changes.")
@@ -86,7 +87,9 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
             yield f"continue: raftyard service resume {shown['name']}"
     if shown.get("image_check", {}).get("state") == "checking":
         yield "looking for a newer image"
-    if shown["tasks"]:
+    if shown["replica_states"]:
+        yield Rows(REPLICAS, shown["replica_states"])
+    elif shown["tasks"]:
         yield Rows(TASKS, shown["tasks"])
 
 
@@ -96,15 +99,16 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
 def _inspect(client: Client, name: str) -> Answer:
     """Show a service and its replicas."""
     shown = client.ask("GET", f"services/{name}")
-    return shown | {"tasks": client.all(f"services/{name}/tasks")["results"]}
+    states = read_replicas(client, [f"services/{name}/replicas"]).get("replicas", [])
+    return shown | {"tasks": client.all(f"services/{name}/tasks")["results"], "replica_states": states}
 
 
 @service.command("ps", hidden=True)
 @name_of("services", "names", nargs=-1, required=True)
-@shown_as(TASKS, has_addresses=True)
-def _ps(client: Client, names: tuple[str, ...]) -> TaskList:
+@shown_as(lay_out_replicas, has_addresses=True)
+def _ps(client: Client, names: tuple[str, ...]) -> Answer:
     """List the replicas of services."""
-    return replicas_of(client, names)
+    return list_for_ps(client, [f"services/{name}/replicas" for name in names], lambda: replicas_of(client, names))
 
 
 service.add_alias(logs)

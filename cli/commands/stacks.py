@@ -10,10 +10,11 @@ import click
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, as_json, make_alias, name_of, shown_as, with_client
-from ..client.lookups import replicas_of
+from ..client.lookups import list_for_ps, replicas_of
 from ..output.printing import Answer, Rows
+from ..output.replicas import lay_out_replicas
 from ..output.rollout import follow_removal, with_removal_wait, with_wait
-from ..output.tables import SERVICES, STACKS, TASKS
+from ..output.tables import SERVICES, STACKS
 from ..stacks.commands.deployment_options import with_deployment_options
 from ..stacks.commands.preview import preview_deployment
 from ..stacks.commands.rollback import roll_back_stack
@@ -22,7 +23,7 @@ from ..stacks.deployment_request import Deployment
 from ..stacks.options import with_sources
 
 if TYPE_CHECKING:
-    from raftyard.actors.responses import TaskList
+    pass
 
 
 @click.group("stack", cls=Commands)
@@ -85,10 +86,11 @@ def _services(client: Client, name: str) -> Answer:
 
 @stack.command("ps", hidden=True)
 @name_of("stacks")
-@shown_as(TASKS, has_addresses=True)
-def _ps(client: Client, name: str) -> TaskList:
+@shown_as(lay_out_replicas, has_addresses=True)
+def _ps(client: Client, name: str) -> Answer:
     """List the replicas of a stack."""
-    return replicas_of(client, [service["name"] for service in client.ask("GET", f"stacks/{name}")["services"]])
+    services = [service["name"] for service in client.ask("GET", f"stacks/{name}")["services"]]
+    return list_for_ps(client, [f"stacks/{name}/replicas"], lambda: replicas_of(client, services))
 
 
 @stack.command("remove")

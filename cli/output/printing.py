@@ -63,15 +63,12 @@ class Table(Generic[Row]):
         notes = [column for column in columns if column.is_note]
         if width is None or not notes or max(map(len, complete)) <= width:
             return complete
-        import textwrap  # Imported here, because most tables fit.
-
         head, *short = _aligned([column for column in columns if not column.is_note], rows)
         lines = [head]
         for line, row in zip(short, rows, strict=True):
             lines.append(line)
             for column in notes:
-                note = printable(str(column.of(row)))
-                lines += textwrap.wrap(note, max(width, 40), initial_indent="    ", subsequent_indent="    ")
+                lines += wrap_note(str(column.of(row)), width)
         return lines
 
     def names(self, rows: Iterable[Row]) -> list[str]:
@@ -88,6 +85,20 @@ class Table(Generic[Row]):
 
 def _aligned(columns: Sequence[Column[Row]], rows: Iterable[Row]) -> list[str]:
     return table([column.title.upper() for column in columns], [[column.of(row) for column in columns] for row in rows])
+
+
+def wrap_note(text: str, width: int) -> list[str]:
+    """Break a text into indented lines, to follow its row of a table."""
+    return wrap_words(f"    {printable(text)}", width, "    ") if text else []
+
+
+def wrap_words(text: str, width: int, indent: str = "") -> list[str]:
+    """Break a line at spaces, so that names and paths stay whole. `indent` precedes the further lines."""
+    if len(text) <= width:
+        return [text]
+    import textwrap  # Imported here, because most lines fit.
+
+    return textwrap.wrap(text, max(width, 40), subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
 
 
 def terminal_width() -> int | None:

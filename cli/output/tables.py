@@ -82,7 +82,7 @@ SERVICES_WITH_USAGE: Table[ServiceLoad] = Table(
 """The totals of all replicas. 100 % is one core, as in `docker stats`."""
 
 TASKS: Table[TaskView] = Table(
-    Column("Replica", lambda task: f"{task['service']}.{task['slot']}"),
+    Column("Replica", lambda task: task.get("name") or f"{task['service']}.{task['slot']}"),
     Column("Task", lambda task: task["id"]),
     _HOSTNAME,
     Column("Node", lambda task: task["node"]),

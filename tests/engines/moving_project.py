@@ -20,7 +20,7 @@ class MovingProject:
     def write(self, text: str, name: str = "compose.yaml") -> None:
         (self.folder / name).write_text(text)
 
-    def start(self, command: str) -> subprocess.Popen[str]:
+    def start(self, command: str, *, stderr: int = subprocess.STDOUT) -> subprocess.Popen[str]:
         program, *words = shlex.split(command.replace("docker compose", "compose"))
         programs = {"compose": reference_loader(), "raftyard": [str(Path(sys.executable).with_name("raftyard"))]}
         return subprocess.Popen(
@@ -29,7 +29,7 @@ class MovingProject:
             env=self.environment,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
+            stderr=stderr,
             text=True,
         )
 

@@ -34,7 +34,7 @@ BUILT = {
 
 def running(machine: Machine) -> int:
     """The number of replicas."""
-    return machine.run("raftyard ps").stdout.count(" running ")
+    return machine.run("raftyard ps").stdout.count(" up ")
 
 
 def answers(machine: Machine) -> bool:

@@ -81,10 +81,10 @@ class ServedSimulation:
 
 
 @contextmanager
-def served_simulation() -> Iterator[ServedSimulation]:
-    """One node, on which nothing is deployed yet."""
+def served_simulation(**settings: Any) -> Iterator[ServedSimulation]:
+    """One node, on which nothing is deployed yet. `settings` are those of its orchestrator."""
     sim, proxy = Simulation(1, cluster=ClusterShape(engine=EngineShape()), always=()), VisitedProxy()
-    sim.orchestrator_settings = replace(sim.orchestrator_settings, proxy=proxy)
+    sim.orchestrator_settings = replace(sim.orchestrator_settings, proxy=proxy, **settings)
     with sim:
         sim.eventually("leader is not None")
         sim.wait(1)

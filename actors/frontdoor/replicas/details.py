@@ -6,14 +6,18 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from ...leader.answers.replicas import REPLICAS
 from ...leader.answers.stacks import STACK
 from ...messages import DescribeReplicas, RemoveEngineVolume
 from ...problems.engines import engine_problems
-from ...responses import ProblemView, ServiceDetail, StackDetail, TaskList
+from ...problems.replica_status import with_status
+from ...requests import ListReplicas
+from ...responses import ProblemView, ReplicaList, ServiceDetail, StackDetail, TaskList
 from ...system import Promise
-from ..base.part import Part, PartContext, kept
+from ..base.part import Part, PartContext, handles, kept
 from ..base.questions import Answers
-from .port_views import show_ports, with_free_numbers
+from ..base.refusals import unknown_service, unknown_stack
+from .port_views import show_ports, with_free_numbers, with_real_ports
 
 VOLUMES_S = 5.0
 VIEW_S = 0.5
@@ -34,6 +38,27 @@ class ReplicaDetails(Part):
     def has_engines(self) -> bool:
         """Whether replicas here are real."""
         return bool(self._engines)
+
+    @handles(ListReplicas)
+    def list_replicas(self, request: ListReplicas) -> Promise[ReplicaList]:
+        """Combine what the leader and the engines know of each replica."""
+        names, cluster = (request.stack or "", self.published_at), self._door.id
+        asked = REPLICAS(request.service, names=names, offset=request.offset, limit=request.limit)
+        missing = unknown_stack(request.stack, cluster) if request.stack else unknown_service(request.service, cluster)
+        return self._questions.ask_leader(asked, missing).then(self._add_to_replicas)
+
+    def _add_to_replicas(self, shown: ReplicaList) -> Promise[ReplicaList]:
+        def read(answers: Answers) -> ReplicaList:
+            reports = {task: answer.value for answer in answers.values() for task in answer.value["replicas"]}
+            rows = []
+            for row in shown["results"]:
+                report = reports.get(row.get("task"), {})
+                seen = report["replicas"][row["task"]] if report else {}
+                proxied = [port for service, port in report.get("service_ports", ()) if service == row["service"]]
+                rows.append(with_real_ports(with_status(row, seen), seen, proxied))
+            return {**shown, "results": rows}
+
+        return self._describe(tasks=tuple([row["task"] for row in shown["results"] if "task" in row])).then(read)
 
     def add_to_tasks(self, shown: TaskList) -> Promise[TaskList]:
         """Add what only the engines know to a list of tasks."""

@@ -7,8 +7,8 @@ from typing import Any
 
 import msgspec
 
-from ...problems.published_ports import list_published_ports
-from ...responses import PublishedPortView, ServiceSummary
+from ...problems.published_ports import describe_port, list_published_ports
+from ...responses import PublishedPortView, ReplicaView, ServiceSummary
 from ...state.specs.service import ServiceSpec
 
 
@@ -45,3 +45,16 @@ def with_free_numbers(
         numbers = {other["published"] for other in candidates if (other.get("target"), other["protocol"]) == inside}
         filled += [port | {"published": number} for number in sorted(numbers)] or [port]
     return filled
+
+
+def with_real_ports(row: ReplicaView, seen: Mapping[str, Any], proxied: Sequence[Mapping[str, Any]]) -> ReplicaView:
+    """Correct the ports of a replica's spec by what Docker has bound for it, and what its host's proxy has opened."""
+    ports = with_free_numbers(row.get("published_ports", ()), [{"replicas": {}, "ports": proxied}])
+    if bound := seen.get("published_ports"):
+        ports = [*[port for port in ports if port["publisher"] != "docker"], *bound]
+    problems = {(port["published"], port["protocol"]): port["problem"] for port in proxied if "problem" in port}
+    for position, port in enumerate(ports):
+        if port["publisher"] == "proxy" and (problem := problems.get((port["published"], port["protocol"]))):
+            ports[position] = port | {"is_closed": True}
+            row = row | {"reason": row.get("reason") or problem}
+    return row | {"published_ports": ports, "ports": [describe_port(port) for port in ports]} if ports else row

@@ -20,7 +20,7 @@ def _list_tasks(source: Source, question: Question) -> responses.TaskList | None
     attempts = {service: restarts.attempts(state.restarts(service)) for service in services}
     shown = []
     for task in tasks:
-        view = _task_view(task, source)
+        view = task_view(task, source)
         exit = exits[task.service].get(task.slot)
         if exit is not None:
             view["last_exit"] = {"id": exit.task, "exit_code": exit.code, "reason": exit.reason}
@@ -36,14 +36,16 @@ def _describe_task(source: Source, question: Question) -> responses.TaskView | N
     task = source.state.task(int(name)) if name and name.isdecimal() else None
     if task is None:
         return None
-    view = _task_view(task, source)
+    view = task_view(task, source)
     view["is_simulated"] = source.state.is_simulated(task)
     return view
 
 
-def _task_view(task: TaskRecord, source: Source) -> responses.TaskView:
+def task_view(task: TaskRecord, source: Source) -> responses.TaskView:
+    """Describe a task as far as the log knows it."""
     view: responses.TaskView = {
         "id": task.id,
+        "name": source.state.name_replica(task.service, task.slot, task.version),
         "service": task.service,
         "slot": task.slot,
         "node": source.address(task.node),

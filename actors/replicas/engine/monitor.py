@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ...causes.failed_checks import write_unhealthy
 from ...causes.stored import describe
 from ...messages import Message
 from ...runtimes.interface import Kind, ObservedReplica, Pauses, ReplicaKey, Runtime
@@ -223,7 +224,7 @@ class ReplicaMonitor:
 
     def _unhealthy(self, replica: ObservedReplica) -> Ended:
         """Describe the end of a replica whose health check has failed."""
-        reason = f"unhealthy: {self.checks.problem(replica.id)}"
+        reason = write_unhealthy(self.checks.problem(replica.id))
         started_s = self.checks.started_for_s(replica.id, self._context.now_ns())
         if started_s is not None:
             reason += f"; {self._slow_starts.was_too_slow(self._table.wanted[replica.key], started_s)}"

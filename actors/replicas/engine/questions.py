@@ -113,6 +113,9 @@ class EngineQuestions:
         value: dict[str, Any] = {"replicas": views, "pull": pull, "ports": ports, "problem": problem}
         if refusal := next(filter(None, map(self._images.keeper.refusal, upcoming)), None):
             value["pull_problem"] = refusal.reason
+        if question.tasks:
+            own = [port for port in self._ports.statuses if port.cluster == question.cluster]
+            value["service_ports"] = [[port.service, port_view(port)] for port in own]
         if question.with_health:
             health = engine_health(
                 self._kind,
@@ -153,6 +156,8 @@ class EngineQuestions:
         tracked = self._table.tracked[key]
         seen = tracked.current
         view = replica_view(wanted, seen, self._checks, None if seen is None else self._used.get(seen.id))
+        if self._table.away:
+            view["engine_problem"] = self._table.away
         if tracked.ready_after_ns:
             view["start_s"] = round(max(tracked.ready_after_ns.values()) / NS_PER_S, 1)
         return view

@@ -140,6 +140,7 @@ def _joined_views(values: list[dict[str, Any]]) -> dict[str, Any]:
         "replicas": {task: view for value in values for task, view in value["replicas"].items()},
         "pull": next((value["pull"] for value in values if value["pull"]), None),
         "ports": [port for value in values for port in value["ports"]],
+        "service_ports": [port for value in values for port in value.get("service_ports", ())],
         "problem": "; ".join([value["problem"] for value in values if value["problem"]]),
         "volumes": [volumes for value in values for volumes in value.get("volumes", ())],
         "health": [health for value in values for health in value.get("health", ())],

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ...causes.kinds import Cause
+from ...causes.packed import unpack_cause
+from ..services.like_compose import number_replica
 from ..specs.service import runtime_of
 from ..tables.cluster_tables import ClusterTables
 from ..tables.restarted_nodes import has_refused
@@ -98,6 +101,16 @@ class TaskQueries:
         if found is None or node is None or not (node.runtimes or found.spec.runtime):
             return True
         return runtime_of(found.template_at(task.version), node.runtimes) == "simulated"
+
+    def name_replica(self, service: str, slot: int, version: int) -> str:
+        """Return the name by which users know a replica. It has the number of its container, which updates keep."""
+        found = self._tables.services.find(service)
+        return f"{service}.{slot if found is None else number_replica(self._tables, found, slot, version)}"
+
+    def notice_about_task(self, task: TaskRecord) -> Cause | None:
+        """Return what its node has reported about a replica that has not ended."""
+        notices = [notice for notice in self.notices(task.node) if notice.task == task.id]
+        return unpack_cause(notices[0].cause, notices[0].text) if notices else None
 
     def news_in(self, node: str, updates: Ints) -> Ints:
         """The rows (first task ID, count, state) of a node's report that contain new information."""

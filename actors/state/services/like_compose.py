@@ -6,6 +6,8 @@ Every start is still a new task. It takes over the container of the previous one
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ..specs.service import is_temporary
 from ..specs.update_defaults import has_canary, update_policy
 from ..specs.volumes import of_slot
@@ -47,6 +49,14 @@ def number_additional_slots(tables: ClusterTables, service: Service, version: in
     replicas = tables.replicas_of(service).of_version(version)
     additional = sorted([slot for slot in replicas.slots.tolist() if slot > service.replicas], reverse=True)
     return dict(zip(additional, reversed(replicas.unused_slots(service.replicas)), strict=False)) if additional else {}
+
+
+def number_replica(tables: ClusterTables, service: Service, slot: int, version: int) -> int:
+    """Return the number in the name of a replica, as its host derives it from its assignments."""
+    likeness = describe_likeness(service, ()) if service.like_compose and slot > service.replicas else None
+    if likeness is None:
+        return slot
+    return replace(likeness, numbers=number_additional_slots(tables, service, version)).number_replica(slot)
 
 
 def _keeps_containers(service: Service) -> bool:

@@ -1,0 +1,217 @@
+"""The leader's list of replicas: every one that should run, whether or not it has a task, and those that have finished.
+
+This decides their states, as far as the log knows them. `problems/replica_status.py` adds what engines know, and
+puts the result into words.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+
+import msgspec
+
+from ...causes.failed_checks import read_unhealthy
+from ...causes.memory import read_kill
+from ...causes.stored import describe
+from ...messages import Question
+from ...problems.crashes import SHORTEST_MS
+from ...problems.published_ports import list_published_ports
+from ...responses import ReplicaEnd, ReplicaList, ReplicaState, ReplicaView
+from ...state.tables import exit_history, restarts
+from ...state.values.records import ServiceRecord, TaskRecord
+from ...state.values.task_states import TaskState
+from .kinds import QuestionKind, Source
+from .tasks import task_view
+
+MAX_ENDS = 2_000
+"""How many ended tasks of a service are considered."""
+
+
+def _list_replicas(source: Source, question: Question) -> ReplicaList | None:
+    """`name` selects a service. `names` are the stack, if any, and the asking host's address for published ports."""
+    state, (stack, published_at) = source.state, question.names
+    if question.name is not None:
+        records = [*filter(None, [state.service(question.name)])]
+    else:
+        records = [record for record in state.services() if stack in ("", record.stack)]
+    if not records and (stack or question.name is not None):
+        return None
+    count, rows = 0, list[ReplicaView]()
+    for record in sorted(records, key=lambda record: record.name):
+        replicas = _ServiceReplicas(source, record, published_at)
+        offset = max(0, question.offset - count)
+        if offset < replicas.count and len(rows) < question.limit:
+            rows += replicas.list_page(offset, question.limit - len(rows))
+        count += replicas.count
+    return {"metadata": {"count": count}, "results": rows}
+
+
+class _ServiceReplicas:
+    """The rows of a service: first its tasks, then the slots that lack one."""
+
+    def __init__(self, source: Source, record: ServiceRecord, published_at: str) -> None:
+        self._source = source
+        self._state = source.state
+        self._record = record
+        self._published_at = published_at
+        self._tasks, _ = self._state.task_page(record.name, 0, 0)
+        self._expected = record.replicas
+        if record.is_stopped or (record.spec.is_cron and not record.replicas):
+            self._expected = 1 if record.spec.is_global else record.spec.replicas
+        present = self._tasks if record.is_stopped else record.placed + record.lost
+        self.count = self._tasks + max(0, self._expected - present)
+
+    def list_page(self, offset: int, limit: int) -> list[ReplicaView]:
+        _, tasks = self._state.task_page(self._record.name, offset, limit)
+        rows = [self._describe_task(task) for task in tasks]
+        first, end = max(0, offset - self._tasks), min(offset + limit, self.count) - self._tasks
+        if first < end:
+            rows += map(self._describe_empty_slot, self._list_empty_slots(end)[first:])
+        return sorted(rows, key=lambda row: (len(row["name"]), row["name"], row["version"]))
+
+    def _list_empty_slots(self, count: int) -> list[int]:
+        """Slots whose replicas have ended come first, because updates use slots beyond the number of replicas."""
+        record = self._record
+        tasks = self._state.tasks_of_numbers([record.number])
+        unused = (tasks if record.is_stopped else tasks.desired()).unused_slots(len(tasks) + count)
+        idle = restarts.slots_of(self._state.restarts(record.name), *restarts.IDLE).tolist()
+        return list(dict.fromkeys([*idle, *unused]))[:count]
+
+    def _describe_task(self, task: TaskRecord) -> ReplicaView:
+        view, row = task_view(task, self._source), self._begin_row(task.slot, task.version)
+        row |= {"task": task.id, "node": view["node"], "age_s": view["age_s"]}
+        row["is_simulated"] = self._state.is_simulated(task)
+        if "role" in view:
+            row["role"] = view["role"]
+        end = row.get("last_end")
+        if view.get("is_unknown"):
+            return row | {"state": "unknown", "age_s": None, "reason": "its host does not respond"}
+        if task.desired != TaskState.RUNNING:
+            return row | {"state": "stopping", "age_s": None}
+        if task.slot in self._record.stopped_slots and task.state < TaskState.STARTING:
+            return row | {"state": "stopped"}
+        if task.state < TaskState.RUNNING and (notice := self._state.notice_about_task(task)):
+            row["reason"] = str(notice)
+            if task.state < TaskState.STARTING:
+                return row | {"state": "waiting"}
+        elif end is not None and _is_still_failing(task, view["age_s"], end):
+            return row | {"state": end["state"], "age_s": end["age_s"]}
+        if self._record.spec.ports:
+            row["published_ports"] = list_published_ports(self._record.spec, self._record.stack, self._published_at)
+        return row | {"state": "running" if task.state == TaskState.RUNNING else "starting"}
+
+    def _describe_empty_slot(self, slot: int) -> ReplicaView:
+        record, past = self._record, self._last_tasks.get(slot)
+        has_ended = past is not None and slot in self._attempts
+        row = self._begin_row(slot, past.version if past and has_ended else record.template)
+        if record.is_stopped:
+            return row | {"state": "stopped", "age_s": self._stopped_for_s}
+        if slot in record.stopped_slots:
+            return row | {"state": "stopped", "age_s": None if past is None else self._age_s(past)}
+        if past is not None and "last_end" in row and (slot in self._final_slots or slot in self._delayed_slots):
+            row["node"] = self._source.address(self._state.node_table().records[past.node].name)
+            return row | {"state": row["last_end"]["state"], "age_s": row["last_end"]["age_s"]}
+        if slot in self._final_slots:  # The history has a limit.
+            return row | {"state": "completed" if slot in self._completed_slots else "exited"}
+        if not record.replicas:
+            return row | {"state": "scheduled"}
+        return row | {"state": "waiting", "reason": self._why_waiting}
+
+    def _begin_row(self, slot: int, version: int) -> ReplicaView:
+        service = self._record.name
+        row = ReplicaView(
+            name=self._state.name_replica(service, slot, version),
+            service=service,
+            slot=slot,
+            version=version,
+            release=None if self._record.stack else version,
+            state="unknown",
+            status="",
+            age_s=None,
+        )
+        # How another version has ended says nothing about this one.
+        past = self._last_tasks.get(slot)
+        if past and past.version == version and past.state != TaskState.SHUTDOWN and self._attempts.get(slot):
+            row["last_end"] = self._describe_end(past)
+        return row
+
+    def _describe_end(self, past: exit_history.Past) -> ReplicaEnd:
+        exit = self._exits.get(past.slot)
+        if exit is None or exit.task != past.task:
+            exit = exit_history.Exit(task=past.task, slot=past.slot)
+        return ReplicaEnd(
+            state=_classify_end(past.state, exit.reason, is_final=past.slot in self._final_slots),
+            count=self._attempts[past.slot],
+            age_s=self._age_s(past),
+            exit_code=exit.code,
+            reason=describe(exit.reason),
+        )
+
+    def _age_s(self, past: exit_history.Past) -> float:
+        return max(0, self._source.now_ms - past.at_ms) / 1_000
+
+    @cached_property
+    def _last_tasks(self) -> dict[int, exit_history.Past]:
+        return {past.slot: past for past in reversed(self._state.history(self._record.name, MAX_ENDS))}
+
+    @cached_property
+    def _exits(self) -> dict[int, exit_history.Exit]:
+        return self._state.exits(self._record.name)
+
+    @cached_property
+    def _attempts(self) -> dict[int, int]:
+        return restarts.attempts(self._state.restarts(self._record.name))
+
+    @cached_property
+    def _completed_slots(self) -> set[int]:
+        return set(restarts.slots_of(self._state.restarts(self._record.name), restarts.COMPLETED).tolist())
+
+    @cached_property
+    def _final_slots(self) -> set[int]:
+        given_up = restarts.slots_of(self._state.restarts(self._record.name), restarts.GIVEN_UP)
+        return self._completed_slots.union(given_up.tolist())
+
+    @cached_property
+    def _delayed_slots(self) -> set[int]:
+        """Those that wait for their restart. If it is overdue, they wait for something else, such as a host."""
+        delayed = restarts.waiting(self._state.restarts(self._record.name), self._source.now_ms - SHORTEST_MS)
+        return set(delayed[:, restarts.SLOT].tolist())
+
+    @cached_property
+    def _why_waiting(self) -> str:
+        return self._state.why_waiting(self._record.name, self._source.now_ms)
+
+    @cached_property
+    def _stopped_for_s(self) -> float | None:
+        """Only the history knows when a service was stopped."""
+        if self._source.loop is None:
+            return None
+        name = msgspec.json.encode(self._record.name)
+        for entry in reversed(self._state.event_history.sections["changes"]):
+            if entry.kind == "service-set" and b'"service":' + name in entry.data:
+                return max(0, self._source.loop.term.wall_ms() - entry.at_ms) / 1_000 if entry.at_ms else 0.0
+        return None
+
+
+def _classify_end(state: TaskState, reason: str, *, is_final: bool) -> ReplicaState:
+    if state == TaskState.COMPLETE:
+        return "completed" if is_final else "restarting"
+    if state == TaskState.REJECTED:
+        return "cannot-start"
+    if read_kill(reason) is not None:
+        return "out-of-memory"
+    if read_unhealthy(reason) is not None:
+        return "unhealthy"
+    return "exited" if is_final else "crashing"
+
+
+def _is_still_failing(task: TaskRecord, age_s: float, end: ReplicaEnd) -> bool:
+    """Check whether a new attempt has yet to get further than the last one. Otherwise, a crash loop would flicker."""
+    if end["state"] == "unhealthy":
+        return task.state < TaskState.RUNNING
+    if task.state < TaskState.STARTING:
+        return True
+    return end["state"] != "cannot-start" and end["count"] > 1 and age_s * 1_000 < SHORTEST_MS
+
+
+REPLICAS = QuestionKind("replicas", _list_replicas)

@@ -1,0 +1,81 @@
+"""Says how a replica is doing, for `ps` and the dashboard: `up 3 min (healthy)`, `crashed 9 times, exit 1, 7 s ago`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ..causes.failed_checks import read_unhealthy
+from ..causes.memory import read_kill
+from ..causes.stored import describe
+from ..responses import ReplicaEnd, ReplicaView
+from .words import short_span
+
+RECENT_S = 3_600
+"""For this long, a replica that runs again still mentions its last failure."""
+_ENDS = {
+    "crashing": "crashed",
+    "restarting": "exited",
+    "out-of-memory": "out of memory",
+    "cannot-start": "failed to start",
+}
+
+
+def with_status(replica: ReplicaView, seen: Mapping[str, Any]) -> ReplicaView:
+    """Complete the leader's row with what the engine has `seen` of its task, which is newer."""
+    row, end = replica.copy(), replica.get("last_end")
+    for field in ("runtime", "address", "usage", "health"):
+        if field in seen:
+            row[field] = seen[field]
+    if "engine_problem" in seen:
+        return row | {"state": "unknown", "status": "unknown", "age_s": None, "reason": seen["engine_problem"]}
+    if end is not None and row["state"] == end["state"]:
+        row["status"] = _describe_end(end)
+        if end["state"] != "completed" and (cause := _find_cause(end)):
+            row["reason"] = cause
+    elif row["state"] in ("running", "starting") and "exit_code" in seen:
+        row |= {"state": "exited", "status": f"exited with code {seen['exit_code']}", "age_s": 0.0}
+    elif row["state"] in ("running", "starting"):
+        _describe_live(row, seen)
+    elif row["age_s"] is None:
+        row["status"] = row["state"]
+    else:
+        age = short_span(row["age_s"])
+        row["status"] = f"stopped {age} ago" if row["state"] == "stopped" else f"{row['state']} for {age}"
+    return row
+
+
+def _describe_live(row: ReplicaView, seen: Mapping[str, Any]) -> None:
+    age, health, end = short_span(row["age_s"] or 0), seen.get("health"), row.get("last_end")
+    if health == "unhealthy":
+        row |= {"state": "unhealthy", "status": f"up {age} (unhealthy)"}
+    elif row["state"] == "starting":
+        row["status"] = f"starting for {age}"
+    else:
+        row["status"] = f"up {age} (healthy)" if health == "healthy" else f"up {age}"
+    if row["state"] != "running" and "health_problem" in seen:
+        row.setdefault("reason", describe(seen["health_problem"]))
+    elif end is not None and end["age_s"] < RECENT_S:
+        row.setdefault("reason", ": ".join(filter(None, (_describe_end(end), _find_cause(end)))))
+
+
+def _describe_end(end: ReplicaEnd) -> str:
+    state, age = end["state"], f"{short_span(end['age_s'])} ago"
+    if state == "completed":
+        return f"completed {age}"
+    if state == "exited" and end["exit_code"] is not None:
+        return f"exited with code {end['exit_code']}, {age}"
+    parts = [_ENDS.get(state, state) + (f" {end['count']:,} times" if end["count"] > 1 else "")]
+    if state in ("crashing", "restarting") and end["exit_code"] is not None:
+        parts.append(f"exit {end['exit_code']}")
+    return ", ".join([*parts, age])
+
+
+def _find_cause(end: ReplicaEnd) -> str:
+    """Select the line that says more than the status. A reason has the event, and then the last output."""
+    if (kill := read_kill(end["reason"])) is not None:
+        return str(kill)
+    event, _, output = end["reason"].strip().partition("\n")
+    if end["exit_code"] is None or end["state"] == "cannot-start":
+        return read_unhealthy(event) or event
+    return output.rpartition("\n")[2]
