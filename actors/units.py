@@ -9,9 +9,9 @@ NS_PER_S = 1_000_000_000
 LONGEST_S = 1e9
 _NS_PER = {"ns": 1, "us": 1_000, "µs": 1_000, "ms": NS_PER_MS, "s": NS_PER_S}
 _NS_PER |= {"m": 60 * NS_PER_S, "h": 3_600 * NS_PER_S, "d": 86_400 * NS_PER_S, "w": 604_800 * NS_PER_S}
-_PART = re.compile(r"([0-9]{1,18}(?:\.[0-9]+)?)(ns|us|µs|ms|s|m|h|d|w)")
-DURATION_PATTERN = f"(?:{_PART.pattern})+"
-"""What `duration_ns` accepts, for schemas."""
+DURATION_UNITS = "|".join(_NS_PER)
+"""For the patterns of schemas."""
+_PART = re.compile(rf"(\d{{1,18}}(?:\.\d+)?)({DURATION_UNITS})", re.ASCII)
 
 
 def duration_ns(text: str) -> int | None:

@@ -9,7 +9,7 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
-from raftyard.actors.units import DURATION_PATTERN
+from raftyard.actors.units import DURATION_UNITS
 
 Id = Annotated[str, msgspec.Meta(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}\Z")]
 Host = Annotated[str, msgspec.Meta(pattern=r"^[A-Za-z0-9.\-]{1,253}\Z")]
@@ -173,7 +173,7 @@ class EventList(msgspec.Struct, kw_only=True):
     results: list[EventView]
 
 
-DURATION = rf"^{DURATION_PATTERN}\Z"
+DURATION = rf"^([0-9]{{1,9}}(\.[0-9]{{1,9}})?({DURATION_UNITS}))+\Z"
 Duration = Annotated[str, msgspec.Meta(pattern=DURATION, examples=["20ms", "1.5s"])]
 Share = Annotated[float, msgspec.Meta(ge=0, le=1)]
 

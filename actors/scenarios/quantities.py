@@ -9,14 +9,14 @@ from typing import Annotated
 from msgspec import Meta
 
 from ..faults.amounts import ns_of as ns_of, share_of as share_of
-from ..units import DURATION_PATTERN
+from ..units import DURATION_UNITS
 
 _MOMENT = r"(?!0000)\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])T([01]\d|2[0-3]):[0-5]\d(:[0-5]\d)?Z"
 
 Duration = Annotated[
     str,
     Meta(
-        pattern=f"^{DURATION_PATTERN}$",
+        pattern=rf"^(\d{{1,18}}(\.\d+)?({DURATION_UNITS}))+$",
         description="A time with its unit: 250ms, 5s, 2m.",
         extra={"means": "a time with its unit, such as 250ms, 5s or 2m"},
     ),
