@@ -52,6 +52,7 @@ class RunReplicas(Message, frozen=True, kw_only=True, gc=False):
     """Images that a rollback would need."""
     jobs: tuple[VolumeJob, ...] = ()
     kept_slots: tuple[KeptSlot, ...] = ()
+    restarted_templates: tuple[tuple[str, tuple[int, ...]], ...] = ()
     ranks: tuple[tuple[str, str], ...] = ()
     open_ports: tuple[tuple[str, HostPort], ...] = ()
 

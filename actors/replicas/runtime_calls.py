@@ -1,5 +1,5 @@
 """Schedules the calls of a runtime for an engine's workers: lists first, then calls about replicas, then health checks
-and pulls, which must never delay the others.
+and the rest, which must never delay these. Pulls have workers of their own (`images/pulls.py`).
 
 Callers name a method of the Protocol, so mypy checks its arguments and its result:
 
@@ -14,9 +14,8 @@ from typing import Any, Literal, TypeVar, TypeVarTuple
 
 import msgspec
 
-from ..runtimes.interface import PullProgress, Runtime, RuntimeImages, RuntimeVolumes
-from ..state.specs.service import ServiceSpec
-from .engine_messages import CallResult, CallRuntime, PullReport
+from ..runtimes.interface import Runtime, RuntimeImages, RuntimeVolumes
+from .engine_messages import CallResult, CallRuntime
 
 Lane = Literal[
     "kill", "fence", "logins", "list", "save", "call", "check", "ports", "read", "search", "image", "restore",
@@ -43,8 +42,6 @@ LIMITS: dict[Lane, int] = {
 """The maximum number of simultaneous calls of each kind, in order of priority. Reading long output to save it occupies
 a processor, which heartbeats need, too."""
 
-Progress = Callable[[PullProgress], None]
-
 _Part = TypeVar("_Part", bound=Runtime | RuntimeImages | RuntimeVolumes)
 _Arguments = TypeVarTuple("_Arguments")
 _Result = TypeVar("_Result")
@@ -56,7 +53,6 @@ class _Call(msgspec.Struct, frozen=True, kw_only=True):
     method: str
     arguments: tuple[Any, ...]
     then: Callable[[CallResult[Any]], None]
-    progress: Progress | None = None
 
 
 class RuntimeCalls:
@@ -82,18 +78,6 @@ class RuntimeCalls:
         """Have a worker call the method, and pass on its result."""
         self._waiting[lane].append(_Call(lane=lane, method=_path(method), arguments=arguments, then=then))
 
-    def pull(
-        self,
-        method: Callable[[RuntimeImages, ServiceSpec, Progress, *_Arguments], str],
-        spec: ServiceSpec,
-        *arguments: *_Arguments,
-        progress: Progress,
-        then: Callable[[CallResult[str]], None],
-    ) -> None:
-        """Have a worker pull an image, and pass on the result. `progress` is called in the engine's thread."""
-        call = _Call(lane="image", method=_path(method), arguments=(spec, *arguments), then=then, progress=progress)
-        self._waiting[call.lane].append(call)
-
     def start(self) -> Iterator[tuple[str, CallRuntime]]:
         """Start as many waiting calls as the limits allow, and yield each with its worker."""
         for lane, limit in LIMITS.items():
@@ -103,12 +87,6 @@ class RuntimeCalls:
                 call = self._in_progress[self._ref] = waiting.popleft()
                 self._running[lane] += 1
                 yield self._idle.pop(), CallRuntime(ref=self._ref, method=call.method, arguments=call.arguments)
-
-    def report(self, report: PullReport) -> None:
-        """Pass on the progress of a pull, unless it has ended."""
-        call = self._in_progress.get(report.ref)
-        if call is not None and call.progress is not None:
-            call.progress(report.progress)
 
     def finish(self, result: CallResult[Any]) -> None:
         """Pass on the result of a call, and mark its worker as idle."""

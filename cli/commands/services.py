@@ -231,7 +231,7 @@ def _rollback(
 @with_wait
 @with_client
 def _restart(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s: float) -> None:
-    """Replace all replicas of services, as in a rolling update."""
+    """Restart all replicas of services, as in a rolling update."""
     restarted = []
     for name in names:
         restarted += client.restart_service(name)

@@ -166,7 +166,7 @@ def _restart_unchanged(client: Client, before: StackDetail, deployed: StackDetai
     for service in deployed["services"]:
         is_updating = _update_state(service) == "updating"
         if service["name"] in had_replicas and can_restart(service) and not is_updating:
-            client.restart_service(service["name"])
+            client.ask("POST", f"services/{service['name']}/restart", {"recreate": True})
     restarted = read_stack(client, deployed["name"])
     return restarted | {"log_index": restarted["version"]}
 

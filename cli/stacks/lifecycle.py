@@ -67,7 +67,8 @@ def start(client: Client, selection: Selection, is_waiting: bool, timeout_s: flo
 def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: float) -> None:
     """Restart services, a stack, or the project in this directory.
 
-    Replicas are replaced as in a rolling update. Stopped services are started.
+    Replicas restart as in a rolling update. After `up`, those that stop first keep their containers and files; use
+    `up --force-recreate` for new ones. Stopped services are started.
     """
     matches = selection.resolve_services(client)
     changed = _start_services(client, [match.service for match in matches if match.service.get("is_stopped")])

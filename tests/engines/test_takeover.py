@@ -251,3 +251,28 @@ def test_a_proxy_that_resolves_a_name_once_keeps_finding_its_backend(notes: Movi
     assert "raftyard-connector" not in notes.run("docker ps")
     notes.run("raftyard down")
     assert "notes_default" not in notes.run("docker network ls")
+
+
+@pytest.mark.release("takeovers")
+def test_a_restart_keeps_the_files_of_containers_and_brings_edited_ones(notes: MovingProject) -> None:
+    notes.write("""
+x-base: &base {image: "busybox:1", stop_signal: SIGKILL, restart: always, deploy: {update_config: {monitor: 0s}}}
+services:
+  app: {<<: *base, command: httpd -f -h /etc, volumes: ["./settings:/etc/settings:ro"]}
+  sidecar: {<<: *base, command: sleep 600, network_mode: "service:app"}
+""")
+    notes.write("old", "settings")
+    notes.run("raftyard up --yes")
+    for service in ("app", "sidecar"):
+        notes.run(f"docker exec notes-{service}-1 touch /mine")
+    fetch = "docker exec notes-sidecar-1 wget -q -T 3 -O- 127.0.0.1/settings"
+    for command in ("restart app", "restart"):
+        notes.write(command, "edited")
+        (notes.folder / "edited").rename(notes.folder / "settings")  # As editors do.
+        notes.run(f"raftyard {command} --wait")
+        notes.run("raftyard start --wait")
+        until(lambda command=command: notes.start(fetch).communicate()[0] == command, 30)
+        for service in ("app", "sidecar"):
+            notes.run(f"docker exec notes-{service}-1 ls /mine")
+    notes.run("raftyard up --force-recreate app")
+    notes.run("docker exec notes-app-1 ls /mine", code=1)

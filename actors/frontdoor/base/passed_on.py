@@ -7,7 +7,7 @@ from typing import Any
 from msgspec.structs import asdict
 
 from ...leader.answers.services import SERVICE
-from ...requests import CommandRequest, ServiceCommandRequest
+from ...requests import CommandRequest, RestartService, ServiceCommandRequest
 from ...state.values import commands
 from ...system import Promise
 from .command_sender import CommandSender
@@ -19,6 +19,9 @@ _NAMES = {"service": "name", "stack": "name"}
 def pass_on(sender: CommandSender, request: CommandRequest[Any]) -> Promise:
     """The answer is the service for a ServiceCommandRequest, and otherwise a confirmation."""
     fields = {_NAMES.get(field, field): value for field, value in asdict(request).items() if field != "by"}
+    if isinstance(request, RestartService):
+        # Until all hosts can keep containers, every restart replaces them.
+        fields["in_place"] = not fields.pop("recreate") and sender.has_rules(commands.NEWER["RestartService.in_place"])
     command = getattr(commands, type(request).__name__)(**fields)
     if isinstance(request, ServiceCommandRequest):
         return sender.change(command, request.by, about=SERVICE(request.service))

@@ -434,7 +434,10 @@ class Engine(Actor):
                 states[key] = state
 
         by_id = {replica.id: replica for replica in listing.known}
-        self._deadlines = {id: at_ns for id, at_ns in self._deadlines.items() if id in by_id}
+        # A container that has ended may start again, and then gets a new grace period.
+        self._deadlines = {
+            id: at_ns for id, at_ns in self._deadlines.items() if id in by_id and by_id[id].state == "running"
+        }
         for call in calls:
             if call.key in self._busy:
                 continue
@@ -563,7 +566,7 @@ class Engine(Actor):
         if not is_due:
             return
         self._begin_call(replica.key)
-        self._kept.dismiss(replica.id)
+        self._kept.note_stop(replica)
         if deadline_ns is None:
             self._deadlines[replica.id] = now_ns + ns_from_s(replica.grace_s)
             self.context.after(replica.grace_s, _Look())

@@ -1,7 +1,8 @@
 """Keeps containers that have ended for the next task in their slot, in stacks that are like Compose's.
 
 A kept container is hidden from `reconcile` until that task arrives. It then appears as the task's own, complete and not
-started yet, so its start passes the same checks as that of a new one. Whatever this program stops itself is removed.
+started yet, so its start passes the same checks as that of a new one. Whatever this program stops itself is removed,
+unless it does so for a restart.
 """
 
 from __future__ import annotations
@@ -38,6 +39,8 @@ class KeptContainers:
         self._dismissed: set[str] = set()
         """The containers that are being stopped or removed."""
         self._resuming: dict[str, DesiredReplica] = {}
+        self._first_versions: dict[tuple[str, str, int], int] = {}
+        """For the versions of services that are restarting in place, the one that stands for all of them."""
         self._is_stored: dict[tuple[str, ReplicaKey], bool] = {}
         """Whether the output of the last task of each kept container has been stored."""
 
@@ -51,14 +54,21 @@ class KeptContainers:
             self._dismissed.clear()
             return list(replicas)
         self._forget_others(replicas, busy)
+        self._first_versions = {
+            (cluster, service, version): versions[0]
+            for cluster, assigned in self._table.newest_assignments().items()
+            for service, versions in assigned.restarted_templates
+            for version in versions
+        }
+        kept_slots = set(map(self._with_first_version, kept_slots))
         listed = {container.key for container in replicas}
-        successors = {_slot_of(task): task for task in wanted.values() if task.is_kept}
+        successors = {self._slot_of(task): task for task in wanted.values() if task.is_kept}
         self._kept = {}
         shown = []
         for container in replicas:
             if container.state == "ended":
                 self._ended.add((container.id, container.key))
-            successor = successors.get(_slot_of(container))
+            successor = successors.get(self._slot_of(container))
             if container.id in self._resuming:
                 shown.append(_as_created(container, self._resuming[container.id]))
             elif container.key in wanted or not self._can_keep(container, successor):
@@ -67,7 +77,7 @@ class KeptContainers:
                 listed.add(successor.key)
                 self._keep(container)
                 shown.append(_as_created(container, successor))
-            elif successor is None and _slot_of(container) in kept_slots:
+            elif successor is None and self._slot_of(container) in kept_slots:
                 self._keep(container)
             else:
                 shown.append(container)
@@ -76,9 +86,15 @@ class KeptContainers:
     def _list_kept_slots(self) -> set[_Slot]:
         """List the slots whose containers are kept, according to the newest assignments of each cluster. All nodes of
         an engine are told the same slots, but only when their own assignments change."""
-        by_age = sorted(self._table.assignments.values(), key=lambda assigned: assigned.version)
-        newest = {assigned.cluster: assigned for assigned in by_age}
+        newest = self._table.newest_assignments()
         return {(cluster, *slot) for cluster, assigned in newest.items() for slot in assigned.kept_slots}
+
+    def _slot_of(self, replica: DesiredReplica | ObservedReplica) -> _Slot:
+        return self._with_first_version((replica.key.cluster, replica.service, replica.slot, replica.version))
+
+    def _with_first_version(self, slot: _Slot) -> _Slot:
+        cluster, service, number, version = slot
+        return cluster, service, number, self._first_versions.get((cluster, service, version), version)
 
     def _forget_others(self, replicas: Iterable[ObservedReplica], busy: Collection[ReplicaKey]) -> None:
         """Forget the containers that the engine no longer has."""
@@ -128,13 +144,17 @@ class KeptContainers:
         """Note that a container is being given to a task. Until that is over, lists may show it with either task."""
         self._resuming[id] = wanted
 
+    def note_stop(self, container: ObservedReplica) -> None:
+        """Dismiss a container that is being stopped, unless its service restarts, or the one whose network it has."""
+        own = self._slot_of(container)
+        next_versions = [slot[-1] for slot in self._list_kept_slots() if self._with_first_version(slot) == own]
+        is_restart = any(version != container.version for version in next_versions)
+        if not (is_restart or container.has_lost_network):
+            self.dismiss(container.id)
+
     def dismiss(self, id: str) -> None:
         """Note that a container is being stopped or removed, so that no task gets it."""
         self._dismissed.add(id)
-
-
-def _slot_of(replica: DesiredReplica | ObservedReplica) -> _Slot:
-    return replica.key.cluster, replica.service, replica.slot, replica.version
 
 
 def _as_created(container: ObservedReplica, wanted: DesiredReplica) -> ObservedReplica:

@@ -26,6 +26,8 @@ class LaterTask(msgspec.Struct, frozen=True, kw_only=True):
     task: int
     node: str
     since_ns: int
+    version: int = 0
+    """A restart changes it. 0: that in the labels."""
 
 
 class LaterTasks:
@@ -55,4 +57,6 @@ class LaterTasks:
         if later is None:
             return row
         labels = row["Labels"] | {f"{LABEL}task": str(later.task), f"{LABEL}node": later.node}
+        if later.version:
+            labels[f"{LABEL}version"] = str(later.version)
         return {**row, "Labels": labels, "FirstTask": int(row["Labels"][f"{LABEL}task"]), "ResumedNs": later.since_ns}

@@ -412,7 +412,7 @@ class DockerRuntime:
             # The connector has to run first, for example after a reboot.
             with refusing(self._api), self._shared.ensured(permitted) as (replica, _):
                 self._start_again(details, replica)
-        later = LaterTask(task=wanted.key.task, node=wanted.node, since_ns=since_ns)
+        later = LaterTask(task=wanted.key.task, node=wanted.node, since_ns=since_ns, version=wanted.version)
         self._later.record(id, later, {row["Id"] for row in self._list.last_rows})
 
     def _start_again(self, details: Mapping[str, Any], wanted: DesiredReplica) -> None:

@@ -424,7 +424,9 @@ class SimulatedEngine:
                 self._begin_to_run(replica)
             case "resume":
                 assert step.wanted is not None
-                replica.wanted = msgspec.structs.replace(replica.wanted, key=step.wanted.key, node=step.wanted.node)
+                replica.wanted = msgspec.structs.replace(
+                    replica.wanted, key=step.wanted.key, node=step.wanted.node, version=step.wanted.version
+                )
                 self._begin_to_run(replica)
                 self._emit_event()
             case "stop" if replica.state == "running" and not replica.ignores_stop:

@@ -44,6 +44,7 @@ from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
 from .earlier_images import remember_image
 from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
+from .restarts_in_place import keep_containers
 from .retries import retry_failures
 from .standby_checks import check_standbys
 from .stopping import start_replicas, stop_replicas
@@ -273,16 +274,19 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
         raise Refused("invalid", f"{reason}; start a run now instead, which POST …/run does")
     if not service.replicas:
         raise Refused("invalid", f"{command.name} has no replicas; scale it to 1 or more")
-    restart(tables, change, service)
+    restart(tables, change, service, in_place=command.in_place)
     return Outcome(services=True, version=service.version)
 
 
-def restart(tables: ClusterTables, change: Change, service: Service) -> None:
+def restart(tables: ClusterTables, change: Change, service: Service, *, in_place: bool = False) -> None:
     """Replace all replicas. Those from a simulation are replaced by real ones."""
     if service.spec.is_cron or not service.replicas:
         simulation.end(service)
     else:
+        template = service.template
         updates.renew(service, change, tables)
+        if in_place:
+            keep_containers(service, template)
     finish_change(tables, change, service)
 
 

@@ -14,8 +14,9 @@ def restart_after(tables: ClusterTables, change: Change, updated: Collection[Ser
     """The updates of these services have just completed. A service with an update of its own has waited for that, and
     replaces its replicas anyway."""
     names = [service.name for service in updated]
+    in_place = all(service.template in service.restarted_templates for service in updated)
     for service in tables.services if names else ():
         has_update = service.update is not None and service.update.completed_ms is None
         is_concerned = any(name in names for name in service.spec.restarts_with)
         if is_concerned and service.placed + service.lost and not (has_update or service.spec.is_job):
-            restart(tables, change, service)
+            restart(tables, change, service, in_place=in_place)

@@ -324,6 +324,9 @@ def end_complete(tables: ClusterTables, change: Change) -> list[Service]:
             tables.services.settle(service)
             tables.forget_templates(service)
             ended.append(service)
+            if service.template in service.restarted_templates:
+                # A replica may have started elsewhere, so that its old container is no longer needed.
+                change.touch([node.number for node in tables.nodes.among(tables.nodes.is_real)])
     return ended
 
 

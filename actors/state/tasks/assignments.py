@@ -8,6 +8,7 @@ from ..rules import Rules
 from ..services.earlier_images import may_be_local_image
 from ..services.image_lookups import lookups_of
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
+from ..services.restarts_in_place import list_restarted_templates, list_unplaced_slots
 from ..services.updates import must_reopen_ports, need_to_listen
 from ..services.volume_sharing import VolumeSharing
 from ..specs.domains import address_of, domain_ports, list_port_aliases
@@ -49,6 +50,8 @@ def assignments(tables: ClusterTables, node: str) -> Assignments:
         )
 
     runs, waiting = tasks.runs(), wait_for_another(tables, tasks)
+    restarted = list_restarted_templates(tables) if "container" in record.runtimes else ()
+    unplaced = list_unplaced_slots(tables, record.number) if restarted else ()
     return Assignments(
         node=node,
         version=int(tables.nodes.versions[record.number]),
@@ -57,7 +60,8 @@ def assignments(tables: ClusterTables, node: str) -> Assignments:
         templates=_templates(record, tables, runs, tasks),
         lookups=lookups_of(services, record.number) if record.runtimes else (),
         kept_images=_kept_images(record, tables, runs),
-        kept_slots=list_kept_slots(tables, record.number) if "container" in record.runtimes else (),
+        kept_slots=list_kept_slots(tables, record.number) + unplaced if "container" in record.runtimes else (),
+        restarted_templates=restarted,
         ranks=list_ranks(tables) if record.runtimes else (),
         open_ports=list_open_ports(tables) if record.runtimes else (),
     )

@@ -61,6 +61,7 @@ NEWER: dict[str, int] = {
     "Observe.volumes": 7,
     "Pin.has_volumes": 7,
     "RestartService": 7,
+    "RestartService.in_place": 18,
     **dict.fromkeys(("StopService", "StartService"), 11),
     "Pin.lookup": 7,
     "Pin.problem": 7,
@@ -394,6 +395,8 @@ class RestartService(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     name: str
     version: int | None = None
     at_ms: int = 0
+    in_place: bool = False
+    """Keep the containers, if the service allows that (`state/services/restarts_in_place.py`)."""
 
 
 class PauseUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="pause-update"):

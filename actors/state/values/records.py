@@ -373,6 +373,8 @@ class Assignments(msgspec.Struct, frozen=True, kw_only=True):
     """(service, rank) for the whole cluster (`state/volumes/ranks.py`)."""
     open_ports: tuple[tuple[str, HostPort], ...] = ()
     """(service, address) of the cluster's proxied ports that stay open while their replicas are replaced."""
+    restarted_templates: tuple[tuple[str, tuple[int, ...]], ...] = ()
+    """(service, versions that share their containers), see `state/services/restarts_in_place.py`."""
 
     @property
     def replicas(self) -> int:

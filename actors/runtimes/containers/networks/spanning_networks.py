@@ -49,6 +49,7 @@ _RETURNS_S = 15.0
 """The time that the connector of a host gets to be heard again, after the host itself was silent."""
 _WITHDRAWN_S = 0.25
 """The time that the connectors of all hosts get to take a replica out of service."""
+_RECREATE = ", in a project with `raftyard up --force-recreate`"
 
 
 class SpanningNetworks:
@@ -334,7 +335,7 @@ class SpanningNetworks:
                     return why
         networks = [name for name in row["NetworkSettings"]["Networks"] if name in self._joined]
         services = ", ".join(sorted({one for name in networks for one in self._engine_names.to_restart(name)}))
-        older = services and f"some replicas were started without them. Restart {services}"
+        older = services and f"some replicas were started without them. Restart {services}{_RECREATE}"
         why = self._failure or self._report.no_addresses or older
         return why if why and networks and not any(self._problem_of(row, name) for name in networks) else ""
 
@@ -368,7 +369,7 @@ class SpanningNetworks:
             return ""
         if self.api.is_podman:
             return OLDER
-        return "some of them were started before it was connected to other hosts. Restart their services"
+        return f"some of them were started before it was connected to other hosts. Restart their services{_RECREATE}"
 
     # -- the connector ---------------------------------------------------------------------------------------
 

@@ -114,7 +114,7 @@ def test_a_container_that_is_superseded_is_removed(change, end):
             case "update":
                 deploy(yard, image="db:2", **delayed)
             case "restart":
-                yard.ask(RestartService(service="shop_db"))
+                yard.ask(RestartService(service="shop_db", recreate=True))
             case "scale":
                 deploy(yard, scale=0)
             case "remove":

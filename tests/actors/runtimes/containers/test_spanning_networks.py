@@ -284,11 +284,11 @@ def test_the_engine_knows_new_replicas_while_older_ones_do_not_ask_the_connector
 
     networks.tell([older])
     assert aliases() == ["web", "shop_web"]
-    assert networks.without_addresses(older).endswith("Restart shop_db")
+    assert "Restart shop_db, in a project with" in networks.without_addresses(older)
     newer = WEB | {"Labels": labels_of(web) | networks.labels(web)}
     networks.tell([newer])
     assert aliases() == []
-    assert networks.without_addresses(newer).endswith("Restart shop_web")
+    assert "Restart shop_web, in a project with" in networks.without_addresses(newer)
 
 
 def test_the_connector_learns_at_once_that_a_network_has_left(

@@ -1,0 +1,55 @@
+"""Restarts that keep their containers, as `docker compose restart` does.
+
+Such a restart is an ordinary update to a new version of the template. Hosts are told that the versions before and after
+it can use each other's containers (`replicas/engine/kept_containers.py`).
+"""
+
+from __future__ import annotations
+
+from ..specs.update_defaults import update_policy
+from ..specs.volumes import of_slot, starts_first
+from ..tables import exit_history
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import EARLIER_KEPT, Service
+from ..values.like_compose import KeptSlot
+
+
+def keep_containers(service: Service, template_before: int) -> None:
+    """Let the restart that has just begun use the existing containers, if these stop first anyway."""
+    spec = service.spec
+    if not service.like_compose or spec.is_job or spec.standbys:
+        return
+    if starts_first(service.located, update_policy(service)):
+        return
+    earlier = service.restarted_templates if template_before in service.restarted_templates else (template_before,)
+    service.restarted_templates = (*earlier[-EARLIER_KEPT:], service.template)
+
+
+def is_restarting_in_place(service: Service) -> bool:
+    """Check whether such a restart, or its rollback, has not completed."""
+    update = service.update
+    return service.template in service.restarted_templates and update is not None and update.completed_ms is None
+
+
+def list_restarted_templates(tables: ClusterTables) -> tuple[tuple[str, tuple[int, ...]], ...]:
+    """List the services that are restarting in place, with the versions that share their containers."""
+    services = filter(is_restarting_in_place, tables.services)
+    return tuple([(service.name, service.restarted_templates) for service in services])
+
+
+def list_unplaced_slots(tables: ClusterTables, node: int) -> tuple[KeptSlot, ...]:
+    """List the slots of these services that have no task at the moment, and whose data the node has."""
+    return tuple(
+        [
+            (service.name, slot, service.template)
+            for service in filter(is_restarting_in_place, tables.services)
+            if service.pending
+            for slot in tables.replicas_of(service).unused_slots(service.replicas)
+            if tables.volumes.with_all(of_slot(service.volumes, slot))[node]
+        ]
+    )
+
+
+def find_ended_nodes(service: Service) -> dict[int, int]:
+    """Return the nodes on which the last replica of each slot has ended by itself."""
+    return {past.slot: past.node for past in reversed(exit_history.newest(service.history, exit_history.KEPT))}

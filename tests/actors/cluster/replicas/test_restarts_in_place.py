@@ -1,0 +1,66 @@
+"""In a stack that is like Compose's, a restart keeps the containers of services that stop first."""
+
+import pytest
+from engine_yard import TwoEngines
+from kept_shop import DB, LIKE
+
+from raftyard.actors.requests import ChangeStack, DescribeService, RestartService
+
+pytestmark = pytest.mark.slow
+
+WORKER = {"image": "worker", "restart": "always", "deploy": {"update_config": {"monitor": "1s"}}}
+
+
+class Shop(TwoEngines):
+    def deploy(self, top=LIKE, **services):
+        self.ask(ChangeStack(stack="shop", body={"services": services, "volumes": {"data": None}} | top))
+        self.run(7)
+        return self.list_tasks()
+
+    def list_tasks(self):
+        """Return the task of each container, all of which have to run."""
+        seen = [(engine is self.own, replica) for engine in (self.engine, self.own) for replica in engine.seen()]
+        assert {replica.state for _, replica in seen} == {"running"}
+        return {(is_own, replica.id): replica.key.task for is_own, replica in seen}
+
+    def restart(self, *names, **options):
+        for name in names:
+            self.ask(RestartService(service=f"shop_{name}", **options))
+        self.run(16)
+        for name in names:
+            assert self.ask(DescribeService(service=f"shop_{name}"))["update"]["state"] == "completed"
+        assert not self.engine.broken + self.own.broken
+        return self.list_tasks()
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_every_container_runs_again_for_a_new_task(seed):
+    with Shop(seed) as shop:
+        follows = {"depends_on": {"db": {"condition": "service_started", "restart": True}}}
+        before = shop.deploy(db=DB, worker=WORKER | follows | {"scale": 4})
+        for names in (["db"], ["db", "db", "worker"]):
+            after = shop.restart(*names)
+            assert after.keys() == before.keys()
+            assert min(after.values()) > max(before.values())
+            before = after
+
+
+@pytest.mark.parametrize("end", ["crash", "stop"])
+def test_a_container_that_has_ended_is_started_again(end):
+    with Shop() as shop:
+        before = shop.deploy(app={"image": "app", "deploy": {"restart_policy": {"delay": "1h"}}})
+        if end == "crash":
+            shop.engine.kill(shop.system.now_ns)
+        else:
+            shop.engine.stop_container(shop.system.now_ns, shop.running_ids()[0])
+        shop.run(3)
+        assert shop.restart("app").keys() == before.keys()
+
+
+@pytest.mark.parametrize(
+    ("top", "keys", "recreate"), [({}, {}, False), (LIKE, {}, True), (LIKE, {"ports": ["8080:80"]}, False)]
+)
+def test_other_restarts_replace_the_container(top, keys, recreate):
+    with Shop() as shop:
+        before = shop.deploy(top, app=WORKER | keys)
+        assert before.keys().isdisjoint(shop.restart("app", recreate=recreate))
