@@ -10,12 +10,10 @@ from msgspec.structs import replace
 from ..responses import Danger, VolumeSummary
 from ..scheduling.preview.plan_requests import CallPlanRequest, ServicePlanRequest, StackPlanRequest
 from ..state.machine import ClusterState
-from ..state.rules import Rules
 from ..state.specs.containers import Mount
 from ..state.specs.direct_ports import has_direct_ports, is_proxied
 from ..state.specs.directories import is_directory
 from ..state.specs.domains import find_route, wildcard_of
-from ..state.specs.kept_settings import keep_settings
 from ..state.specs.service import Domain, ServiceSpec, has_docker_networks, has_docker_ports, is_temporary
 from ..state.specs.taken_over import BEHIND_PROXY, find_network_nodes, why_needs_our_networks
 from ..state.specs.ties import tie_of
@@ -139,8 +137,7 @@ def _compare_kept_settings(
     state: ClusterState, service: ServiceRecord, spec: ServiceSpec, keeps_replicas: bool
 ) -> Iterator[Effect]:
     name, before = service.name, service.spec
-    if state.rules >= Rules.TIES_ARE_KEPT:
-        spec = keep_settings(spec, before, keeps_replicas=keeps_replicas)
+    spec = state.predict_spec(name, spec, keeps_replicas=keeps_replicas)
     old, new = tie_of(before), tie_of(spec)
     if old and set(old).isdisjoint(new):
         where = f"it moves to {some(new, 'node')}" if new else "it can move to another host"

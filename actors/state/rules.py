@@ -199,3 +199,7 @@ class Rules(IntEnum):
     """Hosts tell the leader whether they have the memory for an update (`leader/services/update_room.py`)."""
     UPDATES_RETURN_TO_WHAT_RAN = 18
     """More failed updates are undone, but never a user's rollback. They return to what ran (`services/updates.py`)."""
+    STACKS_STORE_NETWORKING = 18
+    """A stack records what it has of Docker's networking, which is the default of its ports (`specs/networking.py`)."""
+    PORTS_CAN_BE_SWAPPED = 18
+    """Services that would wait for each other's ports stop at once (`services/port_swaps.py`)."""

@@ -29,6 +29,9 @@ _IDENTITIES = ("node.name", "node.id", "node.hostname", "node.ip")
 def tie_to_new_host(state: ClusterState) -> None:
     """Let ties, takeovers, and constraints that select particular machines, select the remaining nodes."""
     names = tuple([node.name for node in state.nodes()])
+    stacks = state.networking_table()
+    for stack, networking in stacks.items():
+        stacks[stack] = replace(networking, nodes=names)
     for service in state.service_table():
         spec = service.spec
         if tie_of(spec):

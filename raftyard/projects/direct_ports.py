@@ -16,7 +16,7 @@ from raftyard.actors.problems.visitors import checks_client_addresses
 from raftyard.actors.projects.binds import listed, target_of
 from raftyard.actors.projects.host_ties import add_fields
 from raftyard.actors.projects.services import read_specs
-from raftyard.actors.state.specs.direct_ports import needs_load_balancing
+from raftyard.actors.state.specs.port_publishers import needs_load_balancing
 from raftyard.api.client import Client
 
 from .server_facts import deployed_services

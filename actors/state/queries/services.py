@@ -16,11 +16,14 @@ from ..services.earlier_images import list_rollback_builds
 from ..services.retries import waits_for_newer_image
 from ..services.rollbacks import RollbackPreview, preview_rollback
 from ..services.updates import policy_of
+from ..specs.networking import KnownStack, StackNetworking
 from ..specs.service import Reservations, ServiceSpec, UpdatePolicy, wanted_runtime
 from ..specs.update_defaults import update_policy
 from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, Past
+from ..tables.kept_settings import complete_spec
+from ..tables.known_stacks import recall_stack
 from ..tables.services import Service, ServiceTable, version_of_stack
 from ..tables.tasks import NO_TASKS
 from ..tasks import assignments
@@ -87,6 +90,18 @@ class ServiceQueries:
     def list_rollback_builds(self, known_local: Collection[str]) -> list[str]:
         """List the images without a registry that rollbacks can need. `known_local` are such, despite their digests."""
         return list_rollback_builds(self._tables, known_local)
+
+    def recall_stack(self, stack: str) -> KnownStack:
+        """Return what the ports and networks of its next deployment depend on."""
+        return recall_stack(self._tables, stack)
+
+    def networking_table(self) -> dict[str, StackNetworking]:
+        """The stacks whose ports Docker publishes by default."""
+        return self._tables.networking
+
+    def predict_spec(self, name: str, spec: ServiceSpec, *, keeps_replicas: bool) -> ServiceSpec:
+        """Return a spec with the settings that a single service would keep."""
+        return complete_spec(self._tables, name, spec, keeps_replicas=keeps_replicas)
 
     def document_of(self, stack: str) -> tuple[str, dict[str, str]]:
         """The Compose file of a stack, and its variables. Empty if it is unknown."""

@@ -11,7 +11,7 @@ from ..rules import Rules
 from ..specs.service import is_temporary
 from ..specs.update_defaults import list_joined
 from ..tables.cluster_tables import ClusterTables, Handlers
-from ..tables.kept_settings import complete_stack
+from ..tables.kept_settings import complete_stack, store_networking
 from ..tables.services import Service, version_of_stack
 from ..tables.volume_places import store_pool
 from ..values import commands as c
@@ -22,13 +22,16 @@ from . import commands as service_commands, deployments, removals
 from .copy_checks import check_copied_once
 from .docker_networks import leave_docker_networks
 from .like_compose import tell_hosts
+from .port_swaps import free_swapped_ports
 from .standby_checks import check_standbys
 
 
 def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Outcome:
     """Create or update the services of a stack, and remove those that are omitted."""
+    requested = command
     before, command = tables.services.of_stack(command.name), complete_stack(tables, command)
     _check(tables, before, command)
+    store_networking(tables, requested)
     named = [name for name, _ in command.services]
     staying = {*named, *command.keeps}
     leaving = [service.name for service in before if service.name not in staying and not is_temporary(service.spec)]
@@ -43,6 +46,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     guards = domain_guards.of_administrators(before)
     is_changed = False
     leave_docker_networks(tables, change, before, command)
+    free_swapped_ports(tables, change, before, command)
     for name, spec in command.services:
         put = c.PutService(
             name=name,

@@ -1,5 +1,4 @@
-"""Lets the engine publish the ports of a proxy or mail server, so that it sees its clients' addresses, and keeps that
-when its spec is replaced.
+"""Reads and writes the `direct_ports` of a spec. `port_publishers.py` decides what follows from it.
 
 Version 0.3 and earlier recorded this in a label. Such a spec stays in that notation, and so does every spec while a
 host has such a version.
@@ -21,34 +20,14 @@ def has_direct_ports(spec: ServiceSpec) -> bool:
     return DIRECT_LABEL in spec.labels if spec.direct_ports is None else spec.direct_ports
 
 
-def keep_direct_ports(spec: ServiceSpec, before: ServiceSpec | None, replicas: int) -> ServiceSpec:
-    """Give a spec the direct ports of the one that it replaces, unless it says otherwise, or needs load balancing with
-    this number of replicas."""
-    if spec.direct_ports is False:
-        return _marked(spec, None)
-    if before is None or not has_direct_ports(before):
-        return spec
-    if not needs_load_balancing(spec, replicas):
-        spec = with_host_ports(spec)
-    elif not has_direct_ports(spec):
-        return spec
-    return _marked(spec, before.direct_ports, None if before.direct_ports else before.labels[DIRECT_LABEL])
+def with_direct_ports_of(spec: ServiceSpec, before: ServiceSpec) -> ServiceSpec:
+    """Give a spec the direct ports of the one that it replaces, in the same notation."""
+    return with_direct_ports(spec, before.direct_ports, None if before.direct_ports else before.labels[DIRECT_LABEL])
 
 
 def with_direct_ports_as_label(spec: ServiceSpec) -> ServiceSpec:
     """Write the direct ports of a spec as older hosts understand them."""
-    return spec if spec.direct_ports is None else _marked(spec, None, "true" if spec.direct_ports else None)
-
-
-def needs_load_balancing(spec: ServiceSpec, replicas: int) -> bool:
-    """Check whether several replicas may run at the same time, or the proxy has other work to do for their ports."""
-    return (
-        replicas > 1
-        or spec.mode != "replicated"
-        or "start-first" in (spec.update.order, spec.rollback.order)
-        or bool(spec.autoscale or spec.domains or spec.standbys or spec.network_mode)
-        or any(port.proxy_protocol for port in spec.ports)
-    )
+    return spec if spec.direct_ports is None else with_direct_ports(spec, None, "true" if spec.direct_ports else None)
 
 
 def with_host_ports(spec: ServiceSpec) -> ServiceSpec:
@@ -64,6 +43,6 @@ def is_proxied(port: HostPort) -> bool:
     return port.mode == "ingress" and port.published > 0 and not (is_local or port.proxy_protocol)
 
 
-def _marked(spec: ServiceSpec, field: bool | None, label: str | None = None) -> ServiceSpec:
+def with_direct_ports(spec: ServiceSpec, field: bool | None, label: str | None = None) -> ServiceSpec:
     labels = {name: value for name, value in spec.labels.items() if name != DIRECT_LABEL}
     return replace(spec, direct_ports=field, labels=labels if label is None else labels | {DIRECT_LABEL: label})

@@ -6,11 +6,15 @@ These functions decide what log entries mean, so a change needs new rules (`stat
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping
+
 from msgspec.structs import replace
 
-from .direct_ports import has_direct_ports, keep_direct_ports, with_direct_ports_as_label, with_host_ports
+from .direct_ports import has_direct_ports, with_direct_ports_as_label, with_host_ports
+from .networking import KnownStack, decide_defaults
+from .port_publishers import NO_DEFAULTS, StackDefaults, assign_publishers
 from .service import ServiceSpec, is_same_template, tidied
-from .taken_over import keep_with_docker, on_current_host
+from .taken_over import on_current_host
 from .ties import keep_tie, tie_of, with_tie, with_tie_as_label
 
 
@@ -19,16 +23,28 @@ def keep_settings(
     before: ServiceSpec | None,
     *,
     keeps_replicas: bool = False,
-    network_nodes: tuple[str, ...] | None = None,
+    stack: StackDefaults = NO_DEFAULTS,
     removed: ServiceSpec | None = None,
 ) -> ServiceSpec:
     """Return the spec that is stored in place of `before`. With `keeps_replicas`, its number of replicas is ignored.
-    A service that returns keeps what Docker had of it when it was `removed`. For `network_nodes`, see
-    `keep_with_docker`."""
+    A service that returns keeps what Docker had of it when it was `removed`."""
     replicas = before.replicas if keeps_replicas and before is not None else spec.replicas
-    kept = keep_with_docker(spec, before or removed, replicas, network_nodes)
-    kept = keep_direct_ports(keep_tie(kept, before), before, replicas)
+    kept = assign_publishers(keep_tie(spec, before), before, removed, replicas, stack)
     return spec if kept is spec else tidied(kept)
+
+
+def keep_stack_settings(
+    known: KnownStack, specs: Mapping[str, ServiceSpec], keeps_replicas: Collection[str]
+) -> dict[str, ServiceSpec]:
+    """Apply `keep_settings` to all services of a deployment."""
+    known = known.before_deploying(specs)
+    stack = decide_defaults(known, specs)
+    uncounted = frozenset(keeps_replicas)
+    kept = {}
+    for name, spec in specs.items():
+        before, removed = known.services.get(name), known.removed.get(name)
+        kept[name] = keep_settings(spec, before, keeps_replicas=name in uncounted, stack=stack, removed=removed)
+    return kept
 
 
 def keep_in_rollback(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:

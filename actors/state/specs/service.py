@@ -398,7 +398,7 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     """How many hosts have the data of its named volumes. A stack's volumes are copied together (`actors/copies`)."""
     direct_ports: bool | None = None
     """Whether its public ports get `mode: host`, to keep the addresses of clients. A request without it keeps the
-    present choice (`direct_ports.py`)."""
+    present choice (`port_publishers.py`)."""
 
     @property
     def is_cron(self) -> bool:

@@ -1,4 +1,4 @@
-"""What a takeover has left to Docker: the published ports of a service, and the networks of its stack.
+"""How a spec records that Docker has its ports or its networks, and what conflicts with that.
 
 Both only exist on one host, and so do the firewall rules that guard them, so such a service stays there. These
 functions decide what log entries mean, so a change needs new rules (`state/rules.py`).
@@ -11,12 +11,13 @@ from collections.abc import Collection, Iterable, Mapping
 
 from msgspec.structs import replace
 
-from .domains import DEFAULT_PORT, with_ports
-from .service import HostPort, ServiceSpec, TakenOver, has_docker_networks, has_docker_ports
+from .domains import list_own_ports
+from .service import ServiceSpec, TakenOver, has_docker_networks, has_docker_ports
 from .update_defaults import why_runs_once
 from .volumes import Owner, staying_mounts
 
 RELEASE_PORTS = "`x-raftyard: {direct_ports: false}`"
+KEEP_NETWORKS = "`x-raftyard: {docker_networks: true}`"
 RELEASE_NETWORKS = "`x-raftyard: {docker_networks: false}`"
 BEHIND_PROXY = (
     "firewall rules in DOCKER-USER stop applying, and every visitor comes from the network's gateway, "
@@ -27,12 +28,17 @@ BEHIND_PROXY = (
 
 def find_network_nodes(specs: Mapping[str, ServiceSpec], current: Collection[ServiceSpec]) -> tuple[str, ...]:
     """Return the nodes on which a stack has Docker's networks after these specs have replaced its `current` ones. Empty
-    if it has ours. Only a stack without services can get Docker's."""
-    stated = [_request_of(spec).networks for spec in specs.values()]
-    if False in stated or (True not in stated and why_needs_our_networks(specs)):
+    if it has ours. Only for rules 17; later ones store this (`networking.py`)."""
+    if leaves_docker_networks(specs):
         return ()
     holders = current or specs.values()
-    return _first_nodes(holders) if all(map(has_docker_networks, holders)) else ()
+    return find_nodes(holders) if all(map(has_docker_networks, holders)) else ()
+
+
+def leaves_docker_networks(specs: Mapping[str, ServiceSpec]) -> bool:
+    """Check whether a deployment asks for our networks, or needs them and does not ask for Docker's."""
+    stated = [_request_of(spec).networks for spec in specs.values()]
+    return False in stated or (True not in stated and bool(why_needs_our_networks(specs)))
 
 
 def why_needs_our_networks(specs: Mapping[str, ServiceSpec]) -> str:
@@ -49,38 +55,6 @@ def why_needs_our_networks(specs: Mapping[str, ServiceSpec]) -> str:
     return ""
 
 
-def keep_with_docker(
-    spec: ServiceSpec, before: ServiceSpec | None, replicas: int, network_nodes: tuple[str, ...] | None
-) -> ServiceSpec:
-    """Give a spec what Docker has of the one that it replaces. `network_nodes` are those of `find_network_nodes`, or
-    None if the service changes alone, which cannot change the networks of its stack."""
-    former = ServiceSpec() if before is None else before
-    if not (spec.placement.taken_over or former.placement.taken_over or network_nodes):
-        return spec
-    if network_nodes is None:
-        network_nodes = _first_nodes([former]) if has_docker_networks(former) else ()
-    nodes = _first_nodes([spec, former]) or network_nodes
-    keeps_ports = bool(nodes) and _keeps_ports(spec, before, replicas, has_networks=bool(network_nodes))
-    if keeps_ports:
-        ports = [port if _is_for_domain(port, spec) else replace(port, mode="host") for port in spec.ports]
-    else:
-        was_kept = has_docker_ports(spec)
-        ports = [replace(port, mode="ingress") if was_kept else port for port in spec.ports]
-    kept = TakenOver(nodes=nodes, ports=keeps_ports, networks=True if network_nodes else None)
-    spec = with_taken_over(replace(spec, ports=tuple(ports)), kept if keeps_ports or network_nodes else None)
-    return with_ports(spec)
-
-
-def _keeps_ports(spec: ServiceSpec, before: ServiceSpec | None, replicas: int, *, has_networks: bool) -> bool:
-    if spec.direct_ports is False:
-        return False
-    if has_docker_ports(spec if before is None else before):
-        return True
-    # A rollback returns them to Docker, and so does a new port: in Docker's range, the proxy would be trusted.
-    is_new = has_networks and _list_own_ports(spec) and (before is None or not _list_own_ports(before))
-    return bool(has_docker_ports(spec) or is_new) and not _why_needs_proxy(spec, replicas)
-
-
 def with_taken_over(spec: ServiceSpec, taken_over: TakenOver | None) -> ServiceSpec:
     return replace(spec, placement=replace(spec.placement, taken_over=taken_over))
 
@@ -92,16 +66,16 @@ def request_networks(spec: ServiceSpec, *, of_docker: bool) -> ServiceSpec:
 
 def on_current_host(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:
     """Keep a rollback from returning to a host that the cluster had before it was restored."""
-    earlier, nodes = restored.placement.taken_over, _first_nodes([current])
+    earlier, nodes = restored.placement.taken_over, find_nodes([current])
     return with_taken_over(restored, replace(earlier, nodes=nodes)) if earlier and nodes else restored
 
 
 def find_conflict(name: str, spec: ServiceSpec, replicas: int) -> str:
     """Say why a stored spec cannot have this number of replicas, or its other settings, and after a semicolon what
     helps. Empty if it can."""
-    if has_docker_ports(spec) and (why := _why_needs_proxy(spec, replicas)):
+    if has_docker_ports(spec) and (why := why_needs_proxy(spec, replicas)):
         return (
-            f"{name} {why}, but Docker has published its ports since the takeover. Behind Raftyard's proxy, "
+            f"{name} {why}, but Docker publishes its ports, as under Compose. Behind Raftyard's proxy, "
             f"{BEHIND_PROXY}; to accept that, add {RELEASE_PORTS} to the service"
         )
     if has_docker_networks(spec) and (why := _why_needs_other_hosts(spec)):
@@ -116,14 +90,16 @@ def why_stays(spec: ServiceSpec) -> str:
     """Say what keeps a service on the host of its takeover, and what ends that. Empty if nothing does."""
     reasons = []
     if has_docker_networks(spec):
-        reasons.append("its stack has Docker's networks there, until `raftyard up` extends them to all hosts")
+        until = "until `raftyard up` extends them to all hosts, which `docker_networks: true` prevents"
+        reasons.append(f"its stack has Docker's networks there, {until}")
     if has_docker_ports(spec):
         reasons.append(f"Docker publishes its ports there, until it has {RELEASE_PORTS}")
     return ", and ".join(reasons)
 
 
-def _why_needs_proxy(spec: ServiceSpec, replicas: int) -> str:
-    ports = _list_own_ports(spec)
+def why_needs_proxy(spec: ServiceSpec, replicas: int) -> str:
+    """Say why Docker cannot publish all ports of a service on one host. Empty if it can."""
+    ports = list_own_ports(spec)
     if any(port.proxy_protocol for port in ports):
         return "would use the PROXY protocol"
     if ports and (why := _why_needs_other_hosts(spec)):
@@ -143,17 +119,10 @@ def _why_needs_other_hosts(spec: ServiceSpec) -> str:
     return "would have copies" if spec.copies > 1 and staying_mounts(spec.volumes) else ""
 
 
-def _list_own_ports(spec: ServiceSpec) -> list[HostPort]:
-    return [port for port in spec.ports if not _is_for_domain(port, spec)]
-
-
-def _is_for_domain(port: HostPort, spec: ServiceSpec) -> bool:
-    return bool(spec.domains) and replace(port, target=DEFAULT_PORT.target) == DEFAULT_PORT
-
-
 def _request_of(spec: ServiceSpec) -> TakenOver:
     return spec.placement.taken_over or TakenOver()
 
 
-def _first_nodes(specs: Iterable[ServiceSpec]) -> tuple[str, ...]:
+def find_nodes(specs: Iterable[ServiceSpec]) -> tuple[str, ...]:
+    """Return the nodes of the first of these specs that has any."""
     return next(filter(None, [_request_of(spec).nodes for spec in specs]), ())

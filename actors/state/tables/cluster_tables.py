@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 
 from ..rules import Rules
+from ..specs.networking import StackNetworking
 from ..specs.service import Simulated
 from ..values.certificates import CertificateRecord
 from ..values.changes import Change
@@ -31,6 +32,7 @@ from ..values.volume_sharing import DeclaredVolume
 from . import restarted_nodes, restarts, volume_places
 from .databases import DatabaseTable, UpgradeTable
 from .history import HistoryTable
+from .known_stacks import adopt_takeovers
 from .nodes import NodeTable
 from .rebalance import Rebalance
 from .reserved_room import Returning
@@ -72,6 +74,8 @@ class ClusterTables:
         """The version of the rules by which commands are applied (`commands.RULES`)."""
         self.preempted: dict[int, str] = {}
         """The service that displaced replicas of a waiting one, by its number."""
+        self.networking: dict[str, StackNetworking] = {}
+        """By stack."""
         self.documents: dict[str, tuple[str, dict[str, str]]] = {}
         """The Compose files of stacks that were deployed as text, and the values of their variables."""
         self.removed: dict[str, RemovedService] = {}
@@ -111,6 +115,8 @@ class ClusterTables:
         before, self.rules = self.rules, max(self.rules, rules)
         if before < Rules.VOLUMES_ARE_RECORDED <= self.rules:
             volume_places.adopt(self)
+        if before < Rules.STACKS_STORE_NETWORKING <= self.rules:
+            adopt_takeovers(self)
         self.volumes.lists_volumes = self.rules >= Rules.VOLUMES_ARE_LISTED
         if before < Rules.DIRECTORIES_ARE_DATA <= self.rules:
             volume_places.adopt_directories(self)

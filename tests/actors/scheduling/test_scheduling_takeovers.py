@@ -135,12 +135,41 @@ def test_a_domain_leads_to_the_first_port_and_moves_none(is_patch):
     assert (shop.spec(), shop.modes(), shop.networks()) == (before, ["host", "host"], {True})
 
 
-def test_new_services_and_new_ports_are_dockers_unless_they_need_the_proxy():
+@pytest.mark.parametrize("has_networks", [True, False])
+def test_new_services_and_new_ports_are_dockers_until_they_say_otherwise(has_networks):
     shop = Shop()
+    shop.deploy({"docker_networks": has_networks})
     many = {"image": "many", "ports": ["81:81"], "scale": 2}
-    shop.deploy(mail={"image": "mail", "ports": ["25:25"]}, app={"ports": ["82:82"]}, many=many)
+    shop.deploy(many=many)
+    assert "direct_ports: false" in shop.refusal
+
+    shop.deploy(mail={"image": "mail", "ports": ["25:25"]}, many=many | PROXIED)
+    shop.patch("app", ports=[{"published": 82}])
     assert [shop.modes(name) for name in ("mail", "app", "many")] == [["host"], ["host"], ["ingress"]]
-    assert shop.networks() == {True}
+    assert shop.networks() == {has_networks}
+
+
+def test_a_port_comes_before_its_service_whose_choice_is_stored():
+    shop = Shop()
+    ports = {"ports": ["8080:3000", {"published": 22, "target": 22, "mode": "host"}]}
+    shop.deploy(web=ports | PROXIED)
+    shop.deploy(web=ports)
+    assert shop.modes() == ["ingress", "host"]
+    shop.deploy(web={"x-raftyard": {"direct_ports": True}})
+    assert shop.modes() == ["host", "host"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("web_port", ["82:3000", "83:3000"])
+def test_a_service_gets_the_port_of_one_that_waits_for_it(web_port):
+    shop = Shop()
+    shop.deploy(app={"ports": ["82:82"]})
+    shop.run()
+    before = {name: shop.tasks(name) for name in ("shop_web", "shop_app")}
+    shop.deploy(web={"ports": [web_port]}, app={"ports": ["8080:82"]})
+    shop.run()
+    for name, tasks in before.items():
+        assert shop.state.running_count(name) == 1 and shop.tasks(name) != tasks
 
 
 def test_no_other_service_can_publish_a_kept_port():

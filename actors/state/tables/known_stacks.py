@@ -1,0 +1,35 @@
+"""Collects what the state knows about the ports and networks of a stack."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from ..rules import Rules
+from ..specs.networking import KnownStack, derive_networking
+from ..specs.service import is_temporary
+
+if TYPE_CHECKING:
+    from .cluster_tables import ClusterTables
+
+
+def recall_stack(tables: ClusterTables, stack: str) -> KnownStack:
+    """Include the removed services, so that `down` and `up` drop no guard."""
+    services = [service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)]
+    known = KnownStack(
+        networking=tables.networking.get(stack),
+        services={service.name: service.spec for service in services},
+        removed={name: kept.definition.spec for name, kept in tables.removed.items() if kept.stack == stack},
+        stores_networking=tables.rules >= Rules.STACKS_STORE_NETWORKING,
+    )
+    return known if known.stores_networking else replace(known, networking=derive_networking(known))
+
+
+def adopt_takeovers(tables: ClusterTables) -> None:
+    """Give the stacks that were taken over under rules 17 their records. No spec changes."""
+    stacks = {service.stack for service in tables.services if service.spec.placement.taken_over}
+    stacks |= {kept.stack for kept in tables.removed.values() if kept.definition.spec.placement.taken_over}
+    for stack in sorted(stacks - {""}):
+        if networking := derive_networking(recall_stack(tables, stack)):
+            tables.networking[stack] = networking
