@@ -15,24 +15,22 @@ request or does not answer.
 from __future__ import annotations
 
 import warnings
-from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, TypeVar, Unpack, cast
 from urllib.parse import quote
 
-from raftyard.actors.errors import (
-    Conflict,
-    InvalidRequest,
-    NotFound,
-    NotPermitted,
-    RolloutFailed,
-    TimedOut,
-    UnknownService,
+from raftyard.actors.errors import Conflict, InvalidRequest, NotFound, NotPermitted
+from raftyard.actors.rollouts.changes import (
+    IDEMPOTENT,
+    ONCE,
+    UNLESS_SENT,
+    Change,
+    change_labels,
+    make_drain_body,
 )
-from raftyard.actors.polling import poll_until_timeout
-from raftyard.actors.rollouts.waiting import Verdict, drain_error, poll_rollout, rollout_error, versions_in
+from raftyard.actors.rollouts.waiting import drain_error, rollout_error, versions_in
 
 from .calling.arguments import Within as Within, listed, path_of, seconds
 from .calling.drains import DrainReader
@@ -40,7 +38,6 @@ from .calling.explanations import explaining_errors
 from .calling.http_client import Answer
 from .calling.output import OutputVerbs
 from .calling.rollouts import RolloutReader, read_removal
-from .errors import MAX_ELECTION_S
 
 if TYPE_CHECKING:
     from raftyard.actors.messages.stack_bodies import StrPath
@@ -65,25 +62,7 @@ POLL_S = 0.05
 Changed = Mapping[str, Any] | Sequence[Mapping[str, Any]]
 """What a verb has returned."""
 _Change = TypeVar("_Change", bound=Mapping[str, Any])
-_Result = TypeVar("_Result")
 _Verb = TypeVar("_Verb", bound=Callable[..., Any])
-
-
-def _sitting_out_elections(verb: _Verb) -> _Verb:
-    """With `within`, let a verb wait for a leader, as commands do with `--wait`."""
-
-    @wraps(verb)
-    def call(client: Client, *arguments: Any, **options: Any) -> Any:
-        if options.get("within") is None:
-            return verb(client, *arguments, **options)
-        before_s = client._patient_until_s
-        client.sit_out_elections(min(seconds(options["within"]), MAX_ELECTION_S))
-        try:
-            return verb(client, *arguments, **options)
-        finally:
-            client._patient_until_s = before_s
-
-    return cast("_Verb", call)
 
 
 def _taking_mapping(parameter: str, example: str) -> Callable[[_Verb], _Verb]:
@@ -133,42 +112,37 @@ class Client(OutputVerbs):
         return self._ask("POST", "service", body, timeout_s=patience_s, wait="executed", timeout=f"{wait_s:g}s")
 
     @_taking_mapping("replicas", '{"web": 3}')
-    @_sitting_out_elections
     def scale(self, replicas: Mapping[str, int], *, within: Within = None) -> list[ServiceDetail]:
         """Set the numbers of replicas of services."""
-        changed = [self._ask("PATCH", path_of("services", name), {"replicas": n}) for name, n in replicas.items()]
-        return self._until_there("scale", changed, within)
+        change = self._begin_change("scale", within)
+        changed = [
+            self._send(change, "PATCH", path_of("services", name), {"replicas": count})
+            for name, count in replicas.items()
+        ]
+        return self._await_rollout(change, changed)
 
     @_taking_mapping("specs", '{"web": {"image": "nginx"}}')
-    @_sitting_out_elections
     def update(self, specs: Mapping[str, Spec], *, within: Within = None) -> list[ServiceDetail]:
         """Change parts of specs, and create services that do not exist. Creating `web` beside a stack's `shop_web`
         causes a warning."""
-        return self._until_there("update", [self._patch(name, spec) for name, spec in specs.items()], within)
+        change = self._begin_change("update", within)
+        return self._await_rollout(change, [self._patch(change, name, spec) for name, spec in specs.items()])
 
-    @_sitting_out_elections
     def rollback(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
         """Return services to the spec before their last update."""
-        changed = [self._ask("POST", path_of("services", name, "rollback")) for name in listed(services)]
-        return self._until_there("rollback", changed, within)
+        return self._act_on_services("rollback", services, within)
 
-    @_sitting_out_elections
     def restart_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
         """Replace all replicas of services, as in an update."""
-        changed = [self._ask("POST", path_of("services", name, "restart")) for name in listed(services)]
-        return self._until_there("restart", changed, within)
+        return self._act_on_services("restart", services, within)
 
-    @_sitting_out_elections
     def stop_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
         """Stop all replicas of services, and keep their specs and data. With `within`, wait until they have ended."""
-        changed = [self._ask("POST", path_of("services", name, "stop")) for name in listed(services)]
-        return self._until_there("stop", changed, within)
+        return self._act_on_services("stop", services, within)
 
-    @_sitting_out_elections
     def start_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
         """Start stopped services."""
-        changed = [self._ask("POST", path_of("services", name, "start")) for name in listed(services)]
-        return self._until_there("start", changed, within)
+        return self._act_on_services("start", services, within)
 
     def pause_update(self, services: str | Iterable[str]) -> list[ServiceDetail]:
         """Pause the updates of services."""
@@ -182,12 +156,10 @@ class Client(OutputVerbs):
         """Run cron services now, whatever their schedules say."""
         return [self._ask("POST", path_of("services", name, "run")) for name in listed(services)]
 
-    @_sitting_out_elections
     def delete(self, services: str | Iterable[str], *, within: Within = None) -> list[Done]:
         """Stop and remove services. With `within`, wait until their replicas have ended."""
         return self._remove("delete", [path_of("services", name) for name in listed(services)], within)
 
-    @_sitting_out_elections
     def deploy(
         self,
         document: Mapping[str, Any] | StrPath | Sequence[StrPath] = ".",
@@ -211,6 +183,7 @@ class Client(OutputVerbs):
             name_stack,
         )
 
+        change = self._begin_change("deploy", within)
         env_files, profiles = list_paths(env_files), listed(profiles)
         if isinstance(document, Mapping):
             name, body = name_stack(document, name, env_files), make_stack_body(document, variables, profiles)
@@ -219,30 +192,32 @@ class Client(OutputVerbs):
             from raftyard.projects.for_programs import read_for_program
 
             paths, values = list_paths(document), format_variables(variables)
-            name, body = read_for_program(
-                self, paths, name=name, variables=values, profiles=profiles, env_files=env_files
+            read = partial(
+                read_for_program, self, paths, name=name, variables=values, profiles=profiles, env_files=env_files
             )
-        deployed = self._ask("PUT", path_of("stacks", name), body)
+            # Reading a project asks the cluster about its hosts and images.
+            name, body = change.send(read, UNLESS_SENT)
+        deployed = self._send(change, "PUT", path_of("stacks", name), body)
         self._report_deployment(deployed)
-        self._until_there("deploy", [deployed], within)
+        self._await_rollout(change, [deployed])
         return deployed
 
-    @_sitting_out_elections
     def undeploy(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Done]:
         """Remove stacks with all their services. With `within`, wait until their replicas have ended."""
         return self._remove("undeploy", [path_of("stacks", name) for name in listed(stacks)], within)
 
-    @_sitting_out_elections
     def rollback_stack(self, stacks: str | Iterable[str], *, within: Within = None) -> list[StackDetail]:
         """Return stacks to their previous deployment, or undo their removal."""
-        changed = [self._ask("POST", path_of("stacks", name, "rollback")) for name in listed(stacks)]
+        change = self._begin_change("rollback", within)
+        changed = [self._send(change, "POST", path_of("stacks", name, "rollback")) for name in listed(stacks)]
         for stack in changed:
             self._report_deployment(stack)
-        return self._until_there("rollback", changed, within)
+        return self._await_rollout(change, changed)
 
     def wait(self, changed: Changed, *, within: str | float) -> None:
         """Wait until a change of services or of a stack has succeeded. `changed` is what its verb has returned."""
-        self._until_there("wait", [changed] if isinstance(changed, Mapping) else list(changed), within)
+        answers = [changed] if isinstance(changed, Mapping) else list(changed)
+        self._await_rollout(self._begin_change("wait", within), answers)
 
     # -- volumes
 
@@ -267,7 +242,6 @@ class Client(OutputVerbs):
 
     # -- nodes
 
-    @_sitting_out_elections
     def drain(
         self,
         nodes: str | Iterable[str],
@@ -280,19 +254,15 @@ class Client(OutputVerbs):
         """Move the replicas of nodes elsewhere, and assign no new ones until `activate`. Those with data that no other
         node has stay, unless `move_volumes` moves it, too. With `within`, wait until the replicas run elsewhere and
         visitors have left; each answer then has the `verdict`, which says what a reboot would stop."""
-        limits = {"max_parallel": max_parallel, "deadline_s": None if deadline is None else seconds(deadline)}
-        # Older servers do not know the last one.
-        settings = limits | ({"move_volumes": True} if move_volumes else {})
-        has_settings = max_parallel or deadline is not None or move_volumes
-        body = {"availability": "drain"} | ({"drain": settings} if has_settings else {})
-        reader, within_s = DrainReader(self), None if within is None else seconds(within)
-        if within_s is not None:
-            reader.prepare()
-        answers = [self._ask("PATCH", path_of("nodes", name), body) for name in listed(nodes)]
-        if within_s is None or not answers:
+        body = make_drain_body(max_parallel, None if deadline is None else seconds(deadline), move_volumes)
+        change, reader = self._begin_change("drain", within), DrainReader(self)
+        if within is not None:
+            change.send(reader.prepare, ONCE)
+        answers = [self._send(change, "PATCH", path_of("nodes", name), body) for name in listed(nodes)]
+        if within is None or not answers:
             return answers
         drained = [answer["id"] for answer in answers]
-        verdict = self._await_verdict("drain", lambda _: reader.read(drained), drain_error, within_s)
+        verdict = change.await_verdict(lambda _: reader.read(drained), drain_error)
         return [answer | {"verdict": verdict} for answer in answers]
 
     def activate(self, nodes: str | Iterable[str]) -> list[NodeFacts]:
@@ -302,28 +272,26 @@ class Client(OutputVerbs):
     @_taking_mapping("labels", '{"node_0": {"zone": "a"}}')
     def label(self, labels: Mapping[str, Mapping[str, str | None]]) -> list[NodeFacts]:
         """Set labels by node. None removes a label; others are unchanged."""
-        answers = []
-        for name, changes in labels.items():
-            # An empty change returns the agreed settings, even if the node is down.
-            known = self._ask("PATCH", path_of("nodes", name), {})["labels"]
-            wanted = {key: value for key, value in {**known, **changes}.items() if value is not None}
-            answers.append(self._ask("PATCH", path_of("nodes", name), {"labels": wanted}))
-        return answers
+        return [change_labels(partial(self._ask, "PATCH", path_of("nodes", name)), labels[name]) for name in labels]
 
-    @_sitting_out_elections
     def add(self, name: str | None = None, *, capacity: int | None = None, within: Within = None) -> str:
         """Add a node, and return its name."""
         given = {"id": name, "capacity": capacity}
-        added = str(self._ask("POST", "nodes", {key: value for key, value in given.items() if value is not None})["id"])
-        self._wait_for("add", within, lambda: any(node["id"] == added and node["accessible"] for node in self.nodes()))
+        body = {key: value for key, value in given.items() if value is not None}
+        change = self._begin_change("add", within)
+        added = str(self._send(change, "POST", "nodes", body)["id"])
+        change.await_condition(lambda: any(node["id"] == added and node["accessible"] for node in self.nodes()))
         return added
 
-    @_sitting_out_elections
     def remove(self, nodes: str | Iterable[str], *, within: Within = None) -> list[Done]:
         """Remove nodes after moving their replicas."""
-        names = listed(nodes)
-        answers = [self._ask("DELETE", path_of("nodes", name)) for name in names]
-        self._wait_until_nodes_leave(names, within)
+        names, change = listed(nodes), self._begin_change("remove", within)
+
+        def have_left() -> bool:
+            return all(node["id"] not in names and node["address"] not in names for node in self.nodes())
+
+        answers = [self._remove_node(change, name) for name in names]
+        change.await_condition(have_left)
         return answers
 
     def transfer(self, node: str | None = None) -> TransferView:
@@ -336,30 +304,35 @@ class Client(OutputVerbs):
         """Change cluster-wide settings, for example `preemption=True`, and return all of them."""
         return self._ask("PATCH", "settings", changes) if changes else self._ask("GET", "settings")
 
-    @_sitting_out_elections
     def rebalance(
         self, max_moves: int = 100, *, max_parallel: int = 1, dry_run: bool = False, within: Within = None
     ) -> Answer:
         """Move at most this many replicas to even out the load. Returns the plan or, with `within`, its result."""
         order = {"max_moves": max_moves, "max_parallel": max_parallel, "dry_run": dry_run}
-        plan = self._ask("POST", "rebalance", order)
-        if dry_run or within is None or plan["state"] == "even":
-            return plan
-        read = partial(self._ask, "GET", "rebalance")
-        return self._wait_for("rebalance", within, read, lambda rebalance: rebalance["state"] != "running") or plan
+        change = self._begin_change("rebalance", within)
+        plan = self._send(change, "POST", "rebalance", order)
+        return plan if dry_run else change.await_rebalance(plan, partial(self._ask, "GET", "rebalance"))
 
     # -- internals
+
+    def _begin_change(self, verb: str, within: Within) -> Change:
+        return Change(self._connection, verb, None if within is None else seconds(within))
+
+    def _send(self, change: Change, method: str, path: str, *body: Any) -> Any:
+        return change.send(partial(self._ask, method, path, *body), IDEMPOTENT if method in ("PUT", "PATCH") else ONCE)
 
     def _report_deployment(self, deployed: StackDetail) -> None:
         """Do nothing, because the caller finds the warnings in the answer. A Yard also logs them."""
 
-    def _patch(self, name: str, spec: Spec) -> ServiceDetail:
+    def _patch(self, change: Change, name: str, spec: Spec) -> ServiceDetail:
         path = path_of("services", name)
-        with explaining_errors(self, path):
-            with suppress(UnknownService):
-                return cast("ServiceDetail", self.ask("PATCH", path, spec))
+
+        def create() -> Answer:
             self._warn_of_namesakes(name)
-            return cast("ServiceDetail", self.ask("PUT", path, spec, version=0))
+            return self.ask("PUT", path, spec, version=0)
+
+        with explaining_errors(self, path):
+            return cast("ServiceDetail", change.patch_or_create(partial(self.ask, "PATCH", path, spec), create))
 
     def _warn_of_namesakes(self, name: str) -> None:
         from raftyard.actors.messages.stack_bodies import describe_namesakes
@@ -383,54 +356,24 @@ class Client(OutputVerbs):
                 matrix.setdefault(source, {})[target] = state
         self._ask("PUT", "connections", matrix)
 
-    def _until_there(self, verb: str, changed: list[_Change], within: Within) -> list[_Change]:
-        if within is None or not changed:
-            return changed
-        reader = RolloutReader(self, versions_in(changed))
-        self._await_verdict(verb, reader.read, rollout_error, seconds(within))
+    def _act_on_services(self, action: str, services: str | Iterable[str], within: Within) -> list[ServiceDetail]:
+        change = self._begin_change(action, within)
+        changed = [self._send(change, "POST", path_of("services", name, action)) for name in listed(services)]
+        return self._await_rollout(change, changed)
+
+    def _await_rollout(self, change: Change, changed: list[_Change]) -> list[_Change]:
+        if changed and change.within_s is not None:
+            change.await_verdict(RolloutReader(self, versions_in(changed)).read, rollout_error)
         return changed
 
     def _remove(self, verb: str, paths: list[str], within: Within) -> list[Done]:
-        within_s = None if within is None else seconds(within)
-        answers = [self._ask("DELETE", path) for path in paths]
-        if within_s is not None:
-            self._await_verdict(verb, lambda _: read_removal(self, paths), rollout_error, within_s)
+        change = self._begin_change(verb, within)
+        answers = [self._send(change, "DELETE", path) for path in paths]
+        change.await_verdict(lambda _: read_removal(self, paths), rollout_error)
         return answers
 
-    def _await_verdict(
-        self,
-        verb: str,
-        read: Callable[[float | None], Verdict],
-        error_of: Callable[[Verdict], RolloutFailed],
-        within_s: float,
-    ) -> Verdict:
-        [verdict] = deque(poll_rollout(read, self._now_s, self._sleep, within_s), maxlen=1)
-        if verdict["state"] == "failed":
-            raise error_of(verdict)
-        if verdict["state"] != "succeeded":
-            raise TimedOut(f"{verb}: not done within {within_s:g} s: {verdict['message']}", hint="it continues")
-        return verdict
-
-    def _wait_until_nodes_leave(self, names: list[str], within: Within) -> None:
-        def have_left() -> bool:
-            return all(node["id"] not in names and node["address"] not in names for node in self.nodes())
-
-        self._wait_for("remove", within, have_left)
-
-    def _wait_for(
-        self, verb: str, within: Within, read: Callable[[], _Result], is_done: Callable[[_Result], bool] = bool
-    ) -> _Result | None:
-        """Poll `read` until its result is done, and return that result. Without `within`, do not wait."""
-        if within is None:
-            return None
-        within_s = seconds(within)
-        results = poll_until_timeout(
-            lambda _: read(), within_s, now=self._now_s, sleep=self._sleep, choose_pause_s=lambda _: POLL_S
-        )
-        for result in results:
-            if is_done(result):
-                return result
-        raise TimedOut(f"{verb}: not done within {within_s:g} s", hint="it continues")
+    def _remove_node(self, change: Change, name: str) -> Done:
+        return self._send(change, "DELETE", path_of("nodes", name))
 
 
 def _directions(link: str, names: list[str]) -> list[tuple[str, str]]:

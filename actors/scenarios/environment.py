@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import threading
+from collections import defaultdict
 from collections.abc import Callable
 from hashlib import sha256
 from typing import Any, Protocol
@@ -13,7 +14,7 @@ from ..requests import DescribeCluster
 from ..system import ActorError, Event, Live, System, Virtual
 from .hosts.group import SimulatedHosts
 from .inside import Inside
-from .picture import Picture
+from .picture import LastKnown, Picture
 from .views import View
 
 SLICE_NS = 100_000_000
@@ -66,6 +67,9 @@ class Environment(Protocol):
     def view(self, cluster: str = "0") -> View:
         """The current state of a cluster."""
 
+    def remember(self, clusters: list[str]) -> None:
+        """Note the nodes and services of these clusters, which their views still show once all nodes are down."""
+
 
 class VirtualEnvironment:
     """One thread and one seed: things only happen while `run` is called."""
@@ -106,7 +110,12 @@ class VirtualEnvironment:
                 break
         return False
 
-    def view(self, cluster: str = "0") -> View:
+    def remember(self, clusters: list[str]) -> None:
+        for inside in map(self.view, clusters):
+            inside.names()
+            inside.state()
+
+    def view(self, cluster: str = "0") -> Inside:
         if cluster not in self._insides:
             self._insides[cluster] = Inside(self._virtual, cluster, kinds=self.recorder.kinds)
         return self._insides[cluster]
@@ -120,6 +129,7 @@ class LiveEnvironment:
         self.system: System = system or Live(seed=seed, events=EVENTS)
         self.recorder = Recorder(self.system, keeps_events=system is None)
         self._alarm = alarm
+        self._known: defaultdict[str, LastKnown] = defaultdict(LastKnown)
         self._changed = threading.Event()
         self.system.events.observe(lambda _: self._changed.set())
 
@@ -136,11 +146,13 @@ class LiveEnvironment:
         self._changed.clear()
         self._changed.wait(for_s)
 
+    def remember(self, clusters: list[str]) -> None:
+        """Do nothing, because every fault takes a view to select its nodes."""
+
     def view(self, cluster: str = "0") -> View:
         """The answer of the front door or, if it does not respond, a cluster in which no node does."""
-        nothing: dict[str, Any] = {"nodes": [], "leader": None, "services": [], "connections": {}}
         try:
             answer = self.system.ask(cluster_actor(cluster), DescribeCluster(limit=MOST_NODES), 5.0)
         except ActorError:
-            answer = nothing
-        return Picture(answer, self.system.now_ns / 1e9, self.recorder.kinds)
+            answer = None
+        return Picture(self._known[cluster].complete(answer), self.system.now_ns / 1e9, self.recorder.kinds)

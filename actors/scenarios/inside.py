@@ -30,6 +30,8 @@ class Inside:
         self.hosts = system if isinstance(system, SimulatedHosts) else None
         self.cluster = cluster
         self._known: tuple[str, ...] = ()
+        self._newest: Node | None = None
+        """The node whose state was last returned. It may have ended."""
         self._kinds = {} if kinds is None else kinds
 
     # -- actors
@@ -94,12 +96,17 @@ class Inside:
         return [node.node for node in self.members() if node.raft.is_leader]
 
     def state(self) -> ClusterState | None:
-        """The state of the leader or, without one, of the most up-to-date node."""
+        """The state of the leader or, without one, of the most up-to-date node. The last known state remains while
+        all nodes are down, or have restarted and not applied their logs yet."""
         leader = self.leader
         node = None if leader is None else self.member(leader)
         if node is None:
             node = max(self.members(), key=lambda one: one.applied, default=None)
-        return None if node is None else node.state
+        if node is not None and node is not self._newest:
+            is_complete = node.raft.is_leader and node.applied == node.raft.last_index
+            if self._newest is None or is_complete or node.applied >= self._newest.applied:
+                self._newest = node
+        return None if self._newest is None else self._newest.state
 
     # -- the view
 
@@ -229,7 +236,6 @@ class _ServiceInside:
         self._record = record
 
     replicas = _of("_record", lambda record: record.replicas)
-    pending = _of("_record", lambda record: record.pending)
     completed = _of("_record", lambda record: record.completed)
     given_up = _of("_record", lambda record: record.done - record.completed)
     mode = _of("_record", lambda record: record.spec.mode, "")
@@ -243,6 +249,9 @@ class _ServiceInside:
         lambda self: sum(self.on.values())
         if self._record is None or self._inside.list_unrecorded_crashes()
         else self._record.placed
+    )
+    pending: Any = property(
+        lambda self: 0 if self._record is None else self._record.pending + max(0, self._record.placed - self.placed)
     )
     on: Any = property(lambda self: {} if self._state is None else self._inside.count_placed(self._state, self.name))
     usage: Any = property(lambda self: self._inside.usage(self.name))

@@ -9,6 +9,28 @@ from typing import Any
 ROLES = ("leader", "follower", "candidate", "learner", "worker")
 
 
+class LastKnown:
+    """Completes the answers of one front door. Nodes that are down, or have not applied their logs yet, know no
+    services, which does not mean that there are none."""
+
+    def __init__(self) -> None:
+        self._answer: dict[str, Any] = {"nodes": [], "leader": None, "services": [], "connections": {}}
+        self._applied = 0
+
+    def complete(self, answer: dict[str, Any] | None) -> dict[str, Any]:
+        """Without an answer, all nodes count as down."""
+        if answer is None:
+            return self._answer | {"leader": None, "nodes": [node | {"stats": {}} for node in self._answer["nodes"]]}
+        nodes = [_NodePicture(node["id"], node["stats"], {}) for node in answer["nodes"]]
+        applied = max((node.applied for node in nodes), default=0)
+        is_complete = any(node.role == "leader" and node.applied == node.last for node in nodes)
+        if is_complete or (answer["services"] and applied >= self._applied):
+            self._answer, self._applied = answer, applied
+        else:
+            self._answer = answer | {"services": self._answer["services"]}
+        return self._answer
+
+
 class Picture:
     """An answer to `DescribeCluster`, as a `View`. Nodes have their names, whatever their addresses are."""
 
@@ -82,6 +104,7 @@ class _ServicePicture:
         alive = self.placed - sum(self.on.get(node, 0) for node in down)
         self.running = min(self.running, alive)
         if not has_leader:
+            self.pending += self.placed - alive
             self.placed, self.on = alive, {node: count for node, count in self.on.items() if node not in down}
 
 

@@ -88,7 +88,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     outages: tuple[str, ...] = ()
     """Which of its hosts are still off the network, and for how long."""
     warnings: tuple[str, ...] = ()
-    """The checks that have passed before a fault could take effect."""
+    """The checks that have passed before a fault or a change could take effect, and changes that did not settle."""
 
     @property
     def passed(self) -> bool:
@@ -218,6 +218,8 @@ class _Run:
         if self.scenario.chaos is not None:
             play_chaos(sim, self.scenario.chaos)
         sim.finish_timed_faults()
+        if not sim.watch.is_watching("converges"):  # That ends all faults first, which changes may be waiting for.
+            sim._open_changes.let_settle()
         self.warnings = (*self.scenario.warnings, *early.list_warnings(sim.now_ns))
         sim.end()
         sim.emit("scenario-ended", passed=True)

@@ -46,6 +46,8 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
         if self.watch.is_watching("converges"):
             self.finish_timed_faults()
             self.settle()
+            if self.is_live:  # Verdicts would only add real seconds of monitoring.
+                self._open_changes.forget()
         super().end()
 
     def settle(self, within: str | float = "60s") -> None:

@@ -13,14 +13,16 @@ from typing import Any, Self, TypeVar
 
 from msgspec.structs import replace
 
-from ..errors import RaftyardError, Unavailable
+from ..errors import RaftyardError, TimedOut, Unavailable
 from ..faults.fault import Fault as Fault, released as released
 from ..faults.targets import Targets
 from ..messages import ORCHESTRATOR, cluster_actor
 from ..orchestrator import start_orchestrator
-from ..requests import DescribeCluster, DescribeConnections, ListClusters
+from ..requests import DescribeCluster, DescribeConnections, DescribeSettings, ListClusters
+from ..rollouts.changes import Connection
 from ..system import ActorError, Event, Promise, System
 from .checkers.one_machine import DataStaysOnItsHost
+from .checkers.open_changes import OpenChanges
 from .cluster_settings import make_settings
 from .document import nearest
 from .environment import MOST_NODES, Environment, LiveEnvironment, VirtualEnvironment
@@ -37,10 +39,8 @@ _Result = TypeVar("_Result")
 CLUSTER = "0"
 Door = Callable[[System, str], None]
 ANSWER_S = 10.0
-AGAIN_NS = 100_000_000
-"""Temporarily rejected requests are repeated at this interval, as a client would do,"""
-PATIENCE_NS = 2_000_000_000
-"""and for this long. Separate hosts need longer for an election, so there is no such limit for them."""
+PATIENCE_S = 2.0
+"""For how long a step without `within` waits for a leader. Separate hosts need longer, so they get ANSWER_S."""
 
 
 class ScenarioFailed(AssertionError):
@@ -53,6 +53,17 @@ class StepFailed(ScenarioFailed):
     def __init__(self, message: str, seen: tuple[str, ...] = ()) -> None:
         super().__init__(message)
         self.seen = seen
+
+
+@contextmanager
+def failing_step(what: str) -> Iterator[None]:
+    """Turn the errors of the cluster into StepFailed."""
+    try:
+        yield
+    except ActorError as error:
+        raise StepFailed(f"{what}: {error}") from None
+    except RaftyardError as error:
+        raise StepFailed(f"{what}: {error}" + (f" ({error.hint})" if error.hint else "")) from error
 
 
 class Stage(Targets):
@@ -128,6 +139,7 @@ class Stage(Targets):
         self.orchestrator_settings = make_settings(shape, nodes, capacity, self.watch.observe, seed)
         self._agenda: list[tuple[int, int, Callable[[], None]]] = []
         self._count = 0
+        self._open_changes = OpenChanges(self)
         self.warn: Callable[[str], object] = partial(warnings.warn, stacklevel=2)
         """Is told why a check may have passed by accident."""
         self._faults: list[Fault] = []
@@ -200,8 +212,10 @@ class Stage(Targets):
         return [str(fault) for fault in self._faults if not fault.is_mended]
 
     def end(self) -> None:
-        """Wait until all timed faults have ended, and check all properties for the last time. Raises ScenarioFailed."""
+        """Wait until all timed faults have ended and all changes have settled, and check all properties for the last
+        time. Raises ScenarioFailed."""
         self.finish_timed_faults()
+        self._open_changes.let_settle()
         self.watch.end()
         self.check()
 
@@ -240,6 +254,7 @@ class Stage(Targets):
             self.watch.passed(self.now_ns)
             self.check()
             self.look_after()
+            self.environment.remember(self.watch.clusters)
             due_ns = self._agenda[0][0] if self._agenda else until_ns
             if due_ns <= self.now_ns and self._agenda:
                 heappop(self._agenda)[2]()
@@ -393,31 +408,30 @@ class Stage(Targets):
         """Send a request to the cluster's front door. Repeated if it cannot be answered yet, because a new leader
         needs a moment. Raises StepFailed if it is rejected or not answered in time."""
         self.need_cluster()
-        until_ns = self.now_ns + ns_of(within)
-        patient_ns = until_ns if self.hosts is not None else min(until_ns, self.now_ns + PATIENCE_NS)
-        while True:
-            try:
-                promise = self.system.ask_later(cluster_actor(self.cluster), message)
-            except ActorError as error:
-                raise StepFailed(f"{what}: {error}") from None
-            try:
-                return self.answer(promise, what, max(0, until_ns - self.now_ns) / 1e9)
-            except StepFailed as error:
-                if not isinstance(error.__cause__, Unavailable) or self.now_ns + AGAIN_NS > patient_ns:
-                    raise
-            self.pass_until(self.now_ns + AGAIN_NS)
+        connection = self._connection
+        until_s = self.now + min(ns_of(within) / 1e9, connection.patience_s)
+        with failing_step(what):
+            return connection.send_until(until_s, partial(self._request, message, within), (Unavailable,))
 
     def answer(self, promise: Promise, what: str, within: str | float = ANSWER_S) -> Any:
         """Wait for the answer while everything else continues."""
+        with failing_step(what):
+            return self._await_answer(promise, within)
+
+    @property
+    def _connection(self) -> Connection:
+        patience_s = PATIENCE_S if self.hosts is None else ANSWER_S
+        return Connection(lambda: self.now, self.wait, partial(self._request, DescribeSettings()), patience_s)
+
+    def _request(self, message: Any, within: str | float = ANSWER_S) -> Any:
+        """Send a request once, and return its answer. Raises RaftyardError or ActorError."""
+        return self._await_answer(self.system.ask_later(cluster_actor(self.cluster), message), within)
+
+    def _await_answer(self, promise: Promise, within: str | float) -> Any:
         within_ns = ns_of(within)
         if not self.pass_until(self.now_ns + within_ns, lambda: promise.kept):
-            raise StepFailed(f"{what}: no answer within {within_ns / 1e9:g} s")
-        try:
-            return promise.result()
-        except ActorError as error:
-            raise StepFailed(f"{what}: {error}") from None
-        except RaftyardError as error:
-            raise StepFailed(f"{what}: {error}" + (f" ({error.hint})" if error.hint else "")) from error
+            raise TimedOut(f"no answer within {within_ns / 1e9:g} s")
+        return promise.result()
 
     def look_up(self, question: Any, until_ns: int) -> dict[str, Any] | None:
         """The answer of the cluster's front door. None if it is temporarily not available."""

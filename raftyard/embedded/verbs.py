@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import wraps
+from functools import partial, wraps
 from operator import methodcaller
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast
 
+from raftyard.actors.rollouts.changes import ONCE, Change
 from raftyard.actors.units import s_from_ns
 from raftyard.api.calling.arguments import listed
 from raftyard.api.client import Changed, Client, Within
@@ -169,18 +170,19 @@ class Verbs(Client, ABC):
 
     def remove(self, nodes: str | Iterable[str], *, within: Within = None) -> list[Done]:
         """Remove nodes after moving their replicas."""
-        names = self._select_nodes(nodes)
-        answers = super().remove(names)
-        for name in names:
-            self._on_stage(methodcaller("forget", name))
-        self._wait_until_nodes_leave(names, within)
-        return answers
+        return super().remove(self._select_nodes(nodes), within=within)
+
+    def _remove_node(self, change: Change, name: str) -> Done:
+        answer = super()._remove_node(change, name)
+        self._on_stage(methodcaller("forget", name))
+        return answer
 
     def transfer(self, node: str | None = None, *, within: Within = None) -> TransferView:
         """Transfer leadership to a node, or to the most up-to-date one."""
         target = self._on_stage(methodcaller("node_of", node, "transfer: select")) if _is_group(node) else node
-        answer = super().transfer(target)
-        self._wait_for("transfer", within, lambda: bool(leader := self.view.leader) and target in (None, leader))
+        change = self._begin_change("transfer", within)
+        answer = change.send(partial(super().transfer, target), ONCE)
+        change.await_condition(lambda: bool(leader := self.view.leader) and target in (None, leader))
         return answer
 
     def use_volume(self, volume: str, node: str, *, accept_loss: bool = False) -> VolumeUsed:

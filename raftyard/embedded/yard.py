@@ -6,6 +6,7 @@ import atexit
 import os
 from collections.abc import Generator, Mapping, Sequence
 from contextlib import ExitStack, suppress
+from functools import partial
 from http.client import HTTPResponse
 from threading import Lock
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack, cast
@@ -19,7 +20,6 @@ from raftyard.actors.units import s_from_ns
 from raftyard.api.calling.exchange import HttpRequest
 from raftyard.api.calling.http_client import TIMEOUT_S, Answer
 from raftyard.api.calling.output import LogLine
-from raftyard.api.client import POLL_S
 from raftyard.api.formats.addresses import in_url
 
 from ..server.assembly import Advice, Assembly
@@ -191,14 +191,10 @@ class Yard(Verbs):
     def ask_server(self, method: str, path: str, body: Any = None, **options: Any) -> Answer:
         """Send a request, and return the answer. Those that can be repeated sit out an election."""
         may_repeat = method in ("GET", "PUT", "PATCH") and options.get("version") is None
-        until_s = self._now_s() + ELECTION_S
-        while True:
-            try:
-                return super().ask_server(method, path, body, **options)
-            except NoLeader:
-                if not may_repeat or self._now_s() >= until_s:
-                    raise
-            self._sleep(POLL_S)
+        request = partial(super().ask_server, method, path, body, **options)
+        if not may_repeat:
+            return request()
+        return self._connection.send_until(self._now_s() + ELECTION_S, request, (NoLeader,))
 
     def _sent(self, request: HttpRequest, timeout_s: float | None) -> HTTPResponse:
         self._check_is_open()

@@ -3,8 +3,8 @@
 import pytest
 
 from raftyard.actors.errors import NoLeader, TimedOut
+from raftyard.actors.rollouts import changes
 from raftyard.api import Client
-from raftyard.api.calling import http_client
 
 
 class DuringAnElection(Client):
@@ -26,7 +26,7 @@ class DuringAnElection(Client):
     [("PUT", None, ["PUT"] * 3), ("PUT", 0, ["GET"] * 3 + ["PUT"]), ("POST", None, ["GET"] * 3 + ["POST"])],
 )
 def test_a_change_arrives_after_the_election(monkeypatch, method, version, sent):
-    monkeypatch.setattr(http_client, "_AGAIN_S", 0)
+    monkeypatch.setattr(changes, "AGAIN_S", 0)
     client = DuringAnElection()
     client.sit_out_elections(60)
     client.ask(method, "services/web", version=version)
@@ -34,7 +34,7 @@ def test_a_change_arrives_after_the_election(monkeypatch, method, version, sent)
 
 
 def test_a_verb_that_waits_for_its_change_also_waits_for_a_leader(monkeypatch):
-    monkeypatch.setattr(http_client, "_AGAIN_S", 0)
+    monkeypatch.setattr(changes, "AGAIN_S", 0)
     client = DuringAnElection()
     client.restart_service("web", within="30s")
     assert client.sent == ["GET"] * 3 + ["POST"] * 2

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection
 from inspect import iscode
 from typing import Any, get_args
 
+from ..checkers.open_changes import has_update
 from ..document import nearest
 from ..expressions import Expression
 from ..format import Expectation, Role, shown_argument
@@ -77,6 +78,25 @@ class _Check:
     def __str__(self) -> str:
         return _shown(self.test)
 
+    @property
+    def counts_replicas(self) -> bool:
+        """Whether it reads how many replicas there are."""
+        if isinstance(self.test, Expectation):
+            return bool(self.test.replicas)
+        return not {"running", "placed", "on", "load"}.isdisjoint(self.fields)
+
+    @property
+    def judges_effects(self) -> bool:
+        """Whether it reads what visitors and operators see."""
+        names = self.test.uses if isinstance(self.test, Expression) else self.fields
+        return not {"served", "status", "lost"}.isdisjoint(names)
+
+    @property
+    def is_about_services(self) -> bool:
+        """Whether waiting for it can mean waiting for a change."""
+        names = self.test.uses if isinstance(self.test, Expression) else self.fields
+        return self.counts_replicas or self.judges_effects or not {"service", "services", "happened"}.isdisjoint(names)
+
     def summarize(self, view: View) -> str:
         return summary(view, self.fields)
 
@@ -116,8 +136,13 @@ class ConditionVerbs(Stage):
             self._waits += not is_true
             return is_true
 
-        self.watch.is_dirty = True
+        self.watch.is_dirty, waits = True, self._waits
         why = None if self.pass_until(self.now_ns + within_ns, holds) else self._why_not(check)
+        if self._waits > waits and check.is_about_services:
+            # An update passes through the numbers with which it has begun.
+            is_by_chance = isinstance(check.test, Expectation) and has_update(self.view)
+            if not is_by_chance:
+                self._open_changes.note_wait()
         self._judge("eventually", f"not true within {within_ns / 1e9:g} s: ", check, why)
 
     def _judge(self, verb: str, prefix: str, check: _Check, why: str | None) -> None:
@@ -129,6 +154,25 @@ class ConditionVerbs(Stage):
             raise StepFailed(f"{verb}: {prefix}{reasons}", _seen(check.test, self.view))
         if unknown is not None:
             self._demand(f"{verb}: {check}", lambda: None, lambda: self._why_vacuous(check))
+        self._warn_if_not_begun(verb, check)
+        self._warn_if_empty(verb, check)
+
+    def _warn_if_not_begun(self, verb: str, check: _Check) -> None:
+        """Point out a condition that has passed before the change in front of it had any effect."""
+        if not (check.counts_replicas or check.judges_effects):
+            return
+        is_awaited = verb == "eventually"
+        change = self._open_changes.find_not_begun(counts_replicas=not check.judges_effects, is_awaited=is_awaited)
+        if change is not None:
+            when = f"{self.now - change.made_s:.3f} s after {change.verb}, which may have had no effect yet"
+            self.warn(f"{verb}: {check} passed {when}; first wait for the change, with `within` or a condition")
+
+    def _warn_if_empty(self, verb: str, check: _Check) -> None:
+        """Point out a loop over nothing, of which everything is true."""
+        had_services = self.environment.recorder.subjects.get((self.cluster, "service"))
+        for name in re.findall(r"\bin (services|links)\b", str(check)):
+            if not (name == "services" and had_services) and not getattr(self.view, name):
+                self.warn(f"{verb}: {check} passed, but the cluster has had no {name}, so {NOTHING_CHECKED}")
 
     def never(
         self, /, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any
@@ -149,6 +193,8 @@ class ConditionVerbs(Stage):
             return "the condition became true" if holds else None
 
         def why_vacuous() -> str | None:
+            self._warn_if_not_begun("never", check)
+            self._warn_if_empty("never", check)
             if was_told or unclear is None:
                 return self._why_vacuous(check)
             return f"{unclear}, not even once, so {NOTHING_CHECKED}"
@@ -161,7 +207,13 @@ class ConditionVerbs(Stage):
     def always(self, /, wanted: Wanted | None = None, **expected: Any) -> Fault:
         """From now on, the condition must be true until the result is undone."""
         check = self._prepare(wanted, expected)
-        return self._demand(f"always: {check}", lambda: self._why_not(check), lambda: self._why_vacuous(check))
+
+        def why_vacuous() -> str | None:
+            self._warn_if_not_begun("always", check)
+            self._warn_if_empty("always", check)
+            return self._why_vacuous(check)
+
+        return self._demand(f"always: {check}", lambda: self._why_not(check), why_vacuous)
 
     def _demand(self, name: str, why: Callable[[], str | None], why_vacuous: Callable[[], str | None]) -> Fault:
         """The name includes the text, because each condition is a separate property."""

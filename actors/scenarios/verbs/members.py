@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -13,13 +14,14 @@ from ...errors import UnknownNode
 from ...member.disk import Decay, LosePower, SetDiskFaults
 from ...messages import StartNode, agent_actor, cluster_actor, disk_actor, node_actor
 from ...requests import AddNodeRequest, DescribeDrains, RemoveNodeRequest, TransferRequest, UpdateNodeRequest
+from ...rollouts.changes import AGAIN_S, IDEMPOTENT, UNLESS_SENT, change_labels, make_drain_body
 from ...rollouts.waiting import drain_error
 from ...runtimes.simulated.runtime import KILLED, SimulatedEngine
 from ...storage.simulated import DiskFaults, SimulatedStorage
 from ...system import ActorError, NoSuchActor, Promise
 from ..quantities import ns_of, share_of
-from ..stage import AGAIN_NS, ANSWER_S, Fault, Stage, StepFailed, released
-from .verdicts import require_success
+from ..stage import ANSWER_S, Fault, Stage, StepFailed, released
+from .changes import StepChange
 
 Target = str | list[str]
 _Return = tuple[int, Promise]
@@ -129,13 +131,14 @@ class MemberVerbs(Stage):
         self, name: str | None = None, *, capacity: int | None = None, within: str | float = "10s"
     ) -> str:
         """Add a node, and return its name. Raises StepFailed if the cluster does not confirm it in time."""
-        answer = self.ask(AddNodeRequest(name=name, capacity=capacity), f"add {name or 'a node'}", within)
+        request = AddNodeRequest(name=name, capacity=capacity)
+        answer = StepChange(self, "add", within).ask(request, name or "a node", UNLESS_SENT)
         return str(answer["id"])
 
     def remove(self, target: Target, *, within: str | float = "10s") -> None:
         """Remove nodes permanently, one after the other."""
         for node in self.nodes_of(target):
-            self.ask(RemoveNodeRequest(address=node, accept_loss=True), f"remove {node}", within)
+            StepChange(self, "remove", within).ask(RemoveNodeRequest(address=node, accept_loss=True), node, UNLESS_SENT)
             self.forget(node)
 
     def forget(self, node: str) -> None:
@@ -169,20 +172,18 @@ class MemberVerbs(Stage):
         `within`, wait until they run elsewhere and visitors have left, or raise StepFailed. Services with a volume
         stay, unless `move_volumes` moves it, too."""
         nodes, number = self.nodes_of(target), self.new_number()
-        body: dict[str, Any] = {"availability": "drain"}
-        if max_parallel or deadline is not None or move_volumes:
-            deadline_s = None if deadline is None else ns_of(deadline) / 1e9
-            body["drain"] = _drain_settings(max_parallel, deadline_s, move_volumes)
+        body = make_drain_body(max_parallel, None if deadline is None else ns_of(deadline) / 1e9, move_volumes)
+        change = StepChange(self, "drain", within)
 
         def begin() -> None:
             for node in nodes:
                 self._note_availability(node)
             for node in nodes:
                 self._hold_drained(node, number)
-                self.ask(UpdateNodeRequest(node=node, body=body), f"drain {node}")
+                change.ask(UpdateNodeRequest(node=node, body=body), node, IDEMPOTENT)
 
         fault = self.fault("drain", nodes, lambda: self._end_drain(nodes, number), for_, begin)
-        require_success(self, "drain", [DescribeDrains(nodes=tuple(nodes))], drain_error, within)
+        change.follow_verdicts(lambda _: [DescribeDrains(nodes=tuple(nodes))], drain_error)
         return fault
 
     def begin_drain(self, target: Target, *, for_: str | float | None = None) -> Fault:
@@ -216,11 +217,9 @@ class MemberVerbs(Stage):
         """The settings of a node, as the body that restores them."""
         # This changes nothing: the leader returns what was agreed on for the node, even if that is down.
         known = self.ask(UpdateNodeRequest(node=node, body={}), f"ask for {node}")
-        body = {"availability": known["availability"]}
         if drain := known.get("drain"):
-            moves_volumes = drain.get("moves_volumes", False)
-            body["drain"] = _drain_settings(drain["max_parallel"], drain["deadline_in_s"], moves_volumes)
-        return body
+            return make_drain_body(drain["max_parallel"], drain["deadline_in_s"], drain.get("moves_volumes", False))
+        return {"availability": known["availability"]}
 
     def _hold_drained(self, node: str, number: int) -> None:
         self._affected.drained.setdefault(node, {})[number] = None
@@ -264,7 +263,7 @@ class MemberVerbs(Stage):
         if is_back or self.cluster not in self.watch.clusters:
             del self._affected.returning[node]
             self._was_for.pop(node, None)
-        elif self.now_ns - asked_ns >= (AGAIN_NS if promise.kept else ns_of(ANSWER_S)):
+        elif self.now_ns - asked_ns >= ns_of(AGAIN_S if promise.kept else ANSWER_S):
             self._affected.returning[node] = self._ask_for_return(node)
 
     def not_mended(self) -> list[str]:
@@ -284,25 +283,27 @@ class MemberVerbs(Stage):
     def label(self, labels: dict[str, dict[str, str | None]]) -> None:
         """Set labels by node or group of nodes. None removes a label, and others stay unchanged. Raises StepFailed if
         this cannot be agreed on."""
+
+        def patch_node(node: str, body: dict[str, Any]) -> Any:
+            return self.ask(UpdateNodeRequest(node=node, body=body), f"label {node}")
+
+        change = StepChange(self, "label", None)
         for target, changes in labels.items():
             for node in self.nodes_of(target):
-                what = f"label {node}"
-                # This changes nothing: the leader returns what was agreed on for the node, even if that is down.
-                known = self.ask(UpdateNodeRequest(node=node, body={}), what)["labels"]
-                wanted = {name: value for name, value in {**known, **changes}.items() if value is not None}
-                self.ask(UpdateNodeRequest(node=node, body={"labels": wanted}), what)
+                change_labels(partial(patch_node, node), changes)
+        change.leave_replicas_open()
 
     def transfer(self, target: Target, *, within: str | float = "5s") -> None:
         """Transfer leadership to a node. Raises StepFailed if it does not lead in time."""
         node = self.node_of(target, "transfer: the leadership goes to")
         request = TransferRequest(target=node)
-        if self.door is None:
+        change = StepChange(self, "hand the leadership to", within)
+        if self.door is None and self.view.leader is not None:
             self.system.send(cluster_actor(self.cluster), request)
         else:
-            self.ask(request, f"hand the leadership to {node}")
-        within_ns = ns_of(within)
-        if not self.pass_until(self.now_ns + within_ns, lambda: self.view.leader == node):
-            raise StepFailed(f"transfer: {node} does not lead within {within_ns / 1e9:g} s")
+            change.ask(request, node, UNLESS_SENT)
+        if not self.pass_until(self.now_ns + ns_of(change.left_s), lambda: self.view.leader == node):
+            raise StepFailed(f"transfer: {node} does not lead within {change.within_s:g} s")
 
     # -- disks
 
@@ -446,9 +447,3 @@ class MemberVerbs(Stage):
     def why_drained(self) -> str | None:
         """Which nodes are not active again after their last drain. None if all are."""
         return f"{list(self._affected.returning)} are still drained" if self._affected.returning else None
-
-
-def _drain_settings(max_parallel: int, deadline_s: float | None, move_volumes: bool) -> dict[str, Any]:
-    """Those of a request. Existing clusters may have older versions, which do not know the last one."""
-    settings = {"max_parallel": max_parallel, "deadline_s": deadline_s}
-    return settings | ({"move_volumes": True} if move_volumes else {})

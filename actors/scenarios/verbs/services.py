@@ -4,12 +4,13 @@ linearizable."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
-from ...errors import InvalidRequest, RaftyardError, Unavailable, UnknownService
+from ...errors import InvalidRequest, RaftyardError, TimedOut, Unavailable
 from ...messages import cluster_actor
 from ...messages.stack_bodies import (
     StrPath,
@@ -23,6 +24,7 @@ from ...requests import (
     ChangeService,
     ChangeSettings,
     ChangeStack,
+    DescribeCall,
     DescribeRebalance,
     DescribeRemoval,
     DescribeRollout,
@@ -41,23 +43,49 @@ from ...requests import (
     StopService,
     SubmitServiceCall,
 )
+from ...rollouts.changes import IDEMPOTENT, ONCE
 from ...rollouts.waiting import rollout_error, versions_in
 from ...system import ActorError, Promise
+from ..checkers.open_changes import describe_starting
 from ..client import CLIENT, Client, ReadService
 from ..format import Project
 from ..histories import Operation
 from ..projects import LoadedProject, load_project
 from ..quantities import ns_of
-from ..stage import Stage, StepFailed
+from ..stage import Stage, StepFailed, failing_step
 from ..views import ServiceView
+from .changes import StepChange
 from .conditions import summary
-from .verdicts import await_verdict, require_success
 
 WRITE_S = 5.0
 READ_S = 2.0
 ASK_AGAIN_S = 1.0
-LOOK_S = 0.1
 _OF_STACKS = ("deploy", "rollback_stack")
+
+
+class _ServiceChange(StepChange):
+    """A change that gives services new versions."""
+
+    def follow_rollout(self, changed: list[dict[str, Any]]) -> None:
+        """Wait for the verdict on these answers, now or at the end of the run. Raises StepFailed."""
+        if not changed:
+            return
+        stage, services = self._stage, versions_in(changed)
+        end_ns = stage.now_ns + ns_of(self.left_s)
+
+        def is_visible() -> bool:
+            """Check that the next step sees the change, and that the current runs of cron services have ended."""
+            views = [(stage.view.service(service["name"]), service["version"]) for service in services]
+            has_run = self.verb not in _OF_STACKS and any(_is_cron_run(view) for view, _ in views)
+            return not has_run and all(view.version >= version for view, version in views)
+
+        self.follow_verdicts(lambda max_s: [DescribeRollout(services=services, max_monitor_s=max_s)], rollout_error)
+        if self.within_s is not None and not stage.pass_until(end_ns, is_visible):
+            raise StepFailed(str(self.timeout_error("")))
+
+    def timeout_error(self, progress: str) -> TimedOut:
+        """The state of the whole cluster says more than the progress."""
+        return TimedOut(f"{super().timeout_error('')}; {summary(self._stage.view)}")
 
 
 class ServiceVerbs(Stage):
@@ -66,6 +94,7 @@ class ServiceVerbs(Stage):
     def submit(self, body: dict[str, Any], *, within: str | float | None = None) -> str:
         """Submit a service call, and return its ID. With `within`, wait until it is executed, or raise StepFailed."""
         self._warn_of_namesakes("submit", _list_submitted(body))
+        change = StepChange(self, "submit", within)
         answer = self.answer(
             self._post(body, None if within is None else ns_of(within) / 1e9),
             "submit",
@@ -76,64 +105,58 @@ class ServiceVerbs(Stage):
             raise StepFailed(
                 f"submit: the call was not executed within {ns_of(within) / 1e9:g} s: {answer['status']}"
             )
+        if within is None:
+            change.leave_open(partial(self._read_call_progress, call))
         return call
+
+    def _read_call_progress(self, call_id: str) -> str | None:
+        call = self._request(DescribeCall(call=call_id))
+        if call["status"] not in ("executed", "failed"):
+            return f"the call is {call['status']}"
+        return describe_starting(map(self.view.service, call["services"]))
 
     def scale(self, replicas: dict[str, int], *, within: str | float | None = None) -> None:
         """Set the numbers of replicas. With `within`, wait until they run, or a job has finished. Raises StepFailed
         if this does not happen in time, or immediately if the number is outside the bounds of an autoscaled service."""
         _need("scale", replicas)
-        changed = []
+        change, changed = _ServiceChange(self, "scale", within), []
         for name, many in replicas.items():
-            changed.append(self._change(name, {"replicas": many}, "scale"))
+            patch = ChangeService(service=name, body={"replicas": many}, is_patch=True)
+            changed.append(change.ask(patch, name, IDEMPOTENT))
             _check_autoscale(name, many, changed[-1])
-        self._wait_for_rollout("scale", changed, within)
+        change.follow_rollout(changed)
 
     def update(self, specs: dict[str, dict[str, Any]], *, within: str | float | None = None) -> None:
         """Change parts of specs, and create services that do not exist. With `within`, wait until all replicas are
         replaced, or a job has completed. Raises StepFailed if this does not happen in time, or the update fails."""
         _need("update", specs)
-        self._wait_for_rollout("update", [self._change(name, spec, "update") for name, spec in specs.items()], within)
+        change = _ServiceChange(self, "update", within)
+        change.follow_rollout([self._patch(change, name, spec) for name, spec in specs.items()])
 
     def rollback(self, services: str | list[str], *, within: str | float | None = None) -> None:
         """Return services to the spec before their last update. With `within`, wait until their replicas are
         replaced, and jobs have finished, or raise StepFailed."""
-        changed = [self.ask(RollBackService(service=name), f"rollback {name}") for name in _listed(services)]
-        self._wait_for_rollout("rollback", changed, within)
+        self._roll_out("rollback", services, lambda name: RollBackService(service=name), within)
 
     def restart_service(self, services: str | list[str], *, within: str | float | None = None) -> None:
         """Replace all replicas of services, as in an update. With `within`, wait until that is complete, or raise
         StepFailed."""
-        changed = [self.ask(RestartService(service=name), f"restart_service {name}") for name in _listed(services)]
-        self._wait_for_rollout("restart_service", changed, within)
+        self._roll_out("restart_service", services, lambda name: RestartService(service=name), within)
 
     def stop_service(self, services: str | list[str], *, within: str | float | None = None) -> None:
         """Stop all replicas of services, and keep their specs and data. With `within`, wait until they have ended, or
         raise StepFailed."""
-        changed = [self.ask(StopService(service=name), f"stop_service {name}") for name in _listed(services)]
-        self._wait_for_rollout("stop_service", changed, within)
+        self._roll_out("stop_service", services, lambda name: StopService(service=name), within)
 
     def start_service(self, services: str | list[str], *, within: str | float | None = None) -> None:
         """Start stopped services. With `within`, wait until they run, or raise StepFailed."""
-        changed = [self.ask(StartService(service=name), f"start_service {name}") for name in _listed(services)]
-        self._wait_for_rollout("start_service", changed, within)
+        self._roll_out("start_service", services, lambda name: StartService(service=name), within)
 
-    def _wait_for_rollout(self, verb: str, changed: list[dict[str, Any]], within: str | float | None) -> None:
-        """Wait for the cluster's verdict on these changes. Raises StepFailed unless they succeed in time."""
-        if within is None or not changed:
-            return
-        services, within_s, end_ns = versions_in(changed), ns_of(within) / 1e9, self.now_ns + ns_of(within)
-
-        def question(max_monitor_s: float | None) -> DescribeRollout:
-            return DescribeRollout(services=services, max_monitor_s=max_monitor_s)
-
-        def is_visible() -> bool:
-            """Check that the next step sees the change, and that the current runs of cron services have ended."""
-            views = [(self.view.service(service["name"]), service["version"]) for service in services]
-            has_run = verb not in _OF_STACKS and any(_is_cron_run(view) for view, _ in views)
-            return not has_run and all(view.version >= version for view, version in views)
-
-        if await_verdict(self, verb, question, rollout_error, end_ns) or not self.pass_until(end_ns, is_visible):
-            raise StepFailed(f"{verb}: not done within {within_s:g} s; {summary(self.view)}")
+    def _roll_out(
+        self, verb: str, names: str | list[str], make_request: Callable[[str], object], within: str | float | None
+    ) -> None:
+        change = _ServiceChange(self, verb, within)
+        change.follow_rollout([change.ask(make_request(name), name, ONCE) for name in _listed(names)])
 
     def pause_update(self, services: str | list[str]) -> None:
         """Pause the updates of services. Raises StepFailed if there is none."""
@@ -142,35 +165,31 @@ class ServiceVerbs(Stage):
 
     def resume_update(self, services: str | list[str]) -> None:
         """Resume the paused updates of services. Raises StepFailed if there is none."""
-        for name in _listed(services):
-            self.ask(ResumeUpdate(service=name), f"resume_update {name}")
+        self._roll_out("resume_update", services, lambda name: ResumeUpdate(service=name), None)
 
     def run_now(self, services: str | list[str]) -> None:
         """Start a run of cron services, regardless of their schedules. Raises StepFailed if this is not possible now.
         """
-        for name in _listed(services):
-            self.ask(RunService(service=name), f"run_now {name}")
+        names, change = _listed(services), StepChange(self, "run_now", None)
+        for name in names:
+            change.ask(RunService(service=name), name, ONCE)
+        change.leave_open(lambda: next((f"{n} still runs" for n in names if _is_cron_run(self.view.service(n))), None))
 
     def delete(self, services: str | list[str], *, within: str | float | None = None) -> None:
         """Stop and remove services. With `within`, wait until their replicas have ended, or raise StepFailed."""
-        names = _listed(services)
+        names, change = _listed(services), StepChange(self, "delete", within)
         for name in names:
-            self.ask(RemoveService(service=name), f"delete {name}")
-        require_success(self, "delete", [DescribeRemoval(service=name) for name in names], rollout_error, within)
+            change.ask(RemoveService(service=name), name, ONCE)
+        change.follow_verdicts(lambda _: [DescribeRemoval(service=name) for name in names], rollout_error)
 
-    def _change(self, name: str, body: dict[str, Any], verb: str) -> dict[str, Any]:
-        """Change a service with a patch, or create it. Only `update` creates services. Returns the resulting service.
-        """
-        what = f"{verb} {name}"
-        try:
-            patched: dict[str, Any] = self.ask(ChangeService(service=name, body=body, is_patch=True), what)
-            return patched
-        except StepFailed as error:
-            if verb != "update" or not isinstance(error.__cause__, UnknownService):
-                raise
-        self._warn_of_namesakes(verb, [name])
-        made: dict[str, Any] = self.ask(ChangeService(service=name, body=body), what)
-        return made
+    def _patch(self, change: StepChange, name: str, body: dict[str, Any]) -> Any:
+        def create() -> Any:
+            self._warn_of_namesakes("update", [name])
+            return self._request(ChangeService(service=name, body=body))
+
+        patch = partial(self._request, ChangeService(service=name, body=body, is_patch=True))
+        with failing_step(f"update {name}"):
+            return change.patch_or_create(patch, create)
 
     def _warn_of_namesakes(self, verb: str, names: Iterable[str]) -> None:
         """Warn of new services whose names are the short names of services in a stack."""
@@ -210,10 +229,11 @@ class ServiceVerbs(Stage):
         except InvalidRequest as error:
             raise ValueError(f"deploy: {error}") from None
         body = make_stack_body(document, variables, profiles)
-        shown: dict[str, Any] = self.ask(ChangeStack(stack=name, body=body), "deploy")
+        change = _ServiceChange(self, "deploy", within)
+        shown: dict[str, Any] = change.ask(ChangeStack(stack=name, body=body), "", IDEMPOTENT)
+        change.follow_rollout([shown])
         if within is None:
             return shown
-        self._wait_for_rollout("deploy", [shown], within)
         return shown | (self.look_up(DescribeStack(stack=name), self.now_ns + ns_of(READ_S)) or {})
 
     def deploy_project(self, project: LoadedProject, *, within: str | float | None = None) -> dict[str, Any]:
@@ -225,15 +245,14 @@ class ServiceVerbs(Stage):
     def rollback_stack(self, stacks: str | list[str], *, within: str | float | None = None) -> None:
         """Return stacks to their previous deployment, or undo their removal. With `within`, wait until all replicas
         run, or raise StepFailed."""
-        changed = [self.ask(RollBackStack(stack=name), f"rollback_stack {name}") for name in _listed(stacks)]
-        self._wait_for_rollout("rollback_stack", changed, within)
+        self._roll_out("rollback_stack", stacks, lambda name: RollBackStack(stack=name), within)
 
     def undeploy(self, stacks: str | list[str], *, within: str | float | None = None) -> None:
         """Stop and remove stacks. With `within`, wait until their replicas have ended, or raise StepFailed."""
-        names = _listed(stacks)
+        names, change = _listed(stacks), StepChange(self, "undeploy", within)
         for name in names:
-            self.ask(RemoveStack(stack=name), f"undeploy {name}")
-        require_success(self, "undeploy", [DescribeRemoval(stack=name) for name in names], rollout_error, within)
+            change.ask(RemoveStack(stack=name), name, ONCE)
+        change.follow_verdicts(lambda _: [DescribeRemoval(stack=name) for name in names], rollout_error)
 
     # -- placement
 
@@ -248,17 +267,13 @@ class ServiceVerbs(Stage):
         """Start to move at most this many replicas, and return the plan: moves, cost before and after. With `within`,
         wait until all have moved, and return the result of each, or raise StepFailed."""
         order = RebalanceRequest(max_moves=max_moves, max_parallel=max_parallel, dry_run=dry_run)
-        plan: dict[str, Any] = self.ask(order, "rebalance")
-        if dry_run or within is None or plan["state"] == "even":
+        change = StepChange(self, "rebalance", within)
+        plan: dict[str, Any] = change.ask(order, "", ONCE)
+        if dry_run:
             return plan
-        end_ns = self.now_ns + ns_of(within)
-        while (shown := self.look_up(DescribeRebalance(), end_ns)) is None or shown["state"] == "running":
-            if self.now_ns >= end_ns:
-                moved = "an unknown number" if shown is None else f"{shown['moved']}"
-                message = f"not done within {ns_of(within) / 1e9:g} s: {moved} of {len(plan['moves'])} moved"
-                raise StepFailed(f"rebalance: {message}")
-            self.wait(LOOK_S)
-        return shown
+        read = partial(change.read, DescribeRebalance())
+        with change.waiting(lambda: "replicas still move" if read()["state"] == "running" else None):
+            return change.await_rebalance(plan, read)
 
     def settings(self, *, preemption: bool | None = None, replace_after_s: float | None = None) -> dict[str, Any]:
         """Change the given settings of the cluster, and return all of them. They remain after the scenario, also on an

@@ -228,3 +228,54 @@ def test_a_failed_condition_shows_the_values_that_it_is_about(condition: str) ->
 
         with pytest.raises(ScenarioFailed, match="now: node_0 leader load=3; web 3/3"):
             sim.expect(condition)
+
+
+WEB = "- {update: {web: {image: a, replicas: 2, simulate: {start_s: 1}, update: {order: stop-first}}}, within: 2s}\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "change",
+    ["update: {web: {image: b}}", "restart_service: web", "submit: {container: {name: web, replicas: 1}}"],
+)
+def test_a_run_lasts_until_its_last_change_has_had_its_effect(change: str) -> None:
+    outcome = played(f"{WEB}- never: service('web').running < 2\n- {change}", "cluster: {nodes: 1}")
+
+    assert read_failure(outcome) == "the condition became true"
+
+
+@pytest.mark.slow
+def test_a_change_that_cannot_settle_only_warns_and_its_fault_stays() -> None:
+    steps = f"{WEB}- update: {{web: {{image: b}}}}\n- crash: all\n- never: node('node_0').role != 'down'"
+
+    outcome = played(steps, "cluster: {nodes: 1}")
+
+    assert outcome.passed and "update has not settled 300 s after the last step" in told(outcome)
+
+
+@pytest.mark.slow
+def test_a_check_that_passes_before_its_change_has_begun_is_named() -> None:
+    with Simulation(nodes=1) as sim:
+        sim.update({"web": {"image": "a", "replicas": 2, "update": {"order": "start-first"}}}, within="1s")
+        before = sim.now
+        sim.update({"web": {"simulate": {"fails_to_start": True}}})
+        assert sim.now - before < 0.1
+
+        with pytest.warns(UserWarning, match="after update, which may have had no effect yet"):
+            sim.eventually(replicas={"web": 2})
+
+
+def test_a_loop_over_no_services_is_named() -> None:
+    assert "has had no services" in told(played(f"{LED}- never: any(s.running == 0 for s in services)"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [{"nodes": 1}, {"hosts": 1}, {"nodes": 1, "clock": "live"}], ids=str)
+def test_a_cluster_without_a_live_node_still_has_its_services(options: dict) -> None:
+    with Simulation(**options, always=()) as sim:
+        sim.update({"web": {"image": "a", "replicas": 2}}, within="10s")
+        sim.never("len(services) != 1 or len(nodes) != 1")
+
+        with sim.lose("all", for_="1s") if "hosts" in options else sim.crash("all"):
+            sim.eventually("[(s.replicas, s.running, s.pending) for s in services] == [(2, 0, 2)]", within="500ms")
+        sim.eventually(replicas={"web": 2}, within="1m")

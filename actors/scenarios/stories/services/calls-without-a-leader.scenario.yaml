@@ -15,6 +15,7 @@ steps:
   - submit: {container: {name: web, replicas: 3}}
   - submit: {containers: [{name: web, replicas: 6}, {name: db, replicas: 2}]}
   - submit: {container: {name: web, replicas: 9}}
+  - wait: 1s
   - expect: {replicas: {web: 0}}
   - wait: 3s
   - eventually: {replicas: {web: 9, db: 2}}

@@ -1,0 +1,115 @@
+"""The changes that no step has waited for. A run that ended before them would not have checked their effects."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from ...errors import NotFound, Unavailable
+from ...polling import poll_until_timeout
+from ...system import ActorError
+from ..views import ServiceView, View
+
+if TYPE_CHECKING:
+    from ..stage import Stage
+
+MAX_SETTLE_S, MAX_LIVE_SETTLE_S = 300.0, 30.0
+BEGIN_S = 1.0
+"""How long a change may need to have its first effect."""
+_UPDATING = ("updating", "rollback_started")
+
+
+@dataclass
+class OpenChange:
+    """A change that the cluster has accepted."""
+
+    verb: str
+    cluster: str
+    made_s: float
+    running_before: dict[str, int]
+    read_progress: Callable[[], str | None]
+    """Says what the change waits for, or None if it has succeeded or failed. Raises the errors of requests."""
+
+
+def count_running(view: View) -> dict[str, int]:
+    """Count the replicas of the services that have any."""
+    return {service.name: count for service in view.services if (count := service.running)}
+
+
+def describe_starting(services: Iterable[ServiceView]) -> str | None:
+    """Name a service whose replicas are placed, but do not all run yet."""
+    return next((f"{service.name} is starting" for service in services if service.running < service.placed), None)
+
+
+class OpenChanges:
+    """Those of one run, in all its clusters."""
+
+    def __init__(self, stage: Stage) -> None:
+        self._stage = stage
+        self._changes: list[OpenChange] = []
+        self._unseen: OpenChange | None = None
+        """The newest change, until a step has waited for something."""
+
+    def add(self, change: OpenChange) -> None:
+        self._changes.append(change)
+        self._unseen = change
+
+    def forget(self) -> None:
+        self._changes, self._unseen = [], None
+
+    def note_wait(self) -> None:
+        """A step has waited for an effect, so the following checks are no longer early by accident."""
+        self._unseen = None
+
+    def find_not_begun(self, *, counts_replicas: bool, is_awaited: bool) -> OpenChange | None:
+        """Return the change whose effects a check cannot have seen yet. One that `counts_replicas` has seen them once
+        these numbers differ. One that `is_awaited` is meant to outlast an update."""
+        change, stage = self._unseen, self._stage
+        if change is None or change.cluster != stage.cluster:
+            return None
+        view = stage.view
+        if counts_replicas and count_running(view) != change.running_before:
+            return None
+        is_early = stage.now - change.made_s < BEGIN_S
+        return change if is_early or (is_awaited and has_update(view)) else None
+
+    def let_settle(self) -> None:
+        """Let time pass until all changes have succeeded or failed, and warn of those that take too long."""
+        stage = self._stage
+        limit_s = MAX_LIVE_SETTLE_S if stage.is_live else MAX_SETTLE_S
+        end_s = stage.now + limit_s
+        for change in self._changes:
+            with stage.acting_in(change.cluster):
+                progress = self._follow_change(change, end_s - stage.now)
+            if progress is not None:
+                late = f"{change.verb} has not settled {limit_s:g} s after the last step"
+                stage.warn(f"{late}, so its effects may not have been checked: {progress}")
+                break
+        self.forget()
+
+    def _follow_change(self, change: OpenChange, timeout_s: float) -> str | None:
+        stage, progress = self._stage, None
+        is_recent = stage.now - change.made_s < BEGIN_S
+
+        def read(_: bool) -> str | None:
+            try:
+                return change.read_progress() if change.cluster in stage.watch.clusters else None
+            except NotFound:
+                return None
+            except (Unavailable, ActorError) as error:
+                # Many runs end without a leader, long after their changes were complete.
+                is_open = (is_recent and change is self._unseen) or progress is not None or has_update(stage.view)
+                return str(error) if is_open else None
+
+        for progress in poll_until_timeout(
+            read, timeout_s, now=lambda: stage.now, sleep=stage.wait, choose_pause_s=lambda passed_s: 0.1 + passed_s / 5
+        ):
+            if progress is None:
+                break
+        return progress
+
+
+def has_update(view: View) -> bool:
+    """Check whether an update or a rollback is in progress."""
+    return any(service.update in _UPDATING for service in view.services)

@@ -1,0 +1,89 @@
+"""Makes a `Change` a step: its errors fail the scenario, and without `within`, the end of the run waits for it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+
+from ...errors import RaftyardError, RolloutFailed, TimedOut, Unavailable
+from ...rollouts.changes import Change, Repeats
+from ...system import ActorError
+from ..checkers.open_changes import BEGIN_S, OpenChange, count_running, describe_starting
+from ..quantities import ns_of
+from ..stage import Stage, StepFailed, failing_step
+
+READ_S = 2.0
+"""How long a question about the progress may take."""
+
+
+class StepChange(Change):
+    """A change of the stage's current cluster."""
+
+    def __init__(self, stage: Stage, verb: str, within: str | float | None) -> None:
+        stage.need_cluster()
+        super().__init__(stage._connection, verb, None if within is None else ns_of(within) / 1e9)
+        self._stage = stage
+        self._running_before = count_running(stage.view) if within is None else {}
+
+    def ask(self, message: object, subject: str, repeats: Repeats) -> Any:
+        """Send a request about a service, a stack, a volume or a node, and return its answer. Raises StepFailed."""
+        with failing_step(f"{self.verb} {subject}".rstrip()):
+            return self.send(partial(self._stage._request, message), repeats)
+
+    def read(self, question: object) -> Any:
+        """Ask about the progress. Raises RaftyardError."""
+        try:
+            return self._stage._request(question, READ_S)
+        except (ActorError, TimedOut):
+            raise Unavailable("the cluster does not answer") from None
+
+    def follow_verdicts(
+        self, list_questions: Callable[[float | None], Sequence[object]], error_of: Callable[[Any], RolloutFailed]
+    ) -> None:
+        """Wait for the verdicts on `list_questions(max_monitor_s)`, now or at the end of the run."""
+
+        def read_verdict(max_monitor_s: float | None) -> Any:
+            for question in list_questions(max_monitor_s):
+                verdict = self.read(question)
+                if verdict["state"] != "succeeded":
+                    return verdict
+            return {"state": "succeeded", "is_final": True}
+
+        def read_progress() -> str | None:
+            verdict = read_verdict(None)
+            return None if verdict["is_final"] else str(verdict["message"])
+
+        with self.waiting(read_progress):
+            self.await_verdict(read_verdict, error_of)
+
+    def leave_open(self, read_progress: Callable[[], str | None]) -> None:
+        """Let the end of the run wait for this change. See `OpenChange.read_progress`."""
+        stage = self._stage
+        stage._open_changes.add(OpenChange(self.verb, stage.cluster, stage.now, self._running_before, read_progress))
+
+    def leave_replicas_open(self) -> None:
+        """Let the end of the run wait for a change without a verdict, which may move replicas."""
+        begun_s = self._stage.now + BEGIN_S
+
+        def read_progress() -> str | None:
+            return "it has not begun" if self._stage.now < begun_s else describe_starting(self._stage.view.services)
+
+        self.leave_open(read_progress)
+
+    @contextmanager
+    def waiting(self, read_progress: Callable[[], str | None]) -> Iterator[None]:
+        """Turn the errors of a wait into StepFailed. Without `within`, leave the change open."""
+        if self.within_s is None:
+            self.leave_open(read_progress)
+        else:
+            self._stage._open_changes.note_wait()
+        try:
+            yield
+        except RolloutFailed as error:
+            raise StepFailed(f"{self.verb}: {error}") from error
+        except TimedOut as error:
+            raise StepFailed(str(error)) from None
+        except RaftyardError as error:
+            raise StepFailed(str(self.timeout_error(str(error)))) from None
