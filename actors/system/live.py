@@ -313,7 +313,8 @@ class Live(System):
         self._own_threads.discard(get_ident())
 
     def refuse_in_handler(self, doing: str) -> None:
-        if get_ident() in self._own_threads:
+        # After a fork, new threads get the identifiers of ours.
+        if get_ident() in self._own_threads and not self.is_forked:
             raise AskInHandler(doing)
 
     # -- implementation

@@ -71,7 +71,7 @@ class OpenChanges:
         view = stage.view
         if counts_replicas and count_running(view) != change.running_before:
             return None
-        is_early = stage.now - change.made_s < BEGIN_S
+        is_early = round(stage.now - change.made_s, 6) < BEGIN_S
         return change if is_early or (is_awaited and has_update(view)) else None
 
     def let_settle(self) -> None:

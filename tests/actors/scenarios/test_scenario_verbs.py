@@ -839,7 +839,7 @@ def test_a_rebalance_moves_replicas_to_a_node_that_joined(sim):
 
 @pytest.mark.slow
 def test_a_rebalance_that_takes_too_long_says_how_far_it_is(sim):
-    sim.submit({"container": {"name": "web", "replicas": 60}}, within="5s")
+    sim.update({"web": {"replicas": 60, "simulate": {"start_s": 0.2}}}, within="5s")
     sim.add("late")
     with pytest.raises(StepFailed, match="not done within 0.01 s: .* of 10 moved"):
         sim.rebalance(within="10ms")

@@ -17,6 +17,6 @@ steps:
   - submit: {container: {name: web, replicas: 9}}
   - wait: 1s
   - expect: {replicas: {web: 0}}
-  - wait: 3s
+  - wait: 2s
   - eventually: {replicas: {web: 9, db: 2}}
     within: 5s
