@@ -3,21 +3,35 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from ...errors import NotFound, Unavailable
 from ...polling import poll_until_timeout
 from ...system import ActorError
 from ..views import ServiceView, View
 
-if TYPE_CHECKING:
-    from ..stage import Stage
-
 MAX_SETTLE_S, MAX_LIVE_SETTLE_S = 300.0, 30.0
 BEGIN_S = 1.0
 """How long a change may need to have its first effect."""
 _UPDATING = ("updating", "rollback_started")
+
+
+class _Run(Protocol):
+    """The part of a `Stage` that is needed here."""
+
+    cluster: str
+    is_live: bool
+    warn: Callable[[str], object]
+
+    @property
+    def now(self) -> float: ...
+    @property
+    def view(self) -> View: ...
+    def clusters(self) -> list[str]: ...
+    def acting_in(self, cluster: str) -> AbstractContextManager[object]: ...
+    def wait(self, time: float) -> None: ...
 
 
 @dataclass
@@ -45,7 +59,7 @@ def describe_starting(services: Iterable[ServiceView]) -> str | None:
 class OpenChanges:
     """Those of one run, in all its clusters."""
 
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, stage: _Run) -> None:
         self._stage = stage
         self._changes: list[OpenChange] = []
         self._unseen: OpenChange | None = None
@@ -94,7 +108,7 @@ class OpenChanges:
 
         def read(_: bool) -> str | None:
             try:
-                return change.read_progress() if change.cluster in stage.watch.clusters else None
+                return change.read_progress() if change.cluster in stage.clusters() else None
             except NotFound:
                 return None
             except (Unavailable, ActorError) as error:

@@ -258,7 +258,7 @@ def test_a_check_that_passes_before_its_change_has_begun_is_named() -> None:
     with Simulation(nodes=1) as sim:
         sim.update({"web": {"image": "a", "replicas": 2, "update": {"order": "start-first"}}}, within="1s")
         before = sim.now
-        sim.update({"web": {"simulate": {"fails_to_start": True}}})
+        sim.update({"web": {"image": "b", "simulate": {"run_s": 2, "exit_code": 1}}})
         assert sim.now - before < 0.1
 
         with pytest.warns(UserWarning, match="after update, which may have had no effect yet"):
