@@ -83,6 +83,9 @@ class InvalidRequest(RaftyardError):
 class NotFound(RaftyardError):
     """Nothing has that name."""
 
+    request_path = ""
+    """In a client: the path that it has requested."""
+
 
 class UnknownCluster(NotFound):
     """No cluster of that id."""

@@ -19,6 +19,8 @@ from raftyard.api.calling.exchange import SshFailed
 from raftyard.api.calling.http_client import NoServer, Rejected
 from raftyard.server.errors import CannotStart, KeyUnusable
 
+from .output.wrapping import echo_wrapped
+
 _REQUEST = re.compile(r"\b(?:GET|PUT|POST|PATCH|DELETE) (?:\{.{0,200}\} to )?[/…][^\s;,]*")
 _USE_SUDO = "to use the server on this machine, run this command with sudo"
 _REFUSED, _WRONG, _UNREACHABLE, _NOT_FOUND, _LATE = 1, 2, 3, 4, 5
@@ -33,7 +35,7 @@ class Failed(click.ClickException):
 
     def show(self, file: Any = None) -> None:
         """In the same format as the errors of all other commands."""
-        click.echo(f"raftyard: {self.format_message()}", err=True)
+        echo_wrapped(f"raftyard: {self.format_message()}", err=True)
 
 
 class Invalid(Failed):

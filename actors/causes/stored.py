@@ -67,6 +67,7 @@ FORMATS: dict[type[Cause], tuple[str, ...]] = {
 """Each kind is written in the first of its formats that has all of its fields, except for empty ones. Kinds that could
 be found within others come last."""
 
+_UNHEALTHY = "unhealthy: "
 _FOR_STACK = ". To allow this for the stack, run `sudo "
 _RESTART = ". Restart the server with "
 _WITH_DATA = (
@@ -112,6 +113,16 @@ def describe(text: str) -> str:
 def decode_failure(update_message: str) -> Cause:
     """Return why an update has failed, without advice and without what was done about it."""
     return decode_any(split_advice(update_message)[0])
+
+
+def write_unhealthy(problem: str) -> str:
+    """Return why a replica was ended whose health check has this problem."""
+    return _UNHEALTHY + problem
+
+
+def read_unhealthy(reason: str) -> str | None:
+    """Return the problem of the check. None if a replica has ended for another reason."""
+    return reason.removeprefix(_UNHEALTHY) if reason.startswith(_UNHEALTHY) else None
 
 
 def subject_fields(part: str, host: str) -> dict[str, str]:

@@ -7,7 +7,7 @@ from typing import Literal, NotRequired, TypedDict
 
 from ..responses import HealthView, ProblemView
 from .kinds import by_severity, problem
-from .words import are, counted, some
+from .words import are, counted, some, span
 
 MOST_SHOWN = 100
 _UNPROTECTED = ("no-takeover", "first-copy")
@@ -35,6 +35,8 @@ class Activity(TypedDict):
     """How many domains redirect or have a running replica, and how many there are."""
     volumes: NotRequired[tuple[int, int]]
     """How many of the volumes that services use have a backup, and how many there are."""
+    first_backups: NotRequired[dict[str, float]]
+    """The volumes whose first backup is scheduled, with the seconds until then."""
 
 
 def what_runs(activity: Activity) -> str:
@@ -52,9 +54,11 @@ def what_runs(activity: Activity) -> str:
 def sites_and_data(activity: Activity, *, with_domains: bool = True) -> str:
     """`2 domains are served. 1 of 3 volumes has a backup.` Empty if there are neither domains nor volumes."""
     (served, domains), (backed_up, volumes) = activity.get("domains", (0, 0)), activity.get("volumes", (0, 0))
+    first = activity.get("first_backups", {})
     sentences = [
         with_domains and domains and f"{_share(served, domains, 'domain', 'is', 'are')} served.",
-        volumes and f"{_share(backed_up, volumes, 'volume', 'has', 'have')} a backup.",
+        volumes > len(first) and f"{_share(backed_up, volumes, 'volume', 'has', 'have')} a backup.",
+        bool(first) and f"The first backup of {some([*first], 'volume')} is due within {span(max(first.values()))}.",
     ]
     return " ".join([one for one in sentences if one])
 

@@ -575,7 +575,7 @@ KINDS: Mapping[str, Kind] = {
     ),
     "no-cluster-backup": Kind(
         severity="notice",
-        sentence="Volumes are backed up, but the cluster itself is not: run `raftyard backup --to {quoted}`.",
+        sentence="The cluster's own settings have no backup: run `raftyard backup --to {quoted}`.",
         reason="Its stacks, secrets, certificates and settings would be lost with its hosts.",
         command="raftyard backup --to {to}",
     ),

@@ -19,6 +19,7 @@ class ProblemPeriods:
     def __init__(self) -> None:
         self.differing_since_s: dict[str, float] = {}
         """When each difference was first seen."""
+        self._new: list[str] = []
 
     def compare_problems(
         self, health: HealthView, recorded: Collection[str], now_s: float
@@ -31,6 +32,11 @@ class ProblemPeriods:
         }
         new = [key for key in current if key not in recorded]
         gone = [] if is_partial(health) else [key for key in recorded if key not in current]
+        for key in [*self.differing_since_s]:
+            # A problem can end right after its beginning was recorded, which is another difference.
+            if (key in new) != (key in self._new):
+                del self.differing_since_s[key]
+        self._new = new
         since_s = self.differing_since_s = {key: self.differing_since_s.get(key, now_s) for key in (*new, *gone)}
         began = {key: current[key] for key in new if now_s - since_s[key] >= BEGINS_AFTER_S}
         return began, [key for key in gone if now_s - since_s[key] >= ENDS_AFTER_S]

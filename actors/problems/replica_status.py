@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..causes.failed_checks import read_unhealthy
 from ..causes.memory import read_kill
-from ..causes.stored import describe
+from ..causes.stored import describe, read_unhealthy
 from ..responses import ReplicaEnd, ReplicaView
 from .words import short_span
 

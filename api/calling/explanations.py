@@ -44,12 +44,16 @@ def _name_place(error: InvalidRequest, subject: str) -> None:
         error.args = (f"{place}: {error}",)
 
 
+def find_meant_names(name: str, known: list[str]) -> str:
+    """Return `shop_web or blog_web` for `web`, or else the most similar name. Empty if there is none."""
+    in_stacks = [other for other in known if other.endswith(f"_{name}")][:MAX_NAMES_SHOWN]
+    return " or ".join(in_stacks) or nearest_word(name, known)
+
+
 def _suggest_names(error: NotFound, kind: str, name: str, known: list[str]) -> None:
     if name in known:  # The error is about something else that the request names.
         return
-    # The services of a stack have its name as a prefix, which commands do not need.
-    meant = [other for other in known if other.endswith(f"_{name}")][:MAX_NAMES_SHOWN]
-    if near := " or ".join(meant) or nearest_word(name, known):
+    if near := find_meant_names(name, known):
         error.hint = f"did you mean {near}?"
     elif known:
         more = ", …" if len(known) > MAX_NAMES_SHOWN else ""

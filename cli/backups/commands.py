@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from ..errors import Invalid
+from ..output.wrapping import echo_wrapped
 from ..server_options import read_data_options, with_stored_data
 
 if TYPE_CHECKING:
@@ -72,7 +73,7 @@ def _point_out_bare_name(file: str) -> None:
         other = f"did you mean `raftyard backup {meant}`?"
         if meant is None:
             other = f"for a volume, use `raftyard volume backup {file}`"
-        click.echo(f"raftyard: {file} is taken as the file for a backup without volumes; {other}", err=True)
+        echo_wrapped(f"raftyard: {file} is taken as the file for a backup without volumes; {other}", err=True)
 
 
 @click.command("restore")

@@ -20,16 +20,24 @@ from typing import Any, TypeVar
 
 import click
 
-from raftyard.actors.errors import RaftyardError
+from raftyard.actors.errors import RaftyardError, UnknownService, UnknownStack
 from raftyard.api.client import Client
 from raftyard.api.errors import MAX_ELECTION_S
 
 from ..errors import Failed, failed_by
 from ..output.printing import Layout, as_json_text, lay_out
 from ..output.tables import TABLES
+from ..output.wrapping import echo_wrapped
 from .connection import connect
 from .node_names import with_node_names
 from .short_names import ServiceArgument, VolumeArgument, expand_short_names
+from .suggestions import (
+    find_project,
+    list_declared_services,
+    list_short_names,
+    list_stack_services,
+    suggest_name,
+)
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 _ALIASES = {"inspect": ("show",), "list": ("ls",), "remove": ("rm",)}
@@ -88,6 +96,8 @@ def with_client(command: _Command) -> _Command:
                 client.sit_out_elections(min(options["timeout_s"], MAX_ELECTION_S))
             expand_short_names(client, options)
             return command(client, *arguments, **options)
+        except (UnknownService, UnknownStack) as error:
+            raise failed_by(suggest_name(client, error)) from None
         except RaftyardError as error:
             raise failed_by(error) from None
 
@@ -175,7 +185,7 @@ def for_each(kind: str) -> Callable[[Callable[..., str]], Callable[..., None]]:
         @functools.wraps(command)
         def wrapped(client: Client, names: tuple[str, ...], **options: Any) -> None:
             for name in names:
-                click.echo(command(client, name, **options))
+                echo_wrapped(command(client, name, **options))
 
         return wrapped
 
@@ -210,15 +220,28 @@ def name_of(kind: str, argument: str = "name", **settings: Any) -> Callable[[_Co
 
 
 def names_of(kind: str) -> Callable[[click.Context, click.Parameter, str], list[str]]:
-    """Completes names for the shell."""
+    """Completes names for the shell. In a project, its short names come first."""
 
     def complete(context: click.Context, parameter: click.Parameter, start: str) -> list[str]:
         try:
             client = connect(context.params.get("url"), context.params.get("cluster"), COMPLETION_TIMEOUT_S)
+            project = find_project(context) if kind in ("services", "volumes") else ""
+            own = list_stack_services(client, project) if kind == "services" else []
+            if short := _starting_with(start, list_short_names(own, project)):
+                return short
             listed = client.ask_server("GET", kind) if kind in ("clusters", "tokens", "receivers") else client.all(kind)
             names = TABLES[kind].names(listed["results"])
         except (Failed, RaftyardError):
             return []
-        return [name for name in names if name.startswith(start)]
+        return _starting_with(start, list_short_names(names, project)) or _starting_with(start, names)
 
     return complete
+
+
+def complete_declared_services(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    """Complete the services in the project's files, for `up`."""
+    return _starting_with(start, list_declared_services(context))
+
+
+def _starting_with(start: str, names: Iterable[str]) -> list[str]:
+    return [name for name in names if name.startswith(start)]

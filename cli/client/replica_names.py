@@ -6,8 +6,6 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-import click
-
 from raftyard.actors.errors import Conflict
 from raftyard.api.calling.http_client import Answer
 from raftyard.api.calling.polling import poll
@@ -15,6 +13,7 @@ from raftyard.api.calling.replicas import REPLICA, choose_replica
 from raftyard.api.client import Client
 
 from ..errors import Failed
+from ..output.wrapping import echo_wrapped
 from .lookups import find_service, replicas_of
 from .short_names import full_service_name
 
@@ -56,7 +55,7 @@ def started_replica(client: Client, service: str, timeout_s: int) -> int:
             break
         if time.monotonic() - begin_s > _PATIENCE_S and reason not in ("", reported):
             reported = reason
-            click.echo(f"raftyard: waiting: {reason}", err=True)
+            echo_wrapped(f"raftyard: waiting: {reason}", err=True)
     raise Failed(f"the replica does not start: {reason or f'it has not started within {timeout_s} s'}")
 
 

@@ -12,7 +12,6 @@ import tarfile
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-import click
 import msgspec
 
 from raftyard.actors.projects.path_decisions import importer_of
@@ -24,6 +23,7 @@ from raftyard.api.client import Client
 from raftyard.projects.server_facts import deployed_services
 
 from ..errors import Failed
+from ..output.wrapping import echo_wrapped
 from .replica_names import started_replica
 from .tar_streams import exit_code_of, sending_archive
 
@@ -51,7 +51,7 @@ def import_directories(
     _check_no_writers(tuple(directories.values()))
     listings = {directory: _listing(directory) for directory in directories.values()}
     for volume, directory in directories.items():
-        click.echo(f"raftyard: copying {directory} to the volume {volume}", err=True)
+        echo_wrapped(f"raftyard: copying {directory} to the volume {volume}", err=True)
         importer = importer_of(volume)
         existing = {known["name"] for known in client.all("volumes")["results"] if known["copies"]}
         client.ask("PUT", f"services/{importer}", _importer_spec(volume, image, stack, specs, existing))

@@ -20,6 +20,7 @@ from ..client.extraction import extract
 from ..client.replica_names import running_replica
 from ..client.tar_streams import TAR_ENV, Receiver, exit_code_of, sending_archive
 from ..errors import Failed, Invalid
+from ..output.wrapping import echo_wrapped
 
 _PLACE = re.compile(r"(?P<replica>[^/:]+):(?P<path>.*)", re.DOTALL)
 
@@ -113,7 +114,7 @@ def _fetch(client: Client, source: _Place, target: Path) -> None:
                     if member.islnk():
                         member.linkname = _renamed(member.linkname, name, renamed)
                     if reason := extract(archive, member, into):
-                        click.echo(f"raftyard: not copied: {reason}", err=True)
+                        echo_wrapped(f"raftyard: not copied: {reason}", err=True)
         except tarfile.ReadError:
             reader.finish()
             raise

@@ -16,7 +16,7 @@ from raftyard.actors.units import duration_ns
 from raftyard.api.calling.http_client import PAGE
 from raftyard.api.client import Client
 
-from ..client.declaring import as_json, with_client
+from ..client.declaring import as_json, names_of, with_client
 from ..client.node_names import hostnames_of
 from ..client.past_events import merge_events, read_history
 from ..client.short_names import full_service_name
@@ -24,6 +24,7 @@ from ..client.stated_project import stated_project
 from ..output.event_sentences import sentences, timed
 from ..output.printing import Answer, echo_json
 from ..output.screen import interruptible
+from ..output.wrapping import echo_wrapped
 
 _NAMED_NODES = 100
 _WAIT = "10s"
@@ -53,8 +54,10 @@ def _read_since(_context: click.Context, _option: click.Parameter, text: str | N
     metavar="TIME",
     help="Start at this time, such as 7d or 2027-01-31, or after the event with this number.",
 )
-@click.option("--service", metavar="NAME", help="Print only the events of this service.")
-@click.option("--stack", metavar="NAME", help="Print only the events of this stack.")
+@click.option(
+    "--service", metavar="NAME", help="Print only the events of this service.", shell_complete=names_of("services")
+)
+@click.option("--stack", metavar="NAME", help="Print only the events of this stack.", shell_complete=names_of("stacks"))
 @click.option("--host", metavar="NAME", help="Print only the events of this host or node.")
 @click.option(
     "--kind",
@@ -112,11 +115,11 @@ def events(
         lines = lines[:limit]
     if is_search and not lines and not follow:
         hint = "; the services of a stack are called STACK_SERVICE" if subjects["service"] else ""
-        click.echo(f"raftyard: no events match{hint}", err=True)
+        echo_wrapped(f"raftyard: no events match{hint}", err=True)
     with interruptible():
         while True:
             for line in lines:
-                click.echo(line)
+                (click.echo if is_json else echo_wrapped)(line)
             if not follow:
                 return
             page = client.ask("GET", "events", since=page["metadata"]["last_seq"], wait=_WAIT, **asked)
@@ -132,7 +135,7 @@ def _history(client: Client, limit: int | None, query: dict[str, str | None], *,
             raise
         return None
     if not history["metadata"]["is_complete"]:
-        click.echo("raftyard: some events may be missing: no leader has answered", err=True)
+        echo_wrapped("raftyard: some events may be missing: no leader has answered", err=True)
         return history if is_needed else None
     return history
 
@@ -140,7 +143,7 @@ def _history(client: Client, limit: int | None, query: dict[str, str | None], *,
 def _selected(page: Answer, selection: EventSelection, *, is_continued: bool) -> list[Answer]:
     """Filter recent events, and warn of a gap before them."""
     if page["metadata"]["dropped"] and is_continued:
-        click.echo("raftyard: some events are missing: the server no longer has them", err=True)
+        echo_wrapped("raftyard: some events are missing: the server no longer has them", err=True)
     return [
         event for event in page["results"] if selection.is_about(event["kind"], {"node": event["node"]} | event["data"])
     ]

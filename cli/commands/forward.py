@@ -17,6 +17,7 @@ from ..client.declaring import names_of, with_client
 from ..client.replica_names import running_replica
 from ..errors import Failed
 from ..output.screen import interruptible
+from ..output.wrapping import echo_wrapped
 
 _PORTS = re.compile(r"(?:(?P<here>\d{1,5}):)?(?P<there>\d{1,5})", re.ASCII)
 _CHUNK = 1 << 16
@@ -67,7 +68,7 @@ def _serve(client: Client, replica: str, port: int, connection: socket.socket) -
         try:
             channel = Channel(client, running_replica(client, replica)["id"], port=port)
         except (RaftyardError, Failed) as error:
-            click.echo(f"raftyard: {error}", err=True)
+            echo_wrapped(f"raftyard: {error}", err=True)
             return
         try:
             Thread(target=_send, args=(channel, connection), daemon=True).start()
@@ -77,12 +78,12 @@ def _serve(client: Client, replica: str, port: int, connection: socket.socket) -
                     connection.sendall(part["data"])
                 if shown["exit_code"] is not None:
                     if shown["problem"]:
-                        click.echo(f"raftyard: {shown['problem']}", err=True)
+                        echo_wrapped(f"raftyard: {shown['problem']}", err=True)
                     return
         except OSError:
             pass  # The client has closed the connection.
         except RaftyardError as error:
-            click.echo(f"raftyard: {error}", err=True)
+            echo_wrapped(f"raftyard: {error}", err=True)
         finally:
             channel.close()
 

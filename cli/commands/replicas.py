@@ -18,6 +18,7 @@ from raftyard.server.user_engine import user_engine
 from ..client.declaring import Commands
 from ..errors import Failed
 from ..output.printing import echo_table
+from ..output.wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.runtimes.containers.client.api import EngineApi
@@ -96,7 +97,7 @@ def _found() -> tuple[Leftover, ...]:
         api = _engine()
         containers = left_containers(api) if api else ()
     except (EngineAway, EngineRefused) as error:
-        click.echo(f"raftyard: containers are not listed: {error}", err=True)
+        echo_wrapped(f"raftyard: containers are not listed: {error}", err=True)
         containers = ()
     return *containers, *left_processes()
 
@@ -140,7 +141,7 @@ def _end_unused(folders: Iterable[str], *, keep_volumes: bool) -> None:
                 remove_unused(api, home, keep_volumes=keep_volumes)
                 _mention_pools([home])
         except (EngineAway, EngineRefused) as error:
-            click.echo(f"raftyard: the networks of {folder} were not removed: {error}", err=True)
+            echo_wrapped(f"raftyard: the networks of {folder} were not removed: {error}", err=True)
 
 
 def _mention_pools(homes: Iterable[str]) -> None:

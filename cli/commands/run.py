@@ -20,6 +20,7 @@ from ..client.replica_names import started_replica
 from ..client.stated_project import stated_project, stated_sources
 from ..errors import Invalid
 from ..output.printing import Answer
+from ..output.wrapping import echo_wrapped
 from ..stop_signals import Stopped, signals_raise
 from .exec import run_command, with_command_options, without_separator
 
@@ -123,7 +124,7 @@ def _warn_of_stopped_dependencies(client: Client, spec: Answer) -> None:
     """Docker Compose would start them."""
     for name in spec.get("depends_on", ()):
         if (service := find_service(client, name)) and service.get("is_stopped"):
-            click.echo(f"raftyard: {name} is stopped; if the command needs it, run: raftyard start {name}", err=True)
+            echo_wrapped(f"raftyard: {name} is stopped; if the command needs it, run: raftyard start {name}", err=True)
 
 
 def _remove(client: Client, service: str) -> None:
@@ -133,4 +134,4 @@ def _remove(client: Client, service: str) -> None:
         # The server has removed it already. To a token for one stack, it does not say which other services exist.
         pass
     except RaftyardError as error:
-        click.echo(f"raftyard: {service} could not be removed: {error}", err=True)
+        echo_wrapped(f"raftyard: {service} could not be removed: {error}", err=True)

@@ -14,7 +14,7 @@ from raftyard.actors.errors import StaleVersion, command_line
 from raftyard.actors.problems.words import counted
 from raftyard.api.client import Client
 
-from ..client.declaring import Commands, add_actions, name_of, shown_as, with_client
+from ..client.declaring import Commands, add_actions, name_of, names_of, shown_as, with_client
 from ..client.lookups import list_for_ps, read_replicas, replicas_of
 from ..client.short_names import full_service_name
 from ..errors import Failed, Invalid
@@ -115,7 +115,7 @@ service.add_alias(logs)
 
 
 @click.command("scale")
-@click.argument("sizes", nargs=-1, required=True, metavar="NAME=REPLICAS...")
+@click.argument("sizes", nargs=-1, required=True, metavar="NAME=REPLICAS...", shell_complete=names_of("services"))
 @_yes_option
 @with_wait
 @with_client

@@ -17,6 +17,7 @@ from ..errors import Failed
 from ..output.printing import Answer
 from ..output.rollout import LATE, wait_options
 from ..output.standbys import UPGRADE_PHASES, standbys_of
+from ..output.wrapping import echo_wrapped
 
 MAX_START_S = 300
 
@@ -136,5 +137,5 @@ def _follow(client: Client, name: str, timeout_s: float, has_changed: Callable[[
     for line in standbys_of(standbys) if standbys else ():
         click.echo(line)
     if not is_in_time:
-        click.echo(f"raftyard: not finished after {timeout_s:g} s; see why with `raftyard status`", err=True)
+        echo_wrapped(f"raftyard: not finished after {timeout_s:g} s; see why with `raftyard status`", err=True)
         raise click.exceptions.Exit(LATE)

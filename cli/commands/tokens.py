@@ -9,6 +9,7 @@ from raftyard.api.client import Client
 from ..client.declaring import Commands, for_each, shown_as, with_client
 from ..output.printing import Answer
 from ..output.tables import TOKENS
+from ..output.wrapping import echo_wrapped
 
 
 @click.group("token", cls=Commands)
@@ -73,4 +74,4 @@ def _remove(client: Client, name: str) -> str:
 def _print(client: Client, made: Answer) -> None:
     click.echo(made["token"])
     if client.token is None:
-        click.echo("raftyard: this server also accepts requests without a token; set TOKEN to change that", err=True)
+        echo_wrapped("raftyard: this server also accepts requests without a token; set TOKEN to change that", err=True)

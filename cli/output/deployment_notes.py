@@ -18,6 +18,7 @@ from raftyard.actors.problems.words import describe_addresses
 from raftyard.api.client import Client
 
 from .health import described
+from .wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ProblemView
@@ -45,7 +46,7 @@ def finish(
         elif note["severity"] == "notice" and note["kind"] != "simulated" and not is_new(note["sentence"]):
             continue
         for line in _lines(seen_from_here(note, client.url)):
-            click.echo(line, err=note["severity"] != "notice")
+            echo_wrapped(line, err=note["severity"] != "notice")
 
 
 def seen_from_here(note: ProblemView, url: str) -> ProblemView:

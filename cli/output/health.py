@@ -13,6 +13,7 @@ from raftyard.api.client import Client
 
 from .printing import Rows
 from .tables import NODES, SERVICES_OF_STATS
+from .wrapping import terminal_width
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ClusterView, HealthView, NodeView, ProblemView, ServiceSummary
@@ -58,7 +59,10 @@ def describe_status(stats: Status) -> Iterator[str | Rows]:
     if stats.get("services") is None:
         return
     if stats["leader"] and not stats["services"]:
-        yield "Create a service, for example: raftyard service create web --replicas 3"
+        if stats.get("is_simulated", True):
+            yield "Create a service, for example: raftyard service create web --replicas 3"
+        else:
+            yield "Run `raftyard up` in your project."
     services = [service for service in stats["services"] if service["pending"] or service.get("reason")]
     nodes = [node for node in stats["nodes"] if _needs_attention(node)]
     if services:
@@ -72,7 +76,16 @@ def describe_status(stats: Status) -> Iterator[str | Rows]:
 def summary(health: HealthView) -> Iterator[str]:
     """Yield the headline, and then every problem that it does not contain, with its advice."""
     problems = [problem for problem in health["problems"] if problem["severity"] != "notice"]
-    yield " ".join(filter(None, (health["headline"], health["details"])))
+    # On a terminal, each notice has its own line. Monitoring plugins only show the first.
+    details, notices = health["details"], []
+    for problem in health["problems"]:
+        if problem["severity"] == "notice" and problem["sentence"] in details:
+            notices.append(problem["sentence"])
+            details = details.replace(problem["sentence"], "").strip()
+    if terminal_width():
+        yield from filter(None, (health["headline"], *notices, details))
+    else:
+        yield " ".join(filter(None, (health["headline"], health["details"])))
     if len(problems) == 1 and problems[0]["sentence"] == health["headline"]:
         yield from _help(problems[0])
         return

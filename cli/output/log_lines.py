@@ -11,6 +11,7 @@ from itertools import groupby
 import click
 
 from .printing import Answer
+from .wrapping import echo_wrapped
 
 _CONTROL = re.compile(r"(\x1b\[[0-9;:]*m)|[\x00-\x08\x0a-\x1f\x7f-\x9f]")
 _RESET = "\x1b[0m"
@@ -76,7 +77,7 @@ class LogSummary:
         """Print the omissions that are new."""
         for omission, is_printed in self._is_printed.items():
             if not is_printed:
-                click.echo(for_terminal(f"raftyard: {omission}"), err=True)
+                echo_wrapped(for_terminal(f"raftyard: {omission}"), err=True)
                 self._is_printed[omission] = True
 
     def as_metadata(self) -> Answer:

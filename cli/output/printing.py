@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import json
-import os
-import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from raftyard.actors.parsing.printable import printable
+
+from .wrapping import terminal_size as terminal_size, terminal_width as terminal_width, wrap_words
 
 Answer = dict[str, Any]
 """An answer whose fields nothing checks. Prefer the types in `actors/responses.py`, and import them only for type
@@ -52,7 +52,8 @@ class Table(Generic[Row]):
         return Table(*(column for column in self.columns if column.title not in titles))
 
     def lines(self, rows: Iterable[Row], *, is_wide: bool = False, width: int | None = None) -> list[str]:
-        """The titles, and one line for each row. If they do not fit into `width`, notes follow below their rows."""
+        """The titles, and one line for each row. If they do not fit into `width`, notes follow below their rows, and
+        so do the widest other columns."""
         rows = [*rows]
         columns = [
             column
@@ -61,12 +62,16 @@ class Table(Generic[Row]):
         ]
         complete = _aligned(columns, rows)
         notes = [column for column in columns if column.is_note]
-        if width is None or not notes or max(map(len, complete)) <= width:
+        if width is None or max(map(len, complete)) <= width:
             return complete
-        head, *short = _aligned([column for column in columns if not column.is_note], rows)
+        kept = [column for column in columns if not column.is_note]
+        moved = [] if is_wide else _select_overflow(kept, rows, width)
+        head, *short = _aligned([column for column in kept if column not in moved], rows)
         lines = [head]
         for line, row in zip(short, rows, strict=True):
             lines.append(line)
+            facts = [f"{column.title}: {column.of(row)}" for column in moved if column.of(row) != ""]
+            lines += wrap_note("; ".join(facts), width)
             for column in notes:
                 lines += wrap_note(str(column.of(row)), width)
         return lines
@@ -83,34 +88,25 @@ class Table(Generic[Row]):
         return [f"{f'{title}:'.ljust(width)}  {value}" for title, value in values if value]
 
 
+def _select_overflow(columns: Sequence[Column[Row]], rows: Sequence[Row], width: int) -> list[Column[Row]]:
+    """Select the widest columns, until the others fit. The name, and what precedes it, stays."""
+    widths = {column: 2 + max(map(len, _aligned([column], rows))) for column in columns}
+    name = next(position for position, column in enumerate(columns) if not column.is_rare)
+    excess, moved = sum(widths.values()) - 2 - width, []
+    for column in sorted(columns[name + 1 :], key=lambda column: -widths[column]):
+        if excess > 0:
+            moved.append(column)
+            excess -= widths[column]
+    return sorted(moved, key=columns.index)
+
+
 def _aligned(columns: Sequence[Column[Row]], rows: Iterable[Row]) -> list[str]:
     return table([column.title.upper() for column in columns], [[column.of(row) for column in columns] for row in rows])
 
 
 def wrap_note(text: str, width: int) -> list[str]:
     """Break a text into indented lines, to follow its row of a table."""
-    return wrap_words(f"    {printable(text)}", width, "    ") if text else []
-
-
-def wrap_words(text: str, width: int, indent: str = "") -> list[str]:
-    """Break a line at spaces, so that names and paths stay whole. `indent` precedes the further lines."""
-    if len(text) <= width:
-        return [text]
-    import textwrap  # Imported here, because most lines fit.
-
-    return textwrap.wrap(text, max(width, 40), subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
-
-
-def terminal_width() -> int | None:
-    """Return the columns of the terminal. None if the output goes to a file or another program."""
-    return terminal_size().columns if sys.stdout and sys.stdout.isatty() else None
-
-
-def terminal_size() -> os.terminal_size:
-    """Return the size of the terminal, or a usual size if there is none."""
-    from shutil import get_terminal_size  # Imported here, because it loads all modules for compression.
-
-    return get_terminal_size()
+    return wrap_words(f"    {printable(text)}", width) if text else []
 
 
 class Rows(NamedTuple):
@@ -141,7 +137,7 @@ def lay_out(layout: Layout, answer: Answer, output: str | None) -> list[str]:
         if isinstance(part, Rows):
             lines += part.lines(output)
         elif output != "name":
-            lines.append(part)
+            lines += [short for line in part.split("\n") for short in wrap_words(printable(line), terminal_width())]
     return [printable(line) for text in lines for line in text.split("\n")]
 
 

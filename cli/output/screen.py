@@ -14,7 +14,7 @@ import click
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.portable.terminals import single_keys, wait_for_input
 
-from .printing import terminal_size
+from .wrapping import shorten_words, terminal_size
 
 HOME, CLEAR_LINE, CLEAR_BELOW = "\x1b[H", "\x1b[K", "\x1b[J"
 OTHER_SCREEN, THIS_SCREEN = "\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"
@@ -59,9 +59,10 @@ def _draw(render: Callable[[int], list[str]], lines: list[str], interval_s: floa
             page = max(1, height - 1)
             last = max(0, len(lines) - page)
             start = min(first, last)
-            shown = "".join(f"{line[: width - 1]}{CLEAR_LINE}\n" for line in lines[start : start + page])
+            visible = lines[start : start + page]
+            shown = "".join(f"{shorten_words(line, width - 1)}{CLEAR_LINE}\n" for line in visible)
             where = f"Lines {start + 1} to {start + page} of {len(lines)}. Scroll with the arrow keys, quit with q."
-            click.echo(HOME + shown + CLEAR_BELOW + (where[: width - 1] if last else ""), nl=False)
+            click.echo(HOME + shown + CLEAR_BELOW + (shorten_words(where, width - 1) if last else ""), nl=False)
             keys = keys_within(interval_s)
             if "q" in keys or "Q" in keys:
                 raise click.exceptions.Exit(0)

@@ -17,6 +17,7 @@ from ..errors import Failed
 from .printing import Answer, Rows
 from .screen import interruptible
 from .tables import BACKUPS
+from .wrapping import echo_wrapped
 
 RESTART_S = 300.0
 
@@ -80,7 +81,7 @@ def follow_backup(client: Client, path: str) -> None:
         raise Failed(f"{shown['name']} was not backed up: it has no data yet, or its replicas are only simulated")
     click.echo(f"{shown['name']} backed up to {shown['to']} as {shown['results'][0]['id']}")
     for warning in _list_warnings(shown):
-        click.echo(f"raftyard: warning: {printable(warning)}", err=True)
+        echo_wrapped(f"raftyard: warning: {printable(warning)}", err=True)
 
 
 @interruptible("no longer waiting; the volume is still being restored")

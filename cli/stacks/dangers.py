@@ -13,6 +13,7 @@ from raftyard.actors.parsing.printable import printable
 from raftyard.api.client import Client
 
 from ..errors import Failed
+from ..output.wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import Danger, PlanView
@@ -26,7 +27,7 @@ def is_attended() -> bool:
 def echo_dangers(dangers: Iterable[Danger], *, err: bool = True) -> None:
     """Print the dangers of a plan or a deployment."""
     for danger in dangers:
-        click.echo(f"warning: {printable(danger['sentence'])}", err=err)
+        echo_wrapped(f"warning: {printable(danger['sentence'])}", err=err)
 
 
 def confirm_dangers(planned: PlanView, name: str, verb: str = "Deploy") -> None:

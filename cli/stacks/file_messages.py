@@ -7,8 +7,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-import click
-
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.parsing.compose.extensions import describe_wrong_extensions, is_wrong_extension
 from raftyard.actors.parsing.printable import printable
@@ -16,6 +14,7 @@ from raftyard.actors.projects.lines import located
 from raftyard.actors.projects.sources import Sources
 
 from ..errors import failed_by
+from ..output.wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackWarning
@@ -34,7 +33,7 @@ def naming(label: str, sources: Sources | None = None) -> Iterator[None]:
 
 
 def echo_note(note: str) -> None:
-    click.echo(f"raftyard: {note}", err=True)
+    echo_wrapped(f"raftyard: {note}", err=True)
 
 
 def echo_warnings(warnings: list[StackWarning], label: str, tell: Callable[[str], None] = echo_note) -> None:

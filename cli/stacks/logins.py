@@ -16,6 +16,7 @@ from raftyard.api.client import Client
 
 from ..client.docker_logins import find_docker_login, send_login
 from ..errors import Failed
+from ..output.wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackDetail
@@ -58,4 +59,4 @@ def _offer_login(client: Client, login: RegistryLogin, *, may_ask: bool) -> bool
 
 
 def _echo(text: str) -> None:
-    click.echo(f"raftyard: {printable(text)}", err=True)
+    echo_wrapped(f"raftyard: {printable(text)}", err=True)

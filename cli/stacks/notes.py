@@ -10,11 +10,11 @@ from contextlib import suppress
 from hashlib import sha256
 from typing import TYPE_CHECKING
 
-import click
-
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.state.specs.bounds import MAX_NOTES
 from raftyard.api.client import Client
+
+from ..output.wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackDetail
@@ -38,7 +38,7 @@ class Notes:
         """Print a note if it is new, and only once."""
         if self.is_new(note) and note not in self._told:
             self._told.add(note)
-            click.echo(f"raftyard: {note}", err=True)
+            echo_wrapped(f"raftyard: {note}", err=True)
 
     def store(self, client: Client, deployed: StackDetail) -> None:
         """Have the stack remember the notes, if the server can. Otherwise, they are printed again."""

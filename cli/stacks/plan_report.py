@@ -14,6 +14,7 @@ from raftyard.api.client import Client
 from ..client.node_names import with_node_names
 from ..output.deployment_notes import finish
 from ..output.printing import echo_json
+from ..output.wrapping import echo_wrapped
 from .dangers import echo_dangers
 from .file_messages import echo_warnings, naming
 
@@ -35,7 +36,7 @@ def echo_plan(
     else:
         echo_warnings(planned.get("warnings", []), label)
         for line in _lines(with_node_names(client, planned, for_sentences=True)):
-            click.echo(line)
+            echo_wrapped(line)
         echo_dangers(planned.get("dangers", ()), err=False)
         finish(client, planned)
     if planned["summary"]["waits"] > planned["summary"]["waited"]:
@@ -44,9 +45,11 @@ def echo_plan(
 
 def _lines(planned: dict[str, Any]) -> Iterator[str]:
     total = planned["summary"]
-    yield f"{planned['plan']} plan at log index {planned['index']}: {_counts(total)}"
+    yield f"{planned['plan']} plan: {_counts(total)}"
     for service in planned["services"]:
-        yield from _service_lines(service)
+        first, *details = _service_lines(service)
+        if details or _is_changed(service):
+            yield from (first, *details)
     if planned.get("services_not_shown"):
         yield f"and {counted(planned['services_not_shown'], 'more service')}"
     if tagged := [service["name"] for service in planned["services"] if service.get("image") == "may-change"]:
@@ -61,6 +64,12 @@ def _lines(planned: dict[str, Any]) -> Iterator[str]:
         yield f"{left}: without a majority, nothing changes until another one returns"
     if "version" in planned:
         yield f"to apply exactly this plan, add: --version {planned['version']}"
+
+
+def _is_changed(service: dict[str, Any]) -> bool:
+    has_steps = any(service[field] for field, _ in _WORDS if field != "keeps")
+    is_scaled = service["replicas"]["before"] != service["replicas"]["after"]
+    return bool(has_steps or is_scaled or service["is_new"] or service["is_removed"])
 
 
 def _service_lines(service: dict[str, Any]) -> Iterator[str]:

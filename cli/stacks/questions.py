@@ -10,6 +10,7 @@ from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.needs import Need
 
 from ..errors import Failed
+from ..output.wrapping import echo_wrapped
 
 
 def require_consent(question: str, *, is_agreed: bool) -> None:
@@ -26,6 +27,6 @@ def require_consent(question: str, *, is_agreed: bool) -> None:
 
 def echo_needs(stack: str, needs: Sequence[Need]) -> None:
     """Print what the user is asked to allow."""
-    click.echo(f"raftyard: stack {stack} needs permission on this host for:", err=True)
+    echo_wrapped(f"raftyard: stack {stack} needs permission on this host for:", err=True)
     for need in needs:
         click.echo(printable(f"  {need.text} ({', '.join(need.services)})"), err=True)

@@ -12,8 +12,6 @@ from copy import deepcopy
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
-import click
-
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.compose.like_compose import read_docker_networks
 from raftyard.actors.parsing.compose.profiles import active_services
@@ -35,6 +33,7 @@ from raftyard.projects.local_engine import LocalEngine
 from ..client.lookups import find_stack
 from ..errors import Failed
 from ..output.health import described
+from ..output.wrapping import echo_wrapped
 from ..stop_signals import signals_raise
 from .comparison import compare_with_compose
 from .compose_project import ComposeProject
@@ -297,4 +296,4 @@ def _ignore_hangup() -> Iterator[None]:
 
 def _echo(text: str) -> None:
     with suppress(OSError):  # The terminal may be gone.
-        click.echo(f"raftyard: {text}", err=True)
+        echo_wrapped(f"raftyard: {text}", err=True)

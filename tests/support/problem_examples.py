@@ -191,7 +191,7 @@ EXAMPLES = {
     ),
     "The last backup of the cluster failed.": problem("cluster-backup-failed", reason="Wrong password."),
     "The latest backup of the cluster is 3 days old.": problem("cluster-backup-old", age="3 days"),
-    "Volumes are backed up, but the cluster itself is not: run `raftyard backup --to /mnt/nas`.": problem(
+    "The cluster's own settings have no backup: run `raftyard backup --to /mnt/nas`.": problem(
         "no-cluster-backup", to="/mnt/nas", quoted="/mnt/nas"
     ),
     "This cluster was restored as a trial, and makes no backups.": problem("trial"),

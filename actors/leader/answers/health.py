@@ -19,7 +19,7 @@ from ...problems.volumes import move_problems
 from ...responses import ProblemView
 from ...state.machine import ClusterState
 from ..cluster_backups import cluster_backup_problems
-from ..volumes.backup_views import backup_problems
+from ..volumes.backup_views import backup_problems, list_first_backups
 from .conditions import host_problems
 from .copies import pool_conditions
 from .kinds import QuestionKind, Source, Value
@@ -108,6 +108,8 @@ def _describe_health(source: Source, _: Question) -> Value:
     wall_ms, pools = loop.term.wall_ms(), pool_conditions(source.state, loop)
     health = assess_health(source.state, source.now_ms, without_engine, wall_ms, silent, stuck, others, pools)
     health["activity"]["spreading"] = loop.controllers.spreader.in_progress(source.state)
+    if first_backups := list_first_backups(source.state, wall_ms):
+        health["activity"]["first_backups"] = first_backups
     if recovering := list_recovering(source.state, pools, source.now_ms):
         health["activity"]["recovering"] = recovering
     return health

@@ -10,9 +10,8 @@ from functools import cached_property
 
 import msgspec
 
-from ...causes.failed_checks import read_unhealthy
 from ...causes.memory import read_kill
-from ...causes.stored import describe
+from ...causes.stored import describe, read_unhealthy
 from ...messages import Question
 from ...problems.crashes import SHORTEST_MS
 from ...problems.published_ports import list_published_ports

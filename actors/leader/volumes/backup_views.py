@@ -135,6 +135,20 @@ def _next(one: BackedUp, record: BackupRecord) -> str | None:
     return None if due_ms is None else shown(due_ms, one.settings.time_zone)
 
 
+def list_first_backups(state: ClusterState, wall_ms: int) -> dict[str, float]:
+    """List the volumes whose first backup is scheduled, with the seconds until then."""
+    if state.is_trial():
+        return {}
+    records, first = state.volumes.backups(), {}
+    for one in state.volumes.backed_up():
+        record = records.get(one.volume)
+        if record is None or record.newest is not None or not (one.settings.schedule and record.handled_ms):
+            continue
+        if (due_ms := due_after(one.settings, record.handled_ms)) is not None:
+            first[one.volume] = max(0, due_ms - wall_ms) / 1_000
+    return first
+
+
 def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str]) -> Iterator[ProblemView]:
     """Backups that fail, are stuck, incomplete or too old, or cannot be restored."""
     records = state.volumes.backups()

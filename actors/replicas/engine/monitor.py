@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ...causes.failed_checks import write_unhealthy
-from ...causes.stored import describe
+from ...causes.stored import describe, write_unhealthy
 from ...messages import Message
 from ...runtimes.interface import Kind, ObservedReplica, Pauses, ReplicaKey, Runtime
 from ...state.specs.containers import Healthcheck

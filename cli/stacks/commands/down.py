@@ -22,6 +22,7 @@ from ...client.declaring import with_client
 from ...client.lookups import read_stack
 from ...errors import Failed
 from ...output.printing import Answer
+from ...output.wrapping import echo_wrapped
 from ..lifecycle import MAX_OVERTIME_S
 from ..options import with_project
 from ..questions import require_consent
@@ -62,9 +63,9 @@ def down(client: Client, sources: Sources, name: str, deletes_volumes: bool, is_
     placeholders = [container.name for container in containers if container.is_placeholder]
     click.echo(f"stack {name} removed")
     for line in _describe_data(stack, volumes, placeholders, engine.host if engine else ServerHost()):
-        click.echo(line)
+        echo_wrapped(line)
     if engine and placeholders and engine.is_podman():
-        click.echo("raftyard: on Podman, only `raftyard up` finds them; Docker Compose would start empty", err=True)
+        echo_wrapped("raftyard: on Podman, only `raftyard up` finds them; Docker Compose would start empty", err=True)
 
 
 def _refuse_leftover_volumes(client: Client, stack: str) -> None:
@@ -110,7 +111,8 @@ def _remove_with_volumes(
                 client.ask("DELETE", f"volumes/{quote(name, safe='')}/nodes/{node}", accept_loss="true")
                 click.echo(f"{name} deleted on {node}")
         elif name.rpartition(".replaced-")[0] in named:
-            click.echo(f"{name} is kept from a takeover; to delete it: raftyard volume remove {name} --accept-loss")
+            command = f"raftyard volume remove {name} --accept-loss"
+            echo_wrapped(f"{name} is kept from a takeover; to delete it: {command}")
 
 
 def _have_containers(client: Client, volumes: Sequence[str], services: set[str]) -> bool:

@@ -23,6 +23,7 @@ from ...errors import Failed, Invalid
 from ...output.log_lines import LogPrinter, LogSummary, echo_json_lines, echo_json_list
 from ...output.printing import Answer
 from ...output.screen import interruptible
+from ...output.wrapping import echo_wrapped
 from ..options import with_selection
 from ..selection import Selected, Selection
 
@@ -94,6 +95,9 @@ def logs(
     names = [f"{match.service['name']}.1" for match in matches]
     printer = LogPrinter(names, has_times=timestamps, uses_stderr=not is_project)
     if follow:
+        if not (since or grep):  # The stream of an unknown service would end without a word.
+            for unknown in [match.service for match in matches if match.service.keys() == {"name"}]:
+                client.service(unknown["name"])
         with interruptible():
             for page in _merge_streams(logs):
                 (echo_json_lines if is_json else printer.echo)(page["results"])
@@ -109,7 +113,7 @@ def logs(
     summary.echo_omissions()
     if not summary.replicas:
         missing, given = "earlier replica" if previous else "replica", ", ".join(selection.names) or "the stack"
-        click.echo(f"raftyard: no {missing} of {given} has any output; simulated ones never do", err=True)
+        echo_wrapped(f"raftyard: no {missing} of {given} has any output; simulated ones never do", err=True)
 
 
 def _is_project(selection: Selection, matches: Sequence[Selected]) -> bool:
@@ -131,7 +135,7 @@ def _point_out_misread_options(
         raise Invalid(f"after `logs`, -f means --follow; for a file, run: {command_line('-f', first, 'logs', *others)}")
     if previous and any(match.service.get("stack") == first for match in matches):
         current = command_line("-p", first, "logs", *others)
-        click.echo(f"raftyard: after `logs`, -p means --previous; for the current output, run: {current}", err=True)
+        echo_wrapped(f"raftyard: after `logs`, -p means --previous; for the current output, run: {current}", err=True)
 
 
 def _merge_streams(streams: Sequence[Iterator[Answer]]) -> Iterator[Answer]:

@@ -9,13 +9,13 @@ import click
 
 from raftyard.api.client import Client
 
-from ...client.declaring import as_json, make_alias, with_client
+from ...client.declaring import as_json, complete_declared_services, make_alias, with_client
 from ..options import with_project
 from .deployment_options import with_deployment_options
 
 
 @click.command("up")
-@click.argument("services", nargs=-1, metavar="[SERVICE]...")
+@click.argument("services", nargs=-1, metavar="[SERVICE]...", shell_complete=complete_declared_services)
 @with_project
 @click.option("--no-deps", is_flag=True, help="Do not deploy the dependencies of the named services.")
 @click.option("--scale", multiple=True, metavar="SERVICE=N", help="Set the number of replicas of a service.")

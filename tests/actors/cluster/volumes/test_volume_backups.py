@@ -12,6 +12,7 @@ from raftyard.actors.leader.volumes import backup_views
 from raftyard.actors.requests import (
     BackUpVolume,
     CancelBackupJob,
+    DescribeHealth,
     DescribeService,
     DescribeVolume,
     RemoveStack,
@@ -32,6 +33,14 @@ def test_a_volume_is_backed_up_when_it_is_due() -> None:
         newest, oldest = yard.backups()["results"]
         assert (newest["node"], newest["time"] > oldest["time"]) == ("node_1", True)
         assert yard.problems() == []
+
+
+def test_the_status_says_when_the_first_backup_is_due() -> None:
+    with Protected() as yard:
+        yard.deploy()
+        yard.until(lambda: "The first backup of" in yard.ask(DescribeHealth())["details"], EVERY_S)
+        assert "No volume" not in yard.ask(DescribeHealth())["details"]
+        yard.until(lambda: yard.ask(DescribeHealth())["details"].endswith("1 volume has a backup."), EVERY_S + 5)
 
 
 def test_another_leader_neither_repeats_nor_forgets_a_backup() -> None:
