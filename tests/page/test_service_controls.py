@@ -83,6 +83,45 @@ def test_the_logs_of_a_stack_name_replicas_and_versions(visit_real, real):
 
 
 @pytest.mark.release("long-tests")
+def test_an_early_line_of_a_long_log_is_found_with_its_surroundings(visit_real, real):
+    real.call("PUT", f"{SERVICES}/till", {"command": saying("order 7; echo payment failed; seq 12000")})
+    page = visit_real("0/services/till")
+    logs = page.get_by_role("log", name="logs")
+    expect(logs.locator("span").last).to_have_text("12000")
+    expect(logs.locator("time").last).to_have_text(re.compile(r"\d\d \w+ \d\d:\d\d:\d\d"))
+    expect(page.get_by_text("Only the latest lines are shown.")).to_be_visible()
+
+    page.get_by_label("period", exact=True).select_option("Last hour")
+    page.get_by_label("search the logs").fill("payment")
+    logs.get_by_title("Show the surrounding lines").click()
+    expect(logs.locator(".chosen")).to_contain_text("payment failed")
+    expect(logs.locator("span").first).to_have_text("order 7")
+    button(page, "Show the next").click()
+    expect(logs.locator("span").last).to_have_text("3998")
+    button(page, "Back to the search").click()
+    expect(logs.locator("span")).to_have_text(["payment failed"])
+    assert serious(page) == []
+
+    with page.expect_download() as saved:
+        button(page, "Download").click()
+    assert saved.value.path().read_text("utf-8").count("\n") == 12_002
+
+
+@pytest.mark.release("long-tests")
+def test_a_stack_is_restarted_without_its_finished_job(visit_real, real):
+    job = {"command": ["true"], "deploy": {"mode": "replicated-job"}}
+    real.call("PUT", "/clusters/0/stacks/crm", {"services": {"web": {"command": saying("ready")}, "migrate": job}})
+    page = visit_real("0/services/crm_migrate")
+    expect(page.get_by_role("region", name="replica table")).to_contain_text(re.compile("migrate.1.*completed .* ago"))
+
+    page.keyboard.press("Escape")
+    button(page, "Restart stack…").click()
+    expect(page.get_by_role("dialog")).to_contain_text("Restart crm_web?")
+    button(page, "Restart").click()
+    expect(page.locator("footer output")).to_contain_text("crm_web was restarted")
+
+
+@pytest.mark.release("long-tests")
 def test_one_button_rolls_back_to_any_version(visit_real, real):
     for seconds in ("601", "602", "603"):
         real.call("PUT", f"{SERVICES}/web", {"command": ["sleep", seconds], "replicas": 0})

@@ -40,13 +40,15 @@ export const ask = (path, options) => request(path, options).then(response => re
 /** What a response brings, in batches as it arrives, cut at `end`. */
 async function* parts(response, end) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-  for (let text = ''; ;) {
-    const {done, value} = await reader.read();
-    if (done) return;
-    const whole = (text + value).split(end);
-    text = whole.pop();
-    if (whole.length) yield whole;
-  }
+  try {
+    for (let text = ''; ;) {
+      const {done, value} = await reader.read();
+      if (done) return;
+      const whole = (text + value).split(end);
+      text = whole.pop();
+      if (whole.length) yield whole;
+    }
+  } finally { reader.cancel().catch(() => {}); } // whoever has read enough frees the connection
 }
 
 /** The server's events after `since`, until the connection ends. */

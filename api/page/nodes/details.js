@@ -3,14 +3,16 @@
 
 import {h} from '../base/draw.js';
 import {ask} from '../base/rest.js';
+import {numberOf} from '../services/logs.js';
+import {isFailing} from '../services/states.js';
 import {age, number, plural, why} from '../base/words.js';
 
-const TASKS = 100, OUTPUT = 300; // lines
+const REPLICAS = 100, OUTPUT = 300; // lines
 
 /** Follows one service or node; `changed` is called when there is something new. */
 export class Details {
   found = {};
-  tasks = [];
+  replicas = [];
   #end = new AbortController();
 
   constructor(cluster, kind, name, changed) {
@@ -23,9 +25,11 @@ export class Details {
   async refresh() {
     const {signal} = this.#end;
     try {
-      const [found, tasks] = await Promise.all([ask(this.path, {signal}), this.kind === 'service' ? ask(`${this.path}/tasks?limit=${TASKS}`, {signal}) : {results: []}]);
+      // During an upgrade, the leader may not know the states of replicas yet.
+      const states = this.kind === 'service' && ask(`${this.path}/replicas?limit=${REPLICAS}`, {signal}).catch(() => null);
+      const [found, replicas] = await Promise.all([ask(this.path, {signal}), states]);
       if (signal.aborted) return;
-      [this.found, this.tasks] = [found, tasks.results.sort((a, b) => a.slot - b.slot)];
+      [this.found, this.replicas] = [found, replicas?.results ?? []];
       this.changed();
     } catch { /* The header says it when the server does not respond; what was found stays. */ }
   }
@@ -49,14 +53,13 @@ function lastFailure(history = [], nameOf) {
 
 const UPDATES = {updating: 'in progress', rollback_started: 'being rolled back', rollback_completed: 'rolled back'};
 
-export function serviceDetails({found, tasks}, lines, nameOf) {
+export function serviceDetails({found, replicas}, lines, nameOf) {
   if (!found.spec) return null;
   const {spec, update, pull} = found;
-  const isReal = tasks.some(task => task.runtime), isMixed = tasks.some(task => task.version !== found.version);
+  const isMixed = replicas.some(row => row.version !== found.version);
   const progress = update && [UPDATES[update.state] ?? update.state.replaceAll('_', ' '), `${update.replaced ?? 0} of ${plural(found.replicas, 'replica')} replaced`, update.waiting, update.message].filter(Boolean).join('; ');
   const columns = [
-    ['replica', task => task.slot], ['node', task => nameOf(task.node)], ['state', task => task.state.toLowerCase()], ['for', task => age(task.age_s)],
-    isMixed && ['version', task => task.version], isReal && ['health', task => task.health ?? '–'], isReal && ['restarts', task => task.restarts || '–'],
+    ['replica', numberOf], ['node', row => (row.node ? nameOf(row.node) : '–')], ['state', row => row.status], isMixed && ['version', row => row.version],
   ].filter(Boolean);
   return [
     facts([
@@ -66,12 +69,12 @@ export function serviceDetails({found, tasks}, lines, nameOf) {
       ['update', progress], ['pulling', pull && `${pull.image}${pull.percent == null ? '' : `, ${pull.percent} %`}`],
       ['pending', found.pending > 0 && why(found)], ['', found.pending > 0 && whyNot(found.waiting, nameOf)], ['last failure', !found.pending && lastFailure(found.history, nameOf)],
     ]),
-    tasks.length > 0 && h('div', {class: 'tasks', tabindex: 0, role: 'region', 'aria-label': 'replica table'}, h('table', null,
+    replicas.length > 0 && h('div', {class: 'tasks', tabindex: 0, role: 'region', 'aria-label': 'replica table'}, h('table', null,
       h('thead', null, h('tr', null, columns.map(([title]) => h('th', {scope: 'col'}, title)))),
-      h('tbody', null, tasks.map(task => h('tr', {key: task.id, class: task.health === 'unhealthy' ? 'bad' : '', title: task.last_exit?.reason ?? task.health_problem},
-        columns.map(([, show]) => h('td', null, show(task)))))))),
-    tasks.length === TASKS && h('p', {class: 'empty'}, `The first ${TASKS} replicas.`),
-    lines.length > 0 && h('pre', {class: 'output', tabindex: 0, 'aria-label': 'logs', ondraw: stayAtEnd}, lines.slice(-OUTPUT).map(line => `${line.slot} | ${line.text}\n`).join('')),
+      h('tbody', null, replicas.map(row => h('tr', {key: `${row.slot} ${row.task}`, class: isFailing(row) && 'bad', title: row.reason},
+        columns.map(([, show]) => h('td', null, show(row)))))))),
+    replicas.length === REPLICAS && h('p', {class: 'empty'}, `The first ${REPLICAS} replicas.`),
+    lines.length > 0 && h('pre', {class: 'output', tabindex: 0, 'aria-label': 'logs', ondraw: stayAtEnd}, lines.slice(-OUTPUT).map(line => `${numberOf(line)} | ${line.text}\n`).join('')),
   ];
 }
 

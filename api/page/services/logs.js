@@ -1,13 +1,12 @@
 // The logs of a service or a stack: followed, searched, paused and saved.
 
-import {h} from '../base/draw.js';
 import {ask, lines} from '../base/rest.js';
-import {nameInStack, number, plural} from '../base/words.js';
 
-const KEPT = 2000, ALL = 10_000; // lines
+const KEPT = 2000, AROUND = 100; // lines
+const BEFORE_MS = 600_000; // how far the lines before a match may go back
 const AGAIN_MS = 2000, PAUSE_MS = 300; // until another attempt; without a key until all logs are searched
 const STREAMS = [1, 2, 3]; // of a browser's six connections to a server, logs take at most these, whatever number of tabs it has
-const CODES = /\x1b\[[0-9;?]*[A-Za-z]/g; // colours of terminals
+const NOTHING = {lines: [], omitted: []};
 
 /** Runs `use` if one of these connections is free, and says whether it was. */
 async function withConnection(use) {
@@ -20,15 +19,25 @@ async function withConnection(use) {
 
 const byTime = (a, b) => (a.time < b.time ? -1 : Number(a.time > b.time));
 
+export const isSame = (a, b) => a.time === b.time && a.task === b.task && a.text === b.text;
+
+/** 2 for the replica `web.2`, and for its lines. */
+export const numberOf = ({name}) => Number(name.split('.').at(-1));
+
 export class Logs {
-  lines = [];
   isAwaited = true; // the first lines may still be on their way
   only = {}; // the `service` of a stack, or the `slot` of a service, whose lines are shown
   search = '';
-  #found = {key: '', lines: []}; // what the server has found in all stored logs
-  #timer = 0;
+  period = ''; // in seconds until now
+  from = ''; // instead, the time from which lines are read forwards
+  around = null; // the line at which that reading begins, with some before it
+  left = null; // the search in which it was found
   isPaused = false;
+  #latest = NOTHING; // {lines, omitted, hasEarlier} of the logs as they are written
+  #found = null; // the same, and hasLater, of what was chosen, once the server has answered
   #shown = []; // while paused, the lines of that moment
+  #timer = 0;
+  #looking = new AbortController();
   #end = new AbortController();
 
   /** `services` returns those to follow: one, or all of the `stack`. `changed` is called when there is more. */
@@ -38,20 +47,50 @@ export class Logs {
     setTimeout(() => { this.isAwaited = false; changed(); }, AGAIN_MS);
   }
 
-  end() { this.#end.abort(); }
+  end() {
+    clearTimeout(this.#timer);
+    this.#looking.abort();
+    this.#end.abort();
+  }
 
-  #path(service) { return `/clusters/${this.cluster}/services/${encodeURIComponent(service)}/logs`; }
+  get lines() { return this.#latest.lines; }
+
+  /** One for each service. They are asked one by one, which leaves connections for the rest of the page. */
+  #paths(query, {service, slot} = {}) {
+    const parameters = new URLSearchParams(Object.entries({...query, slot}).filter(([, value]) => value));
+    return (service ? [service] : this.services().map(({name}) => name)).map(name => `/clusters/${this.cluster}/services/${encodeURIComponent(name)}/logs?${parameters}`);
+  }
 
   /** How many lines to read of each replica. */
   get #tail() { return Math.min(500, Math.ceil(KEPT / Math.max(1, this.services().reduce((sum, {wanted}) => sum + wanted, 0)))); }
 
-  /** The lines of all services in the order of time. They are asked one by one, which leaves connections for the rest of the page. */
-  async #read(query, {service, slot} = {}) {
-    const found = [], parameters = new URLSearchParams({...query, ...(slot && {slot})});
-    for (const name of service ? [service] : this.services().map(one => one.name)) {
-      found.push((await ask(`${this.#path(name)}?${parameters}`, {signal: this.#end.signal})).results);
+  async #readLatest(query, only, signal) {
+    const answers = [];
+    for (const path of this.#paths(query, only)) answers.push(await ask(path, {signal}));
+    const all = answers.flatMap(({results}) => results).sort(byTime);
+    const omitted = [...new Set(answers.flatMap(({metadata}) => metadata.omitted ?? []))];
+    return {lines: all.slice(-KEPT), omitted, hasEarlier: all.length > KEPT || answers.some(({metadata}) => metadata.has_earlier)};
+  }
+
+  /** The first lines from a time on, or those around a line. It stops reading once it has enough. */
+  async #readForwards(signal) {
+    const {around, from, only, search} = this, before = [], after = [], omitted = new Set();
+    const since = around ? new Date(Date.parse(from) - BEFORE_MS).toISOString() : from;
+    for (const path of this.#paths({since, search, pages: true}, only)) {
+      let earlier = [], count = 0, hasBegun = !around;
+      for await (const {metadata, results} of pages(path, signal)) {
+        for (const omission of metadata.omitted ?? []) omitted.add(omission);
+        for (const line of results) {
+          hasBegun ||= line.time > around.time || isSame(line, around);
+          (hasBegun ? after : earlier).push(line);
+          count += hasBegun;
+        }
+        earlier = earlier.slice(-AROUND);
+        if (count > KEPT) break;
+      }
+      before.push(...earlier);
     }
-    return found.flat().sort(byTime);
+    return {lines: [...before.sort(byTime).slice(-AROUND), ...after.sort(byTime).slice(0, KEPT)], omitted: [...omitted], hasLater: after.length > KEPT};
   }
 
   /** A service as it writes. A stack, and tabs for which no connection is left, every two seconds while they are visible. */
@@ -60,7 +99,7 @@ export class Logs {
     try {
       const wasStreamed = !this.stack && await withConnection(() => this.#stream(signal));
       if (!wasStreamed && !document.hidden) {
-        this.lines = (await this.#read({tail: this.#tail})).slice(-KEPT);
+        this.#latest = await this.#readLatest({tail: this.#tail}, {}, signal);
         this.changed();
       }
     } catch { /* The header says it when the server does not respond; what was found stays. */ }
@@ -68,113 +107,84 @@ export class Logs {
   }
 
   async #stream(signal) {
-    let isNew = true;
-    for await (const found of lines(`${this.#path(this.services()[0].name)}?follow=true&tail=${this.#tail}`, signal)) {
-      this.lines = [...isNew ? [] : this.lines, ...found].slice(-KEPT);
-      isNew = false;
-      this.changed();
+    let latest = NOTHING;
+    for await (const {metadata, results} of pages(this.#paths({follow: true, pages: true, tail: this.#tail})[0], signal)) {
+      const all = [...latest.lines, ...results], {omitted = []} = metadata, isNews = results.length || omitted.length !== latest.omitted.length;
+      latest = this.#latest = {lines: all.slice(-KEPT), omitted, hasEarlier: latest.hasEarlier || metadata.has_earlier || all.length > KEPT};
+      if (isNews) this.changed();
     }
   }
 
   pause() { [this.isPaused, this.#shown] = [!this.isPaused, this.lines]; }
 
-  /** Shows only the lines of one service or replica, or those with a text: first of those that are here, then of all that are stored. */
+  /** Shows only the lines of one source or period, or those with a text: first of those that are here, then of all that are stored. */
   choose(part) {
-    Object.assign(this, part);
+    Object.assign(this, {around: null, left: null}, part);
+    this.#found = null;
+    this.#looking.abort();
     clearTimeout(this.#timer);
-    if (this.search) this.#timer = setTimeout(() => this.#look(), PAUSE_MS);
+    if (this.isNarrowed) this.#timer = setTimeout(() => this.#look(), PAUSE_MS);
     this.changed();
   }
 
-  get #key() { return JSON.stringify([this.search, this.only]); }
+  showAround(line) { this.choose({around: line, from: line.time, search: '', left: {search: this.search, from: this.from}}); }
+
+  continueAfter(line) { this.choose({around: line, from: line.time, left: this.left}); }
+
+  get isNarrowed() { return Boolean(this.search || this.period || this.from || this.only.service || this.only.slot); }
+
+  get isLoading() { return this.isNarrowed && !this.#found; }
+
+  get #since() { return this.from || (this.period && `${this.period}s`); }
 
   async #look() {
-    const key = this.#key;
-    try {
-      this.#found = {key, lines: (await this.#read({search: this.search, tail: this.#tail}, this.only)).slice(-KEPT)};
-      this.changed();
-    } catch { /* What is here has been searched. */ }
+    const {signal} = this.#looking = new AbortController();
+    const reading = this.from ? this.#readForwards(signal) : this.#readLatest({search: this.search, since: this.#since, tail: KEPT}, this.only, signal);
+    const found = await reading.catch(error => ({lines: [], omitted: [error.message]}));
+    if (signal.aborted) return;
+    this.#found = found;
+    this.changed();
   }
 
+  /** {omitted, hasEarlier, hasLater} of the lines that are shown. */
+  get extent() { return this.isNarrowed ? this.#found ?? NOTHING : this.#latest; }
+
   get found() {
-    const all = this.isPaused ? this.#shown : this.lines, text = this.search.toLowerCase();
-    const {service, slot} = this.only;
-    const here = all.filter(line => (service ?? line.service) === line.service && (slot ?? line.slot) === line.slot && (!text || line.text.toLowerCase().includes(text)));
-    if (!text || this.#found.key !== this.#key) return here;
-    const {lines} = this.#found, last = lines.at(-1)?.time ?? '';
-    return [...lines, ...here.filter(line => line.time > last)];
+    const stored = this.#found?.lines ?? [];
+    if (this.from) return stored;
+    const {service, slot} = this.only, text = this.search.toLowerCase();
+    const last = stored.at(-1)?.time ?? (this.period && new Date(Date.now() - this.period * 1000).toISOString());
+    const isChosen = line => (!service || line.service === service) && (!slot || numberOf(line) === slot) && (!text || line.text.toLowerCase().includes(text));
+    return [...stored, ...(this.isPaused ? this.#shown : this.lines).filter(line => line.time > last && isChosen(line))];
   }
 
   /** How many lines have come since the pause. */
   get missed() { return this.isPaused ? this.lines.filter(line => line.time > (this.#shown.at(-1)?.time ?? '')).length : 0; }
 
+  /** All lines of the chosen source and period. */
   async save() {
-    const {service = this.stack ?? this.services()[0].name, slot} = this.only, found = await this.#read({tail: ALL}, this.only);
-    const text = found.map(line => `${line.time} ${line.service}.${line.slot}${line.version ? ` v${line.version}` : ''} ${line.text}\n`).join('');
-    const address = URL.createObjectURL(new Blob([text], {type: 'text/plain'}));
+    const {service = this.stack ?? this.services()[0].name, slot} = this.only, rows = [], omitted = new Set();
+    for (const path of this.#paths({tail: 'all', since: this.#since, pages: true}, this.only)) {
+      try {
+        for await (const {metadata, results} of pages(path, this.#end.signal)) {
+          for (const {time, name, version, text} of results) rows.push({time, text: `${time} ${name}${version ? ` v${version}` : ''} ${text}\n`});
+          for (const omission of metadata.omitted ?? []) omitted.add(omission);
+        }
+      } catch (error) { omitted.add(error.message); }
+    }
+    const texts = [...rows.sort(byTime).map(({text}) => text), ...[...omitted].map(omission => `raftyard: ${omission}\n`)];
+    const address = URL.createObjectURL(new Blob(texts, {type: 'text/plain'}));
     Object.assign(document.createElement('a'), {href: address, download: `${service}${slot ? `.${slot}` : ''}.log`}).click();
     URL.revokeObjectURL(address);
   }
 }
 
-const trees = new WeakMap(); // of each line its tree, as long as nobody searches
-const plain = (line, stack) => trees.get(line) ?? trees.set(line, drawLine(line, stack, '')).get(line);
-
-/** `web.2 v3`, or `#2 v3` on the page of that service. Lines from older releases of Raftyard have no version. */
-const sourceOf = ({service, slot, version}, stack) => `${stack ? `${nameInStack(service, stack)}.` : '#'}${slot}${version ? ` v${version}` : ''}`;
-
-function drawLine(line, stack, search) {
-  const clean = line.text.replace(CODES, ''), title = `Replica ${line.slot} of ${line.service}${line.version ? `, version ${line.version}` : ''}`;
-  return h('div', null, h('time', null, new Date(line.time).toTimeString().slice(0, 8)), h('b', {title}, sourceOf(line, stack)),
-    h('span', null, search ? marked(clean, search) : clean || ' '));
-}
-
-function marked(text, search) {
-  const parts = [], low = text.toLowerCase(), word = search.toLowerCase();
-  let at = 0;
-  for (let next = low.indexOf(word); next >= 0; next = low.indexOf(word, at)) {
-    parts.push(text.slice(at, next), h('mark', null, text.slice(next, next + word.length)));
-    at = next + word.length;
+/** The pages of a log. It is an error if the last one has announced more. */
+async function* pages(path, signal) {
+  let hasMore = false;
+  for await (const batch of lines(path, signal)) {
+    yield* batch;
+    hasMore = batch.at(-1).metadata.has_more;
   }
-  return [...parts, text.slice(at)];
-}
-
-/** Selects one service of a stack, or one replica of a service. `slots` are the replicas that run, which may not be all that have written. */
-function sourceChooser(logs, slots) {
-  const {only, stack} = logs, field = stack ? 'service' : 'slot';
-  const values = stack ? logs.services().map(({name}) => name).sort()
-    : [...new Set([...slots, ...logs.lines.map(({slot}) => slot), only.slot].filter(Boolean))].sort((a, b) => a - b);
-  const choose = ({target: {value}}) => logs.choose({only: value ? {[field]: stack ? value : Number(value)} : {}});
-  return (values.length > 1 || field in only) && h('select', {key: 'only', 'aria-label': 'logs of', onchange: choose},
-    h('option', {value: '', selected: !(field in only)}, stack ? 'All services' : 'All replicas'),
-    values.map(value => h('option', {key: value, value, selected: only[field] === value}, stack ? nameInStack(value, stack) : `Replica ${value}`)));
-}
-
-export const logsView = (app, slots = []) => h('section', {key: 'logs', class: 'logs-of', 'aria-label': 'logs and search'}, toolsAndLines(app, slots));
-
-function toolsAndLines({isSimulated, logs, paint}, slots) {
-  if (!logs) return [h('h2', {key: 'title'}, 'Logs'), h('p', {key: 'none', class: 'empty'}, isSimulated ? 'Simulated replicas have no logs.' : '')];
-  const {found, isAwaited, isPaused, missed, only, search, stack} = logs, find = event => logs.choose({search: event.target.value});
-  const width = Math.max(0, ...found.map(line => sourceOf(line, stack).length));
-  return [
-    h('div', {key: 'tools', class: 'tools'}, h('h2', null, 'Logs'),
-      h('input', {id: 'search', type: 'search', placeholder: 'Search', 'aria-label': 'search the logs', autocomplete: 'off', oninput: find}),
-      sourceChooser(logs, slots),
-      search && h('span', {key: 'count', class: 'soft'}, plural(found.length, 'line')),
-      h('span', {key: 'space', class: 'space'}),
-      h('button', {key: 'pause', onclick: () => { logs.pause(); paint(); }, 'aria-pressed': String(isPaused)},
-        !isPaused ? 'Pause' : missed > 0 ? `Continue (${number(missed)} new)` : 'Continue'),
-      h('button', {key: 'save', onclick: () => logs.save()}, 'Download')),
-    h('div', {key: 'lines', class: 'lines', style: {'--source': `${width}ch`}, tabindex: 0, role: 'log', 'aria-live': 'off', 'aria-label': 'logs',
-      ondraw: stayAtEnd, onscroll: event => { event.target.hasLeft = !isAtEnd(event.target); }},
-    found.map(line => (search ? drawLine(line, stack, search) : plain(line, stack))),
-    !found.length && h('p', {class: 'empty'}, search || only.service || only.slot ? 'No line matches.' : isAwaited ? 'Loading…' : 'Nothing has been written yet.')),
-  ];
-}
-
-const isAtEnd = node => node.scrollTop + node.clientHeight >= node.scrollHeight - 30;
-
-/** Keeps the newest line in view, unless somebody has scrolled up to read. */
-function stayAtEnd(node) {
-  if (!node.hasLeft) node.scrollTop = node.scrollHeight;
+  if (hasMore) throw new Error('the server has not sent the end of the logs');
 }

@@ -1,8 +1,9 @@
 // The page of one service: how it is doing and what can be done about it, its replicas, its versions, and its logs.
 
+import {DAY, MINUTES, chart} from './chart.js';
 import {h} from '../base/draw.js';
 import {changing, historyLink, submitted} from '../base/frame.js';
-import {logsView} from './logs.js';
+import {logsView} from './log_view.js';
 import {nameOf} from '../base/model.js';
 import {levelOf} from '../problems/problems.js';
 import {isRollback, remedy} from '../problems/remedies.js';
@@ -10,17 +11,20 @@ import {scheduleView} from './schedule.js';
 import {lineOf} from '../base/shell.js';
 import {domainLinks, portLinks, runsWhat} from './specs.js';
 import {scaleOf, standbysView} from './standbys.js';
-import {stateMark, stateOf} from './states.js';
-import {graph} from './usage.js';
+import {isFailing, stateMark, stateOf} from './states.js';
 import {versionsOf} from './versions.js';
-import {age, bytes, cores, number, plural} from '../base/words.js';
+import {age, bytes, cores, nameInStack, number, plural} from '../base/words.js';
 import {icon} from '../nodes/yard.js';
 
 const SHOWN = 100; // replicas
+const roundUp = value => [1, 2, 5, 10].map(step => step * 10 ** Math.floor(Math.log10(value))).find(round => round >= value);
+// The scales have a minimum, so that noise stays flat.
+const CPU = {name: 'CPU', field: 'cpu', show: cores, top: milli => roundUp(Math.max(20, milli))};
+const MEMORY = {name: 'Memory', field: 'memory', show: bytes, top: mib => 2 ** Math.ceil(Math.log2(Math.max(16, mib)))};
 
 export function serviceView(app, service, problem) {
   const {name, stack} = service, state = stateOf(service, problem), found = app.details?.found.name === name ? app.details.found : {name};
-  const tasks = app.details?.tasks ?? [], versions = versionsOf(found);
+  const rows = app.details?.replicas ?? [], versions = versionsOf(found);
   return [
     h('div', {key: 'title', class: 'title'},
       h('nav', {'aria-label': 'path'}, h('a', {href: `#${app.cluster}/services`}, 'Services'), ' / ',
@@ -35,10 +39,10 @@ export function serviceView(app, service, problem) {
       found.standbys && standbysView(app, name, found.standbys, found.upgrade),
       usage(service.usage, app.usage.of(name), app.usage.ofDay(name)),
       facts(found, app.isSimulated),
-      replicas(app, tasks, service, found.version, state),
+      replicas(app, rows, service),
       variables(found.spec?.env),
       history(versions, problem?.kind === 'update-failed')),
-    logsView(app, tasks.map(task => task.slot)),
+    logsView(app, rows),
   ];
 }
 
@@ -90,10 +94,10 @@ function delay({hosts}, {kind}, {reason}) {
 }
 
 function usage({cpu_milli: cpu, memory_mib: memory} = {}, samples, day) {
-  const part = (name, now, of, least) => h('div', null,
-    h('h2', null, name), h('b', null, now), graph(samples[of], least, 200, 36), h('small', null, '15 minutes'),
-    day[of].length > 1 && [graph(day[of], least, 200, 36), h('small', null, '24 hours')]);
-  return cpu && h('div', {key: 'usage', class: 'usage'}, part('CPU', cores(cpu.total), 'cpu', 20), part('Memory', bytes(memory?.total), 'memory', 16));
+  const part = (metric, used) => h('div', null, h('h2', null, metric.name), h('b', null, metric.show(used?.total)),
+    chart(samples.times, samples[metric.field], metric, MINUTES), chart(day.times, day[metric.field], metric, DAY));
+  const isKnown = Boolean(cpu) || [...samples.cpu, ...day.cpu].some(value => value != null); // what led to a crash matters most
+  return isKnown && h('div', {key: 'usage', class: 'usage'}, part(CPU, cpu), part(MEMORY, memory));
 }
 
 function facts(found, isSimulated) {
@@ -120,24 +124,21 @@ function variables(env = {}) {
     h('ul', null, all.map(([name, value]) => h('li', {key: name}, h('b', null, name), `=${value}`))));
 }
 
-function replicas({hosts, isSimulated, now}, tasks, {mode, wanted, usage: measured}, version, {kind}) {
-  const isMixed = tasks.some(task => task.version !== version), isReal = tasks.some(task => task.runtime);
-  const health = task => (task.is_unknown ? h('span', {class: 'bad', title: 'Its host does not respond.'}, 'unknown')
-    : task.health === 'unhealthy' ? h('span', {class: 'bad', title: task.health_problem}, 'unhealthy') : task.state.toLowerCase());
+/** The rows of `raftyard ps`. */
+function replicas({hosts, isSimulated, now}, rows, {stack}) {
+  const isMeasured = rows.some(row => row.usage);
   const columns = [
-    ['replica', task => task.slot], [isSimulated ? 'node' : 'host', task => hosts.ofNode(nameOf(now, task.node))], ['state', health], ['for', task => age(task.age_s)],
-    isMixed && ['version', task => `v${task.version}`], isReal && ['restarts', task => task.restarts ?? 0],
-    isReal && measured && ['CPU', task => cores(task.usage?.cpu_milli)], isReal && measured && ['memory', task => bytes(task.usage?.memory_mib)],
+    ['replica', row => nameInStack(row.name, stack)], [stack ? 'release' : 'version', row => row.release ?? '–'],
+    now.nodes.size > 1 && [isSimulated ? 'node' : 'host', row => (row.node ? hosts.ofNode(nameOf(now, row.node)) : '–')],
+    ['state', row => [h('span', {class: isFailing(row) && 'bad'}, row.status), row.reason && h('small', null, hosts.inText(row.reason))]],
+    isMeasured && ['CPU', row => cores(row.usage?.cpu_milli)], isMeasured && ['memory', row => bytes(row.usage?.memory_mib)],
   ].filter(Boolean);
-  const areMissing = wanted > tasks.length && kind !== 'finished' && mode !== 'cron' && tasks.length < SHOWN;
-  return h('section', {key: 'replicas', class: 'replicas', 'aria-label': 'replicas'},
-    h('h2', null, areMissing ? `Replicas: ${number(tasks.length)} of ${number(wanted)}` : 'Replicas'),
-    tasks.length > 0 && h('div', {class: 'scroll', tabindex: 0, role: 'region', 'aria-label': 'replica table'}, h('table', null,
+  return h('section', {key: 'replicas', class: 'replicas', 'aria-label': 'replicas'}, h('h2', null, 'Replicas'),
+    rows.length > 0 && h('div', {class: 'scroll', tabindex: 0, role: 'region', 'aria-label': 'replica table'}, h('table', null,
       h('thead', null, h('tr', null, columns.map(([title]) => h('th', {scope: 'col'}, title)))),
-      h('tbody', null, tasks.map(task => h('tr', {key: task.id, title: task.last_exit && `Before that: ${task.last_exit.reason}`},
-        columns.map(([, show]) => h('td', null, show(task)))))))),
-    !tasks.length && h('p', {class: 'empty'}, kind === 'finished' ? 'All have finished.' : 'None at the moment.'),
-    tasks.length === SHOWN && h('p', {class: 'empty'}, `The first ${SHOWN} replicas.`));
+      h('tbody', null, rows.map(row => h('tr', {key: `${row.slot} ${row.task}`}, columns.map(([, show]) => h('td', null, show(row)))))))),
+    !rows.length && h('p', {class: 'empty'}, 'None at the moment.'),
+    rows.length === SHOWN && h('p', {class: 'empty'}, `The first ${SHOWN} replicas.`));
 }
 
 /** Each version with what it changed. */

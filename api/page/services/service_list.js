@@ -5,7 +5,7 @@ import {changing} from '../base/frame.js';
 import {severe} from '../problems/problems.js';
 import {remedy} from '../problems/remedies.js';
 import {domainLinks, portLinks, runsWhat} from './specs.js';
-import {stateMark, stateOf} from './states.js';
+import {keepsRunning, stateMark, stateOf} from './states.js';
 import {graph} from './usage.js';
 import {bytes, cores, nameInStack, number} from '../base/words.js';
 import {icon} from '../nodes/yard.js';
@@ -43,10 +43,12 @@ function returnTo(table, name) {
 
 function group(app, stack, i) {
   if (!stack) return i > 0 && h('div', {key: ' single', role: 'row', class: 'group'}, cell('', h('h2', null, 'Without a stack')));
+  const restarted = [...app.now.services.values()].filter(service => service.stack === stack && keepsRunning(service)).map(({name}) => name);
   return h('div', {key: ` ${stack}`, role: 'row', class: 'group'},
     cell('', h('h2', null, h('span', {class: 'soft'}, 'Stack '), stack)),
     cell('', h('a', {href: `#${app.cluster}/logs/${encodeURIComponent(stack)}`, 'aria-label': `Logs of ${stack}`}, 'Logs'),
       h('a', {href: `#${app.cluster}/deploy/${encodeURIComponent(stack)}`}, 'Change'),
+      restarted.length > 0 && h('button', changing(app, {class: 'link', onclick: () => app.ask.restart(restarted)}, stack), 'Restart stack…'),
       h('button', changing(app, {class: 'link', onclick: () => app.ask.rollBackStack(stack)}, stack), 'Roll back stack…'),
       h('button', changing(app, {class: 'link', onclick: () => app.ask.removeStack(stack)}, stack), 'Remove…')));
 }

@@ -3,7 +3,7 @@
 import {deployView} from './deploy.js';
 import {h} from '../base/draw.js';
 import {copy, historyLink} from '../base/frame.js';
-import {logsView} from './logs.js';
+import {logsView} from './log_view.js';
 import {levelOf, problemsByService, severe} from '../problems/problems.js';
 import {remedy} from '../problems/remedies.js';
 import {serviceView} from './service.js';

@@ -31,3 +31,9 @@ export function stateOf(service, problem) {
 const noteOf = ({reason, sentence}) => [afterColon(sentence), reason.split('\n')[0]].filter(Boolean).join(' ') || sentence;
 
 export const stateMark = ({level, word}) => h('span', {class: `state ${level}`}, h('i', {'aria-hidden': true}, MARKS[level]), word);
+
+/** Whether a replica's state, which the server decides, is drawn as trouble. */
+export const isFailing = ({state}) => ['unhealthy', 'crashing', 'out-of-memory', 'cannot-start', 'exited', 'unknown'].includes(state);
+
+/** Whether a restart of its stack includes a service. A migration does not run again, and what is stopped stays so. */
+export const keepsRunning = ({completed, isStopped, mode, wanted}) => !isStopped && !JOBS.includes(mode) && wanted > (completed ?? 0);

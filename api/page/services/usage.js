@@ -7,7 +7,7 @@ import {ask} from '../base/rest.js';
 const APART_MS = 14_000; // the server measures every 15 s
 const KEPT = 60, FEWEST = 12; // samples, and for how many a graph always has room
 const DAY_MS = 300_000; // the server averages five minutes
-const NONE = {cpu: [], memory: []};
+const NONE = {times: [], cpu: [], memory: []};
 
 export class Usage {
   #samples = new Map();
@@ -31,8 +31,8 @@ export class Usage {
     this.#added = now;
     const longer = (samples, used) => [...samples, used?.total ?? null].slice(-KEPT);
     for (const [name, {usage}] of services) {
-      const {cpu, memory} = this.of(name);
-      if (usage) this.#samples.set(name, {cpu: longer(cpu, usage.cpu_milli), memory: longer(memory, usage.memory_mib)});
+      const {times, cpu, memory} = this.of(name);
+      if (usage) this.#samples.set(name, {times: [...times, Date.now()].slice(-KEPT), cpu: longer(cpu, usage.cpu_milli), memory: longer(memory, usage.memory_mib)});
     }
     for (const name of this.#samples.keys()) if (!services.has(name)) this.#samples.delete(name);
   }
@@ -48,14 +48,14 @@ export class Usage {
 
   async #load(query, samples) {
     try {
-      const {services} = await ask(`/clusters/${this.cluster}/usage${query}`);
-      for (const [name, {cpu_milli: cpu, memory_mib: memory}] of Object.entries(services)) samples.set(name, {cpu, memory});
+      const {ages_s: ages, services} = await ask(`/clusters/${this.cluster}/usage${query}`), times = ages.map(age => Date.now() - age * 1000);
+      for (const [name, {cpu_milli: cpu, memory_mib: memory}] of Object.entries(services)) samples.set(name, {times, cpu, memory});
       this.changed();
     } catch { /* Without a leader, the graphs begin now. */ }
   }
 }
 
-/** A line over the samples. `least` is what the whole height stands for at least, so that noise stays flat. */
+/** A small line over the samples, for a row of the list. `least` is what the whole height stands for at least, so that noise stays flat. */
 export function graph(samples, least, width = 72, height = 20) {
   const most = Math.max(least, ...samples) * 1.1, places = Math.max(FEWEST, samples.length), step = width / (places - 1), first = places - samples.length;
   const y = value => height - 1 - (value / most) * (height - 3);
