@@ -18,7 +18,6 @@ from .domains.certificates import Certificates
 from .domains.domain_list import DomainLists
 from .domains.domains import Domains
 from .domains.sites import Sites
-from .domains.web_ports import WebPorts
 from .history.lists import HistoryLists
 from .history.problem_watch import ProblemWatch
 from .history.recorder import HistoryRecorder
@@ -50,6 +49,7 @@ from .services.release_checks import ReleaseChecks
 from .services.rollouts import Rollouts
 from .services.services import Services
 from .services.stack_mounts import MountChecks
+from .services.stack_reading import StackReading
 from .services.stacks import Stacks
 from .services.standbys import Standbys
 from .services.verdicts import AwaitedVerdicts
@@ -79,7 +79,7 @@ class Parts:
         dns = Dns(shared, settings.open_dns if is_first else None)
         health = Health(shared, replicas, domains, dns, storage, without_nodes, plain_http=settings.plain_http)
         metrics, removal_checks = Metrics(shared, engines, offer.cluster), RemovalChecks(shared)
-        others, web_ports = OtherClusters(shared, offer.own_ports), WebPorts(shared, offer)
+        others, reading = OtherClusters(shared, offer.own_ports), StackReading(shared, offer, kept, replicas)
         releases = ReleaseChecks(shared, offer.cluster)
         events, recorder = Events(shared, home, metrics.happened, releases.happened), HistoryRecorder(shared)
         neighbours = Neighbours(shared)
@@ -103,9 +103,9 @@ class Parts:
             AwaitedVerdicts(shared, rollouts, drains),
             WaitingServices(shared),
             PastUsage(shared, home),
-            Stacks(shared, others, notes, kept, web_ports, domains, offer.published_at),
+            Stacks(shared, others, notes, kept, reading, domains),
             MountChecks(shared, offer),
-            PlanPreviews(shared, others, notes, kept, web_ports, domains),
+            PlanPreviews(shared, others, notes, kept, reading, domains),
             Rebalancing(shared),
             Standbys(shared),
             Channels(shared, replicas, offer.cluster),

@@ -286,6 +286,8 @@ class DescribeReplicas(Message, frozen=True, kw_only=True, gc=False):
     """Adds `"volumes"`: for each engine `{"nodes": [...], "volumes": [{"name", "age_s", "size_mib", "users"}, …]}`."""
     with_machine: bool = False
     """Adds `"machine"`: the `MachineUsage` of the host, or None. Not together with volumes."""
+    networks_of: tuple[str, tuple[str, ...]] | None = None
+    """A stack and its networks. Adds `"neighbours"`, from `Runtime.find_neighbours`. Not together with the last two."""
 
 
 class AskAnswerCounts(Message, frozen=True, kw_only=True, gc=False):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, NamedTuple
 
 import msgspec
 
@@ -19,8 +19,8 @@ from ..scheduling.preview.plan_requests import (
 from ..state.specs.bounds import Count, Seconds
 from ..state.specs.service import ServiceSpec
 from .calls import ServiceCall, list_derived_names, service_requests
-from .compose.document import read_stack
-from .compose.sent_files import read_project
+from .compose.document import StackSpec, read_stack
+from .compose.sent_files import SentProject, read_project
 from .errors import InvalidCall, refuse_unknown, within
 from .names import service_name
 from .specs import read_spec
@@ -96,9 +96,8 @@ class PatchedService(msgspec.Struct, frozen=True, kw_only=True):
     version: int | None = None
 
 
-def read_plan_request(body: object, resolve: Resolve, *, leaves_labels: bool = False) -> PlanRequest | PatchedService:
-    """The plan request for a decoded JSON body. `leaves_labels`: see `read_stack`. Raises InvalidCall, and whatever
-    `resolve` raises."""
+def read_plan_request(body: object, resolve: Resolve) -> PlanRequest | PatchedService | PlannedProject:
+    """The plan request for a decoded JSON body. Raises InvalidCall, and whatever `resolve` raises."""
     given = _object(body, "$", PlannedChange, EXAMPLE)
     if len(given) != 1:
         message = "the request contains no plan" if not given else f"{', '.join(given)} are given at once"
@@ -113,7 +112,7 @@ def read_plan_request(body: object, resolve: Resolve, *, leaves_labels: bool = F
                 services = service_requests(asked)
             return CallPlanRequest(services=services, derived=list_derived_names(asked, services))
         case "stack":
-            return _stack(asked, leaves_labels)
+            return _stack(asked)
         case "drain":
             return _drain(asked, resolve)
         case _:
@@ -138,22 +137,36 @@ def _service(asked: object) -> ServicePlanRequest | PatchedService:
     return ServicePlanRequest(name=name, spec=spec, version=version, keeps_replicas="replicas" not in given["spec"])
 
 
-def _stack(asked: object, leaves_labels: bool) -> StackPlanRequest:
+class PlannedProject(NamedTuple):
+    """The files of a plan for a stack, which the front door may have to read several times."""
+
+    name: str
+    project: SentProject
+    version: int | None
+
+    def read(self, **options: Any) -> StackSpec:
+        """Read them with the options of `read_stack`. Raises InvalidCall."""
+        with within("$.stack.document"):
+            return read_stack(self.name, *self.project, **options)
+
+    def make_request(self, read: StackSpec) -> StackPlanRequest:
+        return StackPlanRequest(
+            name=self.name,
+            services=read.services,
+            version=self.version,
+            ignored=read.ignored,
+            keeps_replicas=read.without_replicas,
+            keeps=read.inactive,
+            like_compose=read.like_compose,
+            mounted_ranges=read.networking.findings.ranges,
+        )
+
+
+def _stack(asked: object) -> PlannedProject:
     path = "$.stack"
     given = _object(asked, path, PlannedStack, '{"stack": {"name": "shop", "document": {…}}}')
     name = service_name(_text(given.get("name"), f"{path}.name"), f"{path}.name")
-    project = read_project(given, path)
-    with within(f"{path}.document"):
-        read = read_stack(name, *project, leaves_labels=leaves_labels)
-    return StackPlanRequest(
-        name=name,
-        services=read.services,
-        version=_version(given, path),
-        ignored=read.ignored,
-        keeps_replicas=read.without_replicas,
-        keeps=read.inactive,
-        like_compose=read.like_compose,
-    )
+    return PlannedProject(name, read_project(given, path), _version(given, path))
 
 
 def _drain(asked: object, resolve: Resolve) -> DrainPlanRequest:

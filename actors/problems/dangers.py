@@ -11,11 +11,11 @@ from ..responses import Danger, VolumeSummary
 from ..scheduling.preview.plan_requests import CallPlanRequest, ServicePlanRequest, StackPlanRequest
 from ..state.machine import ClusterState
 from ..state.specs.containers import Mount
-from ..state.specs.direct_ports import has_direct_ports, is_proxied
 from ..state.specs.directories import is_directory
 from ..state.specs.domains import find_route, wildcard_of
-from ..state.specs.service import Domain, ServiceSpec, has_docker_networks, has_docker_ports, is_temporary
-from ..state.specs.taken_over import BEHIND_PROXY, find_network_nodes, why_needs_our_networks
+from ..state.specs.kept_settings import keep_stack_settings
+from ..state.specs.service import Domain, ServiceSpec, has_docker_networks, is_temporary
+from ..state.specs.taken_over import why_needs_our_networks
 from ..state.specs.ties import tie_of
 from ..state.specs.volumes import (
     anonymous,
@@ -27,9 +27,11 @@ from ..state.specs.volumes import (
 )
 from ..state.values.records import ServiceRecord
 from .second_writers import list_second_writers
+from .wider_access import AccessComparison, list_edited_networks
 from .words import some, span
 
 MAX_DANGERS = 100
+_USUAL_RANGE = "10.64.0.0/10"
 _GUARDS = {"password": "password", "allow": "list of allowed addresses"}
 
 Effect = tuple[str, str]
@@ -40,7 +42,7 @@ def list_dangers(state: ClusterState, deployment: StackPlanRequest) -> list[Dang
     """Compare a stack with what a deployment would make of it. The list is empty for an ordinary release."""
     stack = state.stack(deployment.name)
     if stack is None:
-        return []
+        return [*islice(_compare_networking(state, deployment), MAX_DANGERS)]
     before = {record.name: record for record in stack.services if not is_temporary(record.spec)}
     comparison = _Comparison(state, before, deployment)
     losses = (
@@ -51,21 +53,33 @@ def list_dangers(state: ClusterState, deployment: StackPlanRequest) -> list[Dang
     kept = {name: before[name].spec for name in deployment.keeps if name in before}
     specs = kept | dict(deployment.services)
     dangers = chain(losses, _compare_writers(deployment.name, before, specs, frozenset(deployment.keeps_replicas)))
-    listed = [*_compare_networks(deployment, before), *islice(dangers, MAX_DANGERS)]
+    dangers = chain(dangers, _compare_networking(state, deployment))
+    listed = [*islice(dangers, MAX_DANGERS)]
     if omitted := sum(1 for _ in dangers):
         listed.append(Danger(kind="more", service="", sentence=f"And {omitted:,} more."))
     return listed
 
 
-def _compare_networks(deployment: StackPlanRequest, before: Mapping[str, ServiceRecord]) -> Iterator[Danger]:
-    specs, current = dict(deployment.services), [record.spec for record in before.values()]
-    if any(map(has_docker_networks, current)) and not find_network_nodes(specs, current):
+def _compare_networking(state: ClusterState, deployment: StackPlanRequest) -> Iterator[Danger]:
+    """A stack that returns after `down` is compared with what it was."""
+    stack, specs = deployment.name, dict(deployment.services)
+    known = state.recall_stack(stack).before_deploying(specs)
+    stored = keep_stack_settings(known, specs, deployment.keeps_replicas)
+    if any(map(has_docker_networks, known.services.values())) and not any(map(has_docker_networks, stored.values())):
         why = why_needs_our_networks(specs) or "they end at one host"
         sentence = (
             f"All services of {deployment.name} restart once to leave Docker's networks, because {why}. Their data "
             "stays, but their addresses change, so rules that trust Docker's range, 172.16.0.0/12, stop matching."
         )
         yield Danger(kind="networks-replaced", service="", sentence=sentence)
+    else:
+        yield from list_edited_networks(stack, known.services, stored)
+    before = known.services or known.removed
+    yield from AccessComparison(stack, before, stored, _find_our_range(state), deployment.mounted_ranges).list_dangers()
+
+
+def _find_our_range(state: ClusterState) -> str:
+    return state.hosts.networks.range or _USUAL_RANGE
 
 
 def list_service_dangers(state: ClusterState, change: ServicePlanRequest) -> list[Danger]:
@@ -73,6 +87,10 @@ def list_service_dangers(state: ClusterState, change: ServicePlanRequest) -> lis
     record = state.service(change.name)
     effects = () if record is None else _compare_kept_settings(state, record, change.spec, change.keeps_replicas)
     dangers = [Danger(kind=kind, service=change.name, sentence=sentence) for kind, sentence in effects]
+    if change.spec.ports:
+        old = {change.name: record.spec} if record else {}
+        new = {change.name: state.predict_spec(change.name, change.spec, keeps_replicas=change.keeps_replicas)}
+        dangers += AccessComparison(record.stack if record else "", old, new, _find_our_range(state)).list_dangers()
     if written_mounts(change.spec):
         stack = "" if record is None else record.stack
         services = [service for service in state.service_table() if service.stack == stack and service.spec.volumes]
@@ -143,11 +161,6 @@ def _compare_kept_settings(
         where = f"it moves to {some(new, 'node')}" if new else "it can move to another host"
         lost = "without the files and permissions that it has there"
         yield "tie-removed", f"{name} is no longer tied to {some(old, 'node')}: {where}, {lost}."
-    if has_docker_ports(before):
-        if not has_docker_ports(spec) and any(port.mode == "ingress" for port in spec.ports):
-            yield "direct-ports-removed", f"The ports of {name} move from Docker to Raftyard's proxy: {BEHIND_PROXY}."
-    elif has_direct_ports(before) and not has_direct_ports(spec) and any(map(is_proxied, spec.ports)):
-        yield "direct-ports-removed", f"The ports of {name} become load balanced, which hides its clients' addresses."
 
 
 class _Comparison:

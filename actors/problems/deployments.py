@@ -14,6 +14,7 @@ from ..state.specs.volumes import Owner, located, starts_first, staying_mounts
 from .allowing import refused, with_joint_setting
 from .kinds import problem
 from .loopback import is_loopback
+from .published_ports import list_published_ports
 from .visitors import checks_client_addresses
 from .words import describe_addresses, some
 
@@ -109,10 +110,10 @@ def _places(spec: ServiceSpec, published_at: str, domains_at: tuple[str, int], *
     web_host, https_port = domains_at
     is_here = https_port and is_loopback(web_host) == is_local
     found = [url_of(f"{one.name}{one.path}", https_port) for one in spec.domains] if is_here else []
-    for port in spec.ports:
-        host = port.host_ip or published_at
-        if port.published and is_loopback(host) == is_local:
+    for port in list_published_ports(spec, "", published_at):
+        host = published_at if port["publisher"] == "process" else port["address"]
+        if port["published"] and not port.get("is_closed") and is_loopback(host) == is_local:
             shown = "localhost" if host in _AT_LOCALHOST else f"[{host}]" if ":" in host else host
-            protocol = "" if port.protocol == "tcp" else f"/{port.protocol}"
-            found.append(f"{shown}:{port.published}{protocol}")
+            protocol = "" if port["protocol"] == "tcp" else f"/{port['protocol']}"
+            found.append(f"{shown}:{port['published']}{protocol}")
     return list(dict.fromkeys(found))

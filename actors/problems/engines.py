@@ -64,6 +64,8 @@ class EngineHealth(TypedDict):
     unhealthy: dict[str, UnhealthyReplicas]
     """By service."""
     disks: NotRequired[list[DiskHealth]]
+    outdated_networks: NotRequired[dict[str, str]]
+    """A service in each network that has other settings than its spec."""
     outdated_volumes: NotRequired[dict[str, str]]
     """Volumes that exist with other options than their service has, and this service."""
     failed_commands: NotRequired[dict[str, str]]
@@ -103,6 +105,8 @@ def engine_problems(engines: Sequence[EngineHealth], like_compose: Container[str
         found.append(
             problem("port-closed", service=service, problem=what, where=where, reason=sentence(advice))
         )
+    edited = {name: service for one in engines for name, service in one.get("outdated_networks", {}).items()}
+    found += [problem("network-outdated", network=name, service=service) for name, service in edited.items()]
     volumes = {name: service for one in engines for name, service in one.get("outdated_volumes", {}).items()}
     found += [problem("volume-outdated", volume=name, service=service) for name, service in volumes.items()]
     failed = {service: why for one in engines for service, why in one.get("failed_commands", {}).items()}

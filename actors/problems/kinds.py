@@ -819,6 +819,18 @@ KINDS: Mapping[str, Kind] = {
         severity="warning",
         sentence="Services have no addresses of their own on {where}.",
     ),
+    "network-outdated": Kind(
+        severity="warning",
+        sentence="The network {network} of {service} keeps its old settings, although different ones are configured.",
+        reason="A network cannot change while it has containers. In the project on its server, run `raftyard down` and "
+        "`raftyard up`, which keep the data.",
+        command=INSPECT,
+    ),
+    "docker-networks": Kind(
+        severity="notice",
+        sentence="Docker's networks end at one host, so {services} cannot move to another.",
+        reason="To change that, deploy with `x-raftyard: {{docker_networks: false}}`, which restarts the stack once.",
+    ),
     "volume-outdated": Kind(
         severity="warning",
         sentence="The volume {volume} of {service} keeps its old options, although different options are configured.",

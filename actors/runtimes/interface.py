@@ -148,6 +148,8 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     """What the engine has said about its settings, such as a limit that it has discarded."""
     outdated_volumes: tuple[str, ...] = ()
     """Volumes that exist with other options than the spec has."""
+    outdated_networks: tuple[str, ...] = ()
+    """The same for networks."""
     networks: tuple[tuple[str, str], ...] = ()
     """The networks of its stack that it has joined, and why it only reaches replicas on its own host there, if so."""
     no_addresses: str = ""
@@ -553,6 +555,10 @@ class Runtime(Protocol):
 
     def block_traffic(self, outage: HostOutage, is_trial: bool) -> None:
         """Take this machine off the network for a limited time. A trial only finds out whether that is possible."""
+        ...
+
+    def find_neighbours(self, stack: str, networks: tuple[str, ...]) -> dict[str, list[str]]:
+        """List who else has joined these networks of a stack, where ours would replace them."""
         ...
 
     def refusals(

@@ -30,7 +30,7 @@ _QUESTIONS = frozenset(
     {
         *("state", "call", "services", "service", "stacks", "stack", "stack-document", "slots", "tasks", "task"),
         *("volumes", "volume", "losses", "volume-backups", "node", "nodes", "machines", "running"),
-        *("health", "usage", "settings", "rebalance", "plan", "holdings", "rollout"),
+        *("health", "usage", "settings", "rebalance", "plan", "known-stack", "holdings", "rollout"),
         *("history", "open-problems", "drains", "removal", "stack-change"),
     }
 )

@@ -19,6 +19,7 @@ from ..client.lookups import list_for_ps, read_replicas, replicas_of
 from ..client.short_names import full_service_name
 from ..errors import Failed, Invalid
 from ..output.deployment_notes import finish
+from ..output.ports import describe_ports
 from ..output.printing import Answer, Rows
 from ..output.replicas import REPLICAS, lay_out_replicas
 from ..output.rollout import follow_removal, follow_services, with_removal_wait, with_wait
@@ -63,7 +64,10 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
         yield describe_upgrade(shown["upgrade"])
     if "pull" in shown:
         yield f"pulling {shown['pull']['image']}: {shown['pull']['percent']} %"
+    yield from describe_ports({shown["name"]: shown.get("published_ports", ())})
     for port in shown.get("ports", ()):
+        if "published_ports" in shown and "problem" not in port:
+            continue
         target = f" for port {port['target']}" if "target" in port else ""
         host = f" on {port['host']}" if "host" in port else ""
         problem = f": {port['problem']}" if "problem" in port else ""

@@ -11,6 +11,7 @@ from raftyard.api.client import Client
 
 from ..client.declaring import Commands, as_json, make_alias, name_of, shown_as, with_client
 from ..client.lookups import list_for_ps, replicas_of
+from ..output.ports import describe_ports
 from ..output.printing import Answer, Rows
 from ..output.replicas import lay_out_replicas
 from ..output.rollout import follow_removal, with_removal_wait, with_wait
@@ -64,7 +65,11 @@ ls.name = "ls"
 
 def _details(shown: Answer) -> Iterator[str | Rows]:
     yield f"stack {shown['name']}, version {shown['version']}"
+    if "docker_networks" in shown:
+        owner = "Docker" if shown["docker_networks"] else "Raftyard"
+        yield f"it has {owner}'s networks, and Docker publishes its ports by default"
     yield Rows(SERVICES, shown["services"])
+    yield from describe_ports({service["name"]: service.get("published_ports", ()) for service in shown["services"]})
 
 
 @stack.command("inspect")

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -12,6 +13,7 @@ from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.projects.services import read_specs
 from raftyard.actors.projects.sources import Sources
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
+from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.projects.local_engine import LocalEngine
 from raftyard.projects.unset_variables import MAX_SHOWN, find_lost_variables
 
@@ -47,7 +49,7 @@ def _list_differences(
     engine: LocalEngine, stack: str, document: dict[str, Any], containers: Sequence[ComposeContainer]
 ) -> Differences:
     specs, services = read_specs(stack, document), active_services(document)
-    differences: Differences = []
+    differences = _compare_counts(specs, containers)
     for container in [container for container in containers if container.service in specs]:
         spec, details = specs[container.service], _inspect_container(engine, container.id)
         comparison = Comparison(
@@ -61,6 +63,18 @@ def _list_differences(
             is_podman=engine.is_podman(),
         )
         differences += [(container, difference) for difference in comparison.list_differences()]
+    return differences
+
+
+def _compare_counts(specs: Mapping[str, ServiceSpec], containers: Sequence[ComposeContainer]) -> Differences:
+    """Find the services that were scaled by hand."""
+    counts = Counter(container.service for container in containers)
+    differences: Differences = []
+    for name, container in {container.service: container for container in containers}.items():
+        spec, count = specs.get(name), counts[name]
+        if spec is not None and spec.mode == "replicated" and spec.replicas != count:
+            text = f"the number of replicas would be {spec.replicas} instead of {count}; `scale: {count}` keeps it"
+            differences.append((container, Difference(text)))
     return differences
 
 

@@ -11,7 +11,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from raftyard.actors.runtimes.containers.compose_containers import is_anonymous_name
-from raftyard.actors.state.specs.containers import Mount, name_in_stack
+from raftyard.actors.runtimes.containers.network_names import original_name
+from raftyard.actors.state.specs.containers import Mount, Network, name_in_stack
 from raftyard.actors.state.specs.directories import is_data
 from raftyard.actors.state.specs.service import ServiceSpec
 
@@ -44,7 +45,13 @@ class Comparison(NamedTuple):
     is_podman: bool = False
 
     def list_differences(self) -> list[Difference]:
-        return [*self._compare_mounts(), *self._compare_variables(), *self._compare_program(), *self._compare_ports()]
+        return [
+            *self._compare_mounts(),
+            *self._compare_variables(),
+            *self._compare_program(),
+            *self._compare_ports(),
+            *self._compare_networks(),
+        ]
 
     def _compare_mounts(self) -> Iterator[Difference]:
         mounts = {
@@ -122,6 +129,18 @@ class Comparison(NamedTuple):
         ):
             if before != after and (self.image or is_given):
                 yield Difference(f"the {field} would change", field=field, before=" ".join(before))
+
+    def _compare_networks(self) -> Iterator[Difference]:
+        """Find the networks that were connected by hand."""
+        if self.spec.network_mode not in ("", "bridge"):
+            return
+        networks = {} if self.spec.network_mode else self.spec.networks or {"default": Network()}
+        wanted = {name_in_stack(network, name, self.stack) for name, network in networks.items()}
+        if self.container["HostConfig"].get("NetworkMode") in ("bridge", "default"):
+            wanted |= {"bridge", "podman"}  # The server says so if it ignores `network_mode`.
+        for name in (self.container.get("NetworkSettings") or {}).get("Networks") or ():
+            if original_name(name) not in wanted:
+                yield Difference(f"it would leave the network {name}; to stay, add that to the files as `external`")
 
     def _compare_ports(self) -> Iterator[Difference]:
         if self.spec.network_mode not in ("", "bridge"):

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 _OF_SERVICE = re.compile(r"services\.(?P<service>[^.]+)\.(?P<key>.+?)(?:\[\d+\].*)?", re.DOTALL)
 _MAX_SHOWN = 20
+_EXPLAINED = (".docker_networks", ".labels", ".ports")
+"""The keys that decide who reaches a service."""
 
 
 @contextmanager
@@ -37,11 +39,15 @@ def echo_note(note: str) -> None:
 
 
 def echo_warnings(warnings: list[StackWarning], label: str, tell: Callable[[str], None] = echo_note) -> None:
-    """Print each wrong `x-raftyard` with its reason. `tell` gets one line for all other warnings, if there are any."""
+    """Print each wrong `x-raftyard` with its reason. `tell` gets the other warnings, most of them in one line."""
     messages = [(warning["path"], warning["message"]) for warning in warnings]
     for line in describe_wrong_extensions(messages)[:_MAX_SHOWN]:
         echo_note(f"{label}: {printable(line)}")
-    if others := [warning for warning in warnings if not is_wrong_extension(warning["path"])]:
+    for path, why in messages:
+        if path.endswith(_EXPLAINED):
+            tell(printable(f"{label}: {path.removeprefix('$.')} is {why}"))
+    unexplained = [warning for warning in warnings if not warning["path"].endswith(_EXPLAINED)]
+    if others := [warning for warning in unexplained if not is_wrong_extension(warning["path"])]:
         tell(_describe_warnings(others, label))
 
 

@@ -13,10 +13,12 @@ from raftyard.api.client import Client
 
 from ..client.node_names import with_node_names
 from ..output.deployment_notes import finish
+from ..output.ports import describe_ports
 from ..output.printing import echo_json
 from ..output.wrapping import echo_wrapped
 from .dangers import echo_dangers
 from .file_messages import echo_warnings, naming
+from .missing_settings import describe_missing_settings
 
 WAITS = 1
 """The exit code if more replicas would wait than now."""
@@ -37,6 +39,8 @@ def echo_plan(
         echo_warnings(planned.get("warnings", []), label)
         for line in _lines(with_node_names(client, planned, for_sentences=True)):
             echo_wrapped(line)
+        if missing := planned.get("missing_settings"):
+            click.echo(describe_missing_settings(missing))
         echo_dangers(planned.get("dangers", ()), err=False)
         finish(client, planned)
     if planned["summary"]["waits"] > planned["summary"]["waited"]:
@@ -54,6 +58,7 @@ def _lines(planned: dict[str, Any]) -> Iterator[str]:
         yield f"and {counted(planned['services_not_shown'], 'more service')}"
     if tagged := [service["name"] for service in planned["services"] if service.get("image") == "may-change"]:
         yield f"images may change if newer ones are pulled, built, loaded or tagged: {', '.join(tagged)}"
+    yield from describe_ports(planned.get("published_ports", {}))
     if total["steps"]:
         more = "" if planned["is_complete"] else ", and more will follow"
         took = f" over {total['takes_s']:g} s" if total["takes_s"] else ""

@@ -38,6 +38,7 @@ from ..stop_signals import signals_raise
 from .comparison import compare_with_compose
 from .compose_project import ComposeProject
 from .copied_files import describe_copies
+from .dangers import echo_dangers
 from .failing_containers import describe_failing
 from .file_messages import echo_warnings
 from .host_firewall import HostFirewall
@@ -80,12 +81,12 @@ class Takeover:
         self.containers = [container for container in containers if container.service in self._services]
 
     def keep_ports_and_networks(self) -> None:
-        """On a single server, let the document leave these to Docker. A stack that is only taken back from Compose
-        keeps what it had."""
+        """Let the document leave the ports to Docker, and on a single server the networks. A stack that is only taken
+        back from Compose keeps what it had."""
         services = self._stack["services"] if self._stack else []
         if any(service.get("like_compose") for service in services):
             self._keeps_networks = uses_docker_networks(services) and read_docker_networks(self._document) is not False
-        elif self.engine.host.is_alone:
+        else:
             if why := leave_to_docker(self.engine.host, self._name, self._document):
                 _echo(f"{self._name} gets Raftyard's networks, with other addresses, because {why}")
             self._keeps_networks = not why and read_docker_networks(self._document) is not False
@@ -156,6 +157,7 @@ class Takeover:
         """Print what would be ignored, and what our addresses and our proxy would change."""
         echo_warnings(plan.get("warnings", []), self._sources.label, notes.tell)
         if self._stack is None:
+            echo_dangers(plan.get("dangers", ()))
             specs = read_specs(self._name, self._document)
             unkept = {name: spec for name, spec in specs.items() if not has_docker_ports(spec)}
             if proxied := [name for name, spec in unkept.items() if any(map(is_proxied, spec.ports))]:

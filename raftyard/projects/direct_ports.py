@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from raftyard.actors.errors import NotPermitted
+from raftyard.actors.parsing.compose.findings import FINDINGS
 from raftyard.actors.parsing.compose.network import read_ports
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.problems.loopback import is_loopback
@@ -35,6 +36,7 @@ def publish_directly(client: Client, stack: str, document: dict[str, Any]) -> No
         is_proxy = checks_client_addresses(_names_of(name, service), _port_numbers(service))
         if is_proxy and not needs_load_balancing(specs[name], specs[name].replicas) and _has_single_host(client):
             add_fields(service, {"direct_ports": True})
+            document.setdefault(FINDINGS, {}).setdefault("proxies", []).append(name)
 
 
 def _open_ports(service: object) -> list[dict[str, Any]]:

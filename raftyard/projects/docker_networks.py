@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from typing import Any
 
 from raftyard.actors.parsing.compose.like_compose import read_docker_networks
-from raftyard.actors.parsing.compose.network import read_ports
-from raftyard.actors.parsing.errors import InvalidCall
-from raftyard.actors.projects.binds import listed
 from raftyard.actors.projects.host_ties import add_fields
 from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.projects.services import read_specs
@@ -24,35 +20,13 @@ def leave_to_docker(host: ServerHost, stack: str, document: dict[str, Any]) -> s
     something that needs ours."""
     specs, stated = read_specs(stack, document), read_docker_networks(document)
     why = why_needs_our_networks({f"{stack}_{name}": spec for name, spec in specs.items()}) if stated is None else ""
+    if not host.is_alone:
+        why = "Docker's end at one host"
     for name, spec in specs.items():
         service = document["services"][name]
         has_ports = bool(service.get("ports")) and spec.direct_ports is not False
         add_fields(service, {}, taken_over={"nodes": [*host.nodes], "ports": has_ports, "networks": not why})
-        _keep_bridge(document, name)
     return why
-
-
-def repeat_takeover(document: dict[str, Any], deployed: Mapping[str, Any]) -> None:
-    """Mark the services whose files the server would otherwise read as those of a new stack: it would replace Docker's
-    default bridge, and merge the IPv4 and IPv6 addresses of a port."""
-    for name, service in document["services"].items():
-        if name not in deployed or not isinstance(service, dict):
-            continue
-        if deployed[name]["spec"].get("network_mode") == "bridge":
-            _keep_bridge(document, name)
-        ours, ports = service.get("x-raftyard") or {}, listed(service, "ports")
-        if _read_taken_over(deployed[name]).get("ports") and isinstance(ours, Mapping):
-            with suppress(InvalidCall):  # The server reports it, with its place in the file.
-                if ours.get("direct_ports") is not False and read_ports(ports, is_kept=True) != read_ports(ports):
-                    add_fields(service, {}, taken_over={"ports": True})
-
-
-def _keep_bridge(document: dict[str, Any], name: str) -> None:
-    """Let a service stay in Docker's default bridge, unless it needs names, which that only has through links."""
-    services = document["services"]
-    linked = [str(link).partition(":")[0] for other in services.values() for link in listed(other, "links")]
-    if services[name].get("network_mode") == "bridge" and not services[name].get("links") and name not in linked:
-        add_fields(services[name], {"network_mode": "bridge"})
 
 
 def extend_networks(client: Client, document: dict[str, Any], deployed: Mapping[str, Any]) -> None:

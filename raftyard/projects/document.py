@@ -8,14 +8,16 @@ from typing import Any
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.sources import Sources
+from raftyard.api.calling.older_servers.takeovers import repeat_takeover
 from raftyard.api.calling.older_servers.ties import adapt_to_server
 from raftyard.api.client import Client
 
 from .build import prepare_images
 from .direct_ports import publish_directly
-from .docker_networks import extend_networks, repeat_takeover
+from .docker_networks import extend_networks
 from .host_access import prepare_access
 from .images.delivery import DeliveryOptions
+from .mounted_settings import note_trusted_ranges
 from .options import AccessOptions
 from .project_home import load_with_project_home
 from .server_facts import deployed_services
@@ -59,7 +61,8 @@ def compose_document(
         publish_directly(client, name, loaded.document)
     deployed = deployed_services(client, name)
     keep_orphans(loaded.document, choice, deployed)
-    repeat_takeover(loaded.document, deployed)
+    note_trusted_ranges(client, loaded.document)
+    repeat_takeover(client, name, loaded.document, deployed)
     if access.is_up and not choice.names:
         extend_networks(client, loaded.document, deployed)
     adapt_to_server(client, name, loaded.document, deployed)

@@ -243,6 +243,12 @@ EXAMPLES = {
     "Docker Compose runs an additional container of db: shop-db-2.": engine(
         strays=[{"name": "shop-db-2", "stack": "shop", "service": "db"}]
     ),
+    "The network shop_vault of db keeps its old settings, although different ones are configured.": engine(
+        outdated_networks={"shop_vault": "db"}
+    ),
+    "Docker's networks end at one host, so shop_web cannot move to another.": problem(
+        "docker-networks", services="shop_web"
+    ),
     "A post-start command of db failed.": engine(failed_commands={"db": "sh: exit code 1"}),
     "db and web are still simulated, although the server now has a runtime.": next(
         still_simulated([simulated("db"), simulated("web")])

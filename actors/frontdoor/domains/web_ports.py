@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -25,7 +24,6 @@ from ..base.questions import Answers
 
 ANSWER_S = 2.0
 """The DomainPublisher only waits for longer while its own web server has the ports."""
-Read = TypeVar("Read", StackSpec, StackPlanRequest)
 
 
 class WebPorts(Part):
@@ -36,24 +34,24 @@ class WebPorts(Part):
         self._offer = offer
 
     def settle(
-        self, stack: str, read: Read, read_without_labels: Callable[[], Read], by: Author
-    ) -> Promise[tuple[Read, PortOwner | None]]:
+        self, stack: str, read: StackSpec, read_without_labels: Callable[[], StackSpec], by: Author
+    ) -> Promise[tuple[StackSpec, PortOwner | None]]:
         """Promise the deployment as it applies here, and who else has the web ports. Fails with NotPermitted if a token
         for single stacks adds a domain that would need the ports of that owner."""
         if not self._offer.https_port or not any(spec.domains for _, spec in read.services):
             return kept((read, None))
-        me, keeps = self._door.context.name, read.inactive if isinstance(read, StackSpec) else read.keeps
+        me, keeps = self._door.context.name, read.inactive
         claims = claims_of([(name, stack, spec) for name, spec in read.services])
 
         def message(ref: int, _: str) -> FindPortOwner:
             cluster = self._offer.cluster
             return FindPortOwner(ref=ref, reply_to=me, cluster=cluster, stack=stack, claims=claims, keeps=keeps)
 
-        def answered(answers: Answers) -> tuple[Read, PortOwner | None]:
+        def answered(answers: Answers) -> tuple[StackSpec, PortOwner | None]:
             owner = answers[DOMAIN_PUBLISHER].value if answers else None
             if owner is None:
                 return read, None
-            settled: Read = read_without_labels()
+            settled = read_without_labels()
             if stack in (by.stacks or ()):
                 self._refuse_new_domains(settled.services, owner)
             if owner.is_away and settled.services != read.services:

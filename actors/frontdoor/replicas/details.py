@@ -146,6 +146,15 @@ class ReplicaDetails(Part):
 
         return self._describe(VOLUMES_S, with_volumes=True).then(read)
 
+    def find_neighbours(self, stack: str, networks: tuple[str, ...]) -> Promise[dict[str, list[str]] | None]:
+        """List the other projects in these networks of a stack, on all hosts. None if no engine says."""
+
+        def read(answers: Answers) -> dict[str, list[str]] | None:
+            reports = [report for answer in answers.values() for report in answer.value.get("neighbours", ())]
+            return {name: others for report in reports for name, others in report.items()} if reports else None
+
+        return self._describe(MEASURE_S, networks_of=(stack, networks)).then(read)
+
     def machines(self) -> Promise[dict[str, Any]]:
         """Measure what the hosts use, by ID. Hosts that answer late, or have an older version, are omitted."""
 

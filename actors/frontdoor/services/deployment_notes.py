@@ -11,10 +11,11 @@ from msgspec.structs import replace
 from ...problems.deployments import notes_on, untrusted_notes
 from ...problems.kinds import in_cluster
 from ...problems.single_hosts import single_host_note
+from ...problems.unmovable_services import unmovable_problems
 from ...replicas.desired_replicas import RuntimeOffer
 from ...replicas.engine_messages import CheckAccess, engine_actor
 from ...responses import PlanView, ProblemView
-from ...state.specs.service import HostPort, ServiceSpec, runtime_of, wanted_runtime
+from ...state.specs.service import HostPort, Placement, ServiceSpec, runtime_of, wanted_runtime
 from ...state.values.certificates import CertificateRecord, is_private, lacks_trust
 from ...system import Promise
 from ...units import NS_PER_MS
@@ -40,7 +41,7 @@ class DeploymentNotes(Part):
     def find_notes(self, stack: str, services: Services, views: Sequence[Mapping[str, Any]]) -> Promise[Notes]:
         """Find the notes on a deployment of these services. `views` describe them after the deployment."""
         offer = self._offer
-        services = _with_stored_ports(services, views)
+        services = _with_kept_settings(services, views)
         containers = tuple([(name, spec) for name, spec in services if wanted_runtime(spec) == "container"])
         refused = self._ask_engine_for_refusals(containers, stack)
         untrusted = self._find_untrusted_domains(services)
@@ -51,6 +52,8 @@ class DeploymentNotes(Part):
                 notes += untrusted_notes(untrusted.result())
             if self._directory.hosts.others and (note := single_host_note(views)):
                 notes.append(note)
+            if self._directory.hosts.others:
+                notes += unmovable_problems(services)
             return [in_cluster(note, self._door.id) for note in notes]
 
         promise: Promise[Notes] = self._door.context.promise()
@@ -110,10 +113,13 @@ class DeploymentNotes(Part):
         return asked.then(lambda answers: answers[engine].value if answers else ())
 
 
-def _with_stored_ports(services: Services, views: Sequence[Mapping[str, Any]]) -> Services:
-    """Take the ports from the views, because a service may keep direct ports that the request omits."""
-    ports = {view["name"]: view["spec"]["ports"] for view in views if "ports" in view["spec"]}
-    return [
-        (name, replace(spec, ports=msgspec.convert(ports[name], tuple[HostPort, ...])) if name in ports else spec)
-        for name, spec in services
-    ]
+def _with_kept_settings(services: Services, views: Sequence[Mapping[str, Any]]) -> Services:
+    """Take the ports and the placement from the views, because a service keeps settings that the request omits."""
+    stored = {view["name"]: view["spec"] for view in views}
+    completed = dict(services)
+    for name, spec in services:
+        if name in stored:
+            ports = msgspec.convert(stored[name].get("ports", ()), tuple[HostPort, ...])
+            placement = msgspec.convert(stored[name].get("placement", {}), Placement)
+            completed[name] = replace(spec, ports=ports, placement=placement)
+    return [*completed.items()]

@@ -9,12 +9,14 @@ import msgspec
 from msgspec.structs import replace
 
 from ...leader.answers.services import SERVICE
-from ...leader.answers.stacks import STACK
+from ...leader.answers.stacks import KNOWN_STACK, STACK
 from ...responses import ServiceDetail, StackDetail
 from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
 from ...state.rules import Rules
-from ...state.specs.kept_settings import in_older_notation, keep_settings
-from ...state.specs.service import ServiceSpec
+from ...state.specs.kept_settings import in_older_notation, keep_settings, keep_stack_settings
+from ...state.specs.networking import KnownStack, derive_networking
+from ...state.specs.port_publishers import StackDefaults
+from ...state.specs.service import ServiceSpec, is_temporary
 from ...state.values.commands import PutService, PutStack
 from ...system import Promise
 from ..base.command_sender import CHANGE_S
@@ -56,10 +58,22 @@ class KeptSettings(Part):
 
     def predict_specs(self, change: OfService | OfStack, *, patience_s: float = 0.0) -> Promise[PredictedSpecs]:
         """Predict the specs after a change. If there is no leader, wait up to `patience_s` for an election."""
-        ask = self._questions.ask_any_leader
         if isinstance(change, OfStack):
-            return ask(STACK(change.name), patience_s).then(partial(_predict_stack, change))
-        return ask(SERVICE(change.name), patience_s).then(partial(_predict_service, change))
+            return self.recall_stack(change.name, patience_s).then(partial(_predict_stack, change))
+
+        def predict(service: ServiceDetail | None) -> Promise[PredictedSpecs]:
+            stack = service.get("stack", "") if service and change.spec.ports else ""
+            known = self.recall_stack(stack, patience_s) if stack else kept(KnownStack())
+            return known.then(partial(_predict_service, change, service))
+
+        return self._questions.ask_any_leader(SERVICE(change.name), patience_s).then(predict)
+
+    def recall_stack(self, name: str, patience_s: float) -> Promise[KnownStack]:
+        """Ask the leader what the ports and networks of a stack's next deployment depend on."""
+        ask = self._questions.ask_any_leader
+        if self.lacks(Rules.STACKS_STORE_NETWORKING):
+            return ask(STACK(name), patience_s).then(_recall_from_services)
+        return ask(KNOWN_STACK(name), patience_s).then(lambda known: msgspec.convert(known, KnownStack))
 
 
 def _without_usual_log_driver(change: Change) -> Change:
@@ -73,17 +87,22 @@ def _without_usual_log_driver(change: Change) -> Change:
     return replace(change, spec=adapt(change.spec))
 
 
-def _predict_service(change: OfService, service: ServiceDetail | None) -> PredictedSpecs:
+def _predict_service(change: OfService, service: ServiceDetail | None, known: KnownStack) -> PredictedSpecs:
     before = msgspec.convert(service["spec"], ServiceSpec) if service else None
-    spec = keep_settings(change.spec, before, keeps_replicas=change.keeps_replicas)
+    stack = StackDefaults(port_nodes=known.networking.nodes if known.networking and known.stores_networking else ())
+    spec = keep_settings(change.spec, before, keeps_replicas=change.keeps_replicas, stack=stack)
     return PredictedSpecs(service.get("stack", "") if service else "", [(change.name, spec)])
 
 
-def _predict_stack(change: OfStack, stack: StackDetail | None) -> PredictedSpecs:
+def _predict_stack(change: OfStack, known: KnownStack) -> PredictedSpecs:
+    specs = keep_stack_settings(known, dict(change.services), change.keeps_replicas)
+    return PredictedSpecs(change.name, [*specs.items()])
+
+
+def _recall_from_services(stack: StackDetail | None) -> KnownStack:
+    """An older leader only tells of the services that exist."""
     deployed = stack["services"] if stack else []
-    before = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in deployed}
-    services = [
-        (name, keep_settings(spec, before.get(name), keeps_replicas=name in change.keeps_replicas))
-        for name, spec in change.services
-    ]
-    return PredictedSpecs(change.name, services)
+    specs = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in deployed}
+    services = {name: spec for name, spec in specs.items() if not is_temporary(spec)}
+    known = KnownStack(services=services, stores_networking=False)
+    return replace(known, networking=derive_networking(known))

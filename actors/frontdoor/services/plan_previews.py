@@ -8,15 +8,16 @@ from typing import Any, cast
 import msgspec
 
 from ...errors import Conflict, NotPermitted, Unavailable, UnknownService, command_line
-from ...ingress.domains.taken_ports import PortOwner
 from ...leader import check_schedule, check_schedules
 from ...leader.answers.cluster import PLAN
 from ...leader.answers.services import SERVICE
 from ...messages import Author
+from ...parsing.compose.document import StackSpec
 from ...parsing.copies import check_cluster_has_copies
 from ...parsing.errors import within
-from ...parsing.plans import PatchedService, read_plan_request
+from ...parsing.plans import PatchedService, PlannedProject, read_plan_request
 from ...parsing.specs import merge, read_spec
+from ...problems.published_ports import list_published_ports
 from ...requests import DescribePlan
 from ...responses import PlanView, ServiceDetail
 from ...scheduling.preview.credentials import with_other_credentials
@@ -30,9 +31,9 @@ from ..base.deployers import check_specs
 from ..base.part import Part, PartContext, handles
 from ..base.refusals import HOW_TO_PERMIT, refusal
 from ..domains.domains import Domains
-from ..domains.web_ports import WebPorts
 from .deployment_notes import DeploymentNotes
-from .kept_settings import KeptSettings
+from .kept_settings import KeptSettings, PredictedSpecs
+from .stack_reading import ReadStack, StackReading
 from .stacks import list_warnings
 
 PLAN_S = 20.0
@@ -48,28 +49,28 @@ class PlanPreviews(Part):
         others: OtherClusters,
         notes: DeploymentNotes,
         settings: KeptSettings,
-        web_ports: WebPorts,
+        reading: StackReading,
         domains: Domains,
     ) -> None:
         super().__init__(shared)
-        self._others, self._notes, self._settings, self._web_ports = others, notes, settings, web_ports
+        self._others, self._notes, self._settings, self._reading = others, notes, settings, reading
         self._domains = domains
 
     @handles(DescribePlan)
     def describe(self, request: DescribePlan) -> Promise[PlanView]:
         """Predict the effect of the plan request in the body."""
-        read = partial(read_plan_request, request.body, partial(resolve, self._directory))
-        if not isinstance(asked := read(), StackPlanRequest):
+        asked = read_plan_request(request.body, partial(resolve, self._directory))
+        if not isinstance(asked, PlannedProject):
             return self._describe(asked, request)
+        if not request.by.reads_all and asked.name not in (request.by.stacks or ()):
+            raise _only_own_stacks(request.by)
 
-        def describe_settled(settled: tuple[StackPlanRequest, PortOwner | None]) -> Promise[PlanView]:
-            stack, owner = settled
-            return self._describe(stack, request).then(lambda plan: self._web_ports.add_to_plan(plan, stack, owner))
+        def describe_stack(read: ReadStack) -> Promise[PlanView]:
+            stack = asked.make_request(read.stack)
+            planned = self._describe(stack, request).then(lambda plan: self._add_notes(plan, stack, read.stack))
+            return planned.then(lambda plan: self._reading.web_ports.add_to_plan(plan, stack, read.owner))
 
-        def read_without_labels() -> StackPlanRequest:
-            return cast(StackPlanRequest, read(leaves_labels=True))
-
-        return self._web_ports.settle(asked.name, asked, read_without_labels, request.by).then(describe_settled)
+        return self._reading.read(asked.name, asked.read, request.by, patience_s=0.0).then(describe_stack)
 
     def _describe(self, plan_request: PlanRequest | PatchedService, request: DescribePlan) -> Promise[PlanView]:
         if not request.by.reads_all:
@@ -99,7 +100,7 @@ class PlanPreviews(Part):
     def _ask_for_stack(self, plan_request: PlanRequest | PatchedService, by: Author) -> Promise[PlanView]:
         """Plan for a token that may only deploy certain stacks. The plan says nothing about other services."""
         if not isinstance(plan_request, StackPlanRequest) or plan_request.name not in (by.stacks or ()):
-            raise NotPermitted(f"token {by.name} may only plan the deployment of its stacks", hint=HOW_TO_PERMIT)
+            raise _only_own_stacks(by)
         if not self._sender.has_rules(Rules.RIGHTS_JUDGE_CHANGES):
             check_specs(dict(plan_request.services), by)
         _check_schedules(plan_request)
@@ -110,7 +111,7 @@ class PlanPreviews(Part):
 
     def _ask_for_scaling(self, scaling: PatchedService, by: Author) -> Promise[PlanView]:
         """Let such a token see the dangers of scaling a service of its stacks."""
-        denied = NotPermitted(f"token {by.name} may only plan the deployment of its stacks", hint=HOW_TO_PERMIT)
+        denied = _only_own_stacks(by)
 
         def ask(service: ServiceDetail) -> Promise[PlanView]:
             if service.get("stack") not in (by.stacks or ()):
@@ -133,17 +134,28 @@ class PlanPreviews(Part):
         if isinstance(plan_request, StackPlanRequest):
             check_cluster_has_copies(self._door.id, plan_request.services)
             self._domains.check_claims(plan_request.services)
-            asked = self._settings.adapt_to_rules(plan_request).then(ask)
-        elif isinstance(plan_request, ServicePlanRequest):
+            return self._settings.adapt_to_rules(plan_request).then(ask)
+        if isinstance(plan_request, ServicePlanRequest):
             self._domains.check_claims([(plan_request.name, plan_request.spec)])
             asked = self._settings.adapt_to_rules(plan_request).then(ask)
-        else:
-            return ask(plan_request)
-        return asked.then(lambda plan: self._add_notes(plan, plan_request))
+            return asked.then(lambda plan: self._add_notes(plan, plan_request))
+        return ask(plan_request)
 
-    def _add_notes(self, plan: PlanView, plan_request: StackPlanRequest | ServicePlanRequest) -> Promise[PlanView]:
-        predicted = self._settings.predict_specs(plan_request)
-        return predicted.then(lambda specs: self._notes.add_to_plan(plan, specs.stack, specs.services))
+    def _add_notes(
+        self, plan: PlanView, plan_request: StackPlanRequest | ServicePlanRequest, file: StackSpec | None = None
+    ) -> Promise[PlanView]:
+        """Add what the answer to the change will have: its notes, its ports, and the settings that its file lacks."""
+
+        def add(predicted: PredictedSpecs) -> Promise[PlanView]:
+            stack, services = predicted
+            for name, spec in services:
+                if ports := list_published_ports(spec, stack, self._reading.published_at):
+                    plan.setdefault("published_ports", {})[name] = ports
+            if file and (missing := self._reading.find_missing_settings(stack, file, dict(services))):
+                plan["missing_settings"] = missing
+            return self._notes.add_to_plan(plan, stack, services)
+
+        return self._settings.predict_specs(plan_request).then(add)
 
     def _check_possible(self, value: dict[str, Any], path: str) -> None:
         """Raise the error that the change itself would get."""
@@ -156,6 +168,10 @@ class PlanPreviews(Part):
             )
         if value.get("refused") is not None:
             raise refusal(value["refused"], self._door.id, path=path)
+
+
+def _only_own_stacks(by: Author) -> NotPermitted:
+    return NotPermitted(f"token {by.name} may only plan the deployment of its stacks", hint=HOW_TO_PERMIT)
 
 
 def _without_others(own: list[str], plan: PlanView) -> PlanView:

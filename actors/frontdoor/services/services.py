@@ -123,8 +123,8 @@ class Services(Part):
         return self._settings.adapt_to_rules(command).then(lambda adapted: self._send_with_dangers(adapted, by))
 
     def _send_with_dangers(self, command: commands.PutService, by: Author) -> Promise[ServiceDetail]:
-        """Ask the leader what the change of a service with data endangers, and send it even without an answer."""
-        if not written_mounts(command.spec):
+        """Ask the leader what the change of a service with data or ports endangers. Send it even without an answer."""
+        if not (written_mounts(command.spec) or command.spec.ports):
             return self._send(command, by)
         self._sender.check_host(command)
         change = ServicePlanRequest(name=command.name, spec=command.spec, keeps_replicas=command.keeps_replicas)

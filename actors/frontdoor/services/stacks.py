@@ -22,6 +22,7 @@ from ...leader.answers.stacks import (
 )
 from ...messages import Author
 from ...parsing.compose.document import StackSpec, read_stack
+from ...parsing.compose.findings import Findings
 from ...parsing.compose.sent_files import SentProject, read_body
 from ...parsing.copies import check_cluster_has_copies
 from ...requests import (
@@ -43,10 +44,10 @@ from ..access.other_clusters import OtherClusters
 from ..base.part import Part, PartContext, handles, kept
 from ..base.refusals import refusal, unknown_stack
 from ..domains.domains import Domains
-from ..domains.web_ports import WebPorts
 from ..replicas.port_views import with_published_ports
 from .deployment_notes import DeploymentNotes, Notes
 from .kept_settings import KeptSettings
+from .stack_reading import ReadStack, StackReading
 
 ELECTION_S = 1.5
 """If no leader can list the dangers of a deployment by then, it continues without the list."""
@@ -63,14 +64,12 @@ class Stacks(Part):
         others: OtherClusters,
         notes: DeploymentNotes,
         settings: KeptSettings,
-        web_ports: WebPorts,
+        reading: StackReading,
         domains: Domains,
-        published_at: str,
     ) -> None:
         super().__init__(shared)
-        self._others, self._notes, self._settings, self._web_ports = others, notes, settings, web_ports
+        self._others, self._notes, self._settings, self._reading = others, notes, settings, reading
         self._domains = domains
-        self._published_at = published_at
 
     # -- reading
 
@@ -84,7 +83,7 @@ class Stacks(Part):
         return self._questions.ask_leader(STACK(question.stack), missing).then(self._add_ports)
 
     def _add_ports(self, stack: StackDetail) -> StackDetail:
-        return stack | {"services": with_published_ports(stack["services"], self._published_at)}
+        return stack | {"services": with_published_ports(stack["services"], self._reading.published_at)}
 
     @handles(DescribeStackDocument)
     def document(self, question: DescribeStackDocument) -> Promise[StackDocument]:
@@ -106,25 +105,26 @@ class Stacks(Part):
     def change(self, request: ChangeStack) -> Promise[StackDetail]:
         """Deploy the document. The answer is the stack, including the parts of the document that have no effect."""
         project = read_body(request.body)
-        read = partial(read_stack, request.stack, *project)
-        settled = self._web_ports.settle(request.stack, read(), partial(read, leaves_labels=True), request.by)
-        return settled.then(lambda stack_and_owner: self._deploy(request, stack_and_owner[0], project))
+        reading = self._reading.read(request.stack, partial(read_stack, request.stack, *project), request.by)
+        return reading.then(lambda read: self._deploy(request, read, project))
 
-    def _deploy(self, request: ChangeStack, stack: StackSpec, project: SentProject) -> Promise[StackDetail]:
+    def _deploy(self, request: ChangeStack, read: ReadStack, project: SentProject) -> Promise[StackDetail]:
         """Check the stack, add it to the log as one command, and answer with what its author should know."""
-        command = self._make_command(request, stack, project)
+        stack = read.stack
+        command = self._make_command(request, read, project)
         check_schedules(request.stack, stack.services)
         check_cluster_has_copies(self._door.id, stack.services)
         self._domains.check_claims(stack.services)
         permitted = self._others.check(request.stack, stack.services, request.by)
         adapted = permitted.then(lambda _: self._settings.adapt_to_rules(command))
-        deployed = adapted.then(lambda command: self._send_deployment(command, request.by))
+        deployed = adapted.then(lambda command: self._send_deployment(command, request.by, stack.networking.findings))
         deployed.then(lambda _: self._domains.retry_certificates(stack.services))
         return deployed.then(lambda detail: self._add_warnings_and_notes(detail, stack))
 
-    def _make_command(self, request: ChangeStack, stack: StackSpec, project: SentProject) -> commands.PutStack:
+    def _make_command(self, request: ChangeStack, read: ReadStack, project: SentProject) -> commands.PutStack:
+        stack = read.stack
         variables = hidden_values(project.referenced_variables())
-        document = self._document_to_store(request.stack, project.document, stack, variables)
+        document = self._document_to_store(request.stack, project.document, read.by_itself, variables)
         can_keep = self._door.view is None or self._sender.has_rules(commands.NEWER["PutStack.keeps"])
         return commands.PutStack(
             name=request.stack,
@@ -149,13 +149,17 @@ class Stacks(Part):
         # Imported here, because it loads YAML.
         from ...parsing.compose.credentials import without_credentials
 
-        return without_credentials(body, name, dict(stack.services), variables, leaves_labels=stack.leaves_labels)
+        return without_credentials(body, name, dict(stack.services), variables)
 
-    def _send_deployment(self, command: commands.PutStack, by: Author) -> Promise[StackDetail]:
+    def _send_deployment(self, command: commands.PutStack, by: Author, findings: Findings) -> Promise[StackDetail]:
         """Ask the leader what the command destroys, and send it."""
         self._sender.check_host(command)
         deployment = StackPlanRequest(
-            name=command.name, services=command.services, keeps=command.keeps, keeps_replicas=command.keeps_replicas
+            name=command.name,
+            services=command.services,
+            keeps=command.keeps,
+            keeps_replicas=command.keeps_replicas,
+            mounted_ranges=findings.ranges,
         )
         dangers = self._questions.ask_any_leader(DANGERS(of=deployment), ELECTION_S)
         return self._send_with_dangers(command, by, dangers)
@@ -182,6 +186,9 @@ class Stacks(Part):
     def _add_warnings_and_notes(self, detail: StackDetail, stack: StackSpec) -> Promise[StackDetail]:
         def answer(notes: Notes) -> StackDetail:
             warned = self._add_ports(detail) | {"warnings": list_warnings(stack.ignored)}
+            stored = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in detail["services"]}
+            if missing := self._reading.find_missing_settings(detail["name"], stack, stored):
+                warned["missing_settings"] = missing
             return warned | {"notes": notes} if notes else warned
 
         return self._notes.find_notes(detail["name"], stack.services, detail["services"]).then(answer)

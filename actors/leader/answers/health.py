@@ -15,6 +15,7 @@ from ...problems.nodes import node_problems, silence_problems
 from ...problems.open_domains import open_domain_problems
 from ...problems.services import service_problems, still_simulated
 from ...problems.tokens import token_problems
+from ...problems.unmovable_services import unmovable_problems
 from ...problems.volumes import move_problems
 from ...responses import ProblemView
 from ...state.machine import ClusterState
@@ -56,6 +57,8 @@ def assess_health(
         *(() if wall_ms is None else token_problems(state.access.tokens(), wall_ms)),
         *(still_simulated(state.services()) if state.node_table().has_real else ()),
     ]
+    if state.networking_table() and state.node_table().spans_hosts:
+        problems += unmovable_problems((record.name, record.spec) for record in state.services())
     return {"problems": by_severity(problems)[:MAX_PROBLEMS], "count": len(problems), "activity": activity}
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TypedDict, cast, final
 
+import msgspec
+
 from ... import responses
 from ...messages import Question
 from ...problems.dangers import list_dangers, list_service_dangers
@@ -11,7 +13,7 @@ from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanReq
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
 from ...state.values.records import Refused, StackRecord
-from .kinds import QuestionKind, Source, select_page
+from .kinds import QuestionKind, Source, Value, select_page
 from .services import summarize_service
 
 
@@ -50,9 +52,22 @@ def _describe_stack(source: Source, question: Question) -> responses.StackDetail
     ]
     detail = cast(responses.StackDetail, {**_summarize_stack(state, stack), "services": services})
     first = state.service_table().all[stack.services[0].number]
+    if networking := state.networking_table().get(stack.name):
+        detail["docker_networks"] = networking.docker_networks
     if first.like_compose:
         detail["shown_notes"] = [*first.shown_notes]
     return detail
+
+
+def _recall_stack(source: Source, question: Question) -> Value:
+    """Return a `KnownStack`, without credentials."""
+    state = source.state
+    known = state.recall_stack(question.name or "")
+    return {
+        "networking": msgspec.to_builtins(known.networking),
+        "services": {name: spec_view(spec, rules=state.rules) for name, spec in known.services.items()},
+        "removed": {name: spec_view(spec, rules=state.rules) for name, spec in known.removed.items()},
+    }
 
 
 def _read_stack_document(source: Source, question: Question) -> StoredDocument | None:
@@ -100,6 +115,7 @@ def _summarize_stack(state: ClusterState, stack: StackRecord) -> responses.Stack
 
 
 DANGERS = QuestionKind("dangers", _list_deployment_dangers)
+KNOWN_STACK = QuestionKind("known-stack", _recall_stack)
 STACKS = QuestionKind("stacks", _list_stacks)
 STACK = QuestionKind("stack", _describe_stack)
 STACK_DOCUMENT = QuestionKind("stack-document", _read_stack_document)

@@ -24,8 +24,6 @@ def without_credentials(
     stack: str,
     specs: Mapping[str, ServiceSpec],
     variables: Mapping[str, str] | None = None,
-    *,
-    leaves_labels: bool = False,
 ) -> str:
     """The text with `<hidden>` in place of credentials. Empty if it could not be sent back with these variables without
     changing these specs of its services, by name."""
@@ -40,7 +38,7 @@ def without_credentials(
             parts += [json.dumps(hidden, ensure_ascii=False), "\n" if scalar.is_block else ""]
     shown = "".join((*parts, _between(text[at:])))
     try:
-        again = dict(read_stack(stack, shown, variables, leaves_labels=leaves_labels).services)
+        again = dict(read_stack(stack, shown, variables).services)
     except InvalidCall:
         return ""
     is_same = again.keys() == specs.keys() and all(

@@ -14,14 +14,13 @@ from __future__ import annotations
 import graphlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
 from ...state.specs.circles import CIRCLE_HINT, in_words
 from ...state.specs.placeholders import is_unsupported
 from ...state.specs.service import ServiceSpec
-from ...state.specs.taken_over import request_networks
 from ..errors import InvalidCall
 from ..expansion import SizeLimit
 from ..names import service_name
@@ -36,9 +35,10 @@ from . import (
 from .copies import read_copies
 from .exposed_port import use_exposed_port
 from .extensions import OURS
-from .like_compose import read_compose_labels, read_docker_networks, read_likeness
+from .like_compose import read_compose_labels, read_likeness
 from .logs import read_logging
 from .mounts import Shared
+from .networking import Destination, NetworkingReader, StatedNetworking
 from .notes import Draft, Notes
 from .places import check_places
 from .profiles import INACTIVE
@@ -83,11 +83,10 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     """Services that are left out because their profile is not enabled."""
     is_partial: bool = False
     """Whether the user has named the services to deploy. The others are `inactive`, too."""
-    leaves_labels: bool = False
-    """As given to `read_stack`."""
     like_compose: bool | None = None
     compose_labels: dict[str, dict[str, str]] = {}
     """For both, see `PutStack`."""
+    networking: StatedNetworking = msgspec.field(default_factory=StatedNetworking)
 
 
 def read_stack(
@@ -97,33 +96,33 @@ def read_stack(
     profiles: Sequence[str] | None = None,
     *,
     leaves_labels: bool = False,
+    destination: Destination | None = None,
 ) -> StackSpec:
     """Read the services of a Compose file, as text or decoded, or of a list of files. A decoded document without
     `variables` and `profiles` is taken as it is, because its sender has applied them. With `leaves_labels`, Traefik
-    labels are for another proxy, and become no domains. Raises InvalidCall."""
+    labels are for another proxy, and become no domains. Only servers know the `destination`. Raises InvalidCall."""
     if not isinstance(document, str | list | tuple) and variables is None and profiles is None:
-        return _read(stack, document, leaves_labels)
+        return _read(stack, document, leaves_labels, destination)
     variables = {"COMPOSE_PROJECT_NAME": stack, **(variables or {})}
     files = SentFiles(document if isinstance(document, list | tuple) else [document], variables, profiles or ())
     try:
-        return _read(stack, files.document, leaves_labels)
+        return _read(stack, files.document, leaves_labels, destination)
     except InvalidCall as error:
         raise files.locate_error(error) from None
 
 
-def _read(stack: str, document: object, leaves_labels: bool) -> StackSpec:
+def _read(stack: str, document: object, leaves_labels: bool, destination: Destination | None) -> StackSpec:
     service_name(stack, "$.name")
     reader = _Reader(stack, document)
-    drafts = dict(reader.drafts(leaves_labels))
+    drafts = dict(reader.drafts(leaves_labels, destination))
     size = SizeLimit()
     for draft in drafts.values():
         size.add(draft.fields, draft.path)
-    services = restart_servers({name: draft.spec() for name, draft in drafts.items()}, reader.given())
+    specs = {name: reader.networking.finish_spec(draft) for name, draft in drafts.items()}
+    services = restart_servers(specs, reader.given())
     reader.refuse_circles(services)
     inactive = _inactive_services(stack, document)
     assert isinstance(document, Mapping), "the reader has checked it"
-    if (docker_networks := read_docker_networks(document)) is not None:
-        services = {name: request_networks(spec, of_docker=docker_networks) for name, spec in services.items()}
     return StackSpec(
         services=tuple([(name, spec) for name, spec in services.items() if name not in inactive]),
         ignored=tuple(dict.fromkeys(reader.notes.ignored)),
@@ -131,8 +130,8 @@ def _read(stack: str, document: object, leaves_labels: bool) -> StackSpec:
         built=tuple([name for name, keys in reader.given().items() if keys.get("build")]),
         inactive=inactive,
         is_partial=not drafts.keys().isdisjoint(inactive),
-        leaves_labels=leaves_labels,
-        like_compose=read_likeness(document),
+        like_compose=read_likeness(document, by_default=reader.networking.starts_with_docker),
+        networking=reader.networking.stated,
         compose_labels=read_compose_labels(stack, document),
     )
 
@@ -145,6 +144,9 @@ def _inactive_services(stack: str, document: object) -> tuple[str, ...]:
 class _Reader:
     """Reads one document."""
 
+    networking: NetworkingReader
+    """Once the drafts have been read."""
+
     def __init__(self, stack: str, document: object) -> None:
         self.stack = stack
         self.notes = Notes()
@@ -152,6 +154,7 @@ class _Reader:
         top, of_service = (*_TOP, *_TOP_IGNORED), (*_KNOWN, *_IGNORED)
         check_places(document, top=top, of_service=of_service, of_deploy=compose_deploy.DEPLOY)
         self._top = self.notes.keys(document, "$", _TOP, _TOP_IGNORED)
+        self._document = cast(Mapping[str, object], document)
         self._shared = Shared(self._top)
         self._services = self._top.get("services") or {}
         if not isinstance(self._services, Mapping) or not self._services:
@@ -160,7 +163,7 @@ class _Reader:
             hint = f"use at most {MOST_SERVICES} per stack"
             raise InvalidCall("$.services", f"{len(self._services)} services", hint)
 
-    def drafts(self, leaves_labels: bool) -> Iterator[tuple[str, Draft]]:
+    def drafts(self, leaves_labels: bool, destination: Destination | None) -> Iterator[tuple[str, Draft]]:
         """The specs by the full names of the services, as far as the document specifies them."""
         known = {}
         for name, given in self._services.items():
@@ -169,6 +172,7 @@ class _Reader:
         replace_container_names(known, str(self._top.get("name") or self.stack))
         relations = Relations(self.stack, known, self.notes)
         aliases = relations.aliases()
+        self.networking = NetworkingReader(self.stack, self._document, known, destination, self.notes)
         drafts = {name: self._draft(name, service, aliases.get(name, ())) for name, service in known.items()}
         for name, draft in drafts.items():
             waits = relations.depends_on(name)
@@ -184,7 +188,7 @@ class _Reader:
             if self._copies > 1 and not drafts[name].get("standbys"):
                 drafts[name].fields["copies"] = self._copies
         if not leaves_labels and not compose_domains.has_traefik(self._services):
-            compose_domains.read_labels(drafts, self.notes)
+            compose_domains.read_labels(drafts, self.notes, self.networking)
         for name, service in known.items():
             use_exposed_port(service.get("expose"), drafts[name])
         compose_domains.check_passwords(drafts)
@@ -219,7 +223,7 @@ class _Reader:
                 draft.put(field, key, read(service[key], f"{path}.{key}"))
         compose_deploy.read_deploy(service, draft, self.notes)
         compose_mounts.read_mounts(service, draft, self.notes, self._shared)
-        compose_network.read_network(service, draft, self.notes, self._shared, aliases)
+        compose_network.read_network(service, draft, self.notes, self._shared, aliases, self.networking)
         for key, special in _SPECIAL.items():
             if service.get(key) is not None:
                 special(service[key], draft, self.notes)

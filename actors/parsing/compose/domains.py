@@ -11,6 +11,7 @@ from ..errors import InvalidCall
 from ..passwords import is_plain
 from ..traefik.domains import domains_of
 from ..traefik.routers import routers_by_service
+from .networking import NetworkingReader
 from .notes import Draft, Notes
 
 MOST_PLAIN = 50
@@ -23,7 +24,7 @@ def has_traefik(services: Mapping[str, Any]) -> bool:
     return any(isinstance(image, str) and re.search(r"(^|/)traefik(:|@|$)", image) for image in images)
 
 
-def read_labels(drafts: Mapping[str, Draft], notes: Notes) -> None:
+def read_labels(drafts: Mapping[str, Draft], notes: Notes, networking: NetworkingReader) -> None:
     """Give services the domains in their labels, unless they have others, or are jobs. Routers that cannot be followed
     are reported as ignored, because the file may be meant for a Traefik elsewhere."""
     labels = {name: _labels(draft) for name, draft in drafts.items() if not _is_job(draft)}
@@ -33,8 +34,8 @@ def read_labels(drafts: Mapping[str, Draft], notes: Notes) -> None:
         domains, found = domains_of(routers)
         for router, label, why in found:
             notes.ignore(f"{drafts[router.owner].path}.labels.{label}", why)
-        if domains:
-            drafts[name].put("domains", "labels", domains)
+        if domains and (selected := networking.select_domains(name, domains)):
+            drafts[name].put("domains", "labels", selected)
 
 
 def check_passwords(drafts: Mapping[str, Draft]) -> None:

@@ -13,10 +13,10 @@ _LABELS = ("config-hash", "project.config_files", "project.working_dir", "versio
 """Those that a client may set. The others say which project and service a container belongs to."""
 
 
-def read_likeness(document: Mapping[str, object]) -> bool | None:
+def read_likeness(document: Mapping[str, object], *, by_default: bool = False) -> bool | None:
     """Read `x-raftyard: {like_compose: true}`, which is the default for `raftyard up`. None if it is not given."""
     stated = _read_switch(document, "like_compose")
-    return True if stated is None and COMPOSE_LABELS in document else stated
+    return True if stated is None and (by_default or COMPOSE_LABELS in document) else stated
 
 
 def read_docker_networks(document: Mapping[str, object]) -> bool | None:

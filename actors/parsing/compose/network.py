@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ..errors import InvalidCall
-from .extensions import OURS
 from .mounts import Shared
 from .notes import Draft, Notes
 from .values import is_off, items, kind_of, pairs, plain, port_range, text, texts
+
+if TYPE_CHECKING:
+    from .networking import NetworkingReader
 
 KEYS = ("ports", "networks", "network_mode", "container_name", "extra_hosts", "dns")
 _PORT = ("target", "published", "protocol", "mode", "host_ip")
@@ -28,14 +30,19 @@ _EVERYWHERE = ("", "0.0.0.0", "::")
 
 
 def read_network(
-    service: dict[str, Any], draft: Draft, notes: Notes, shared: Shared, aliases: tuple[str, ...]
+    service: dict[str, Any],
+    draft: Draft,
+    notes: Notes,
+    shared: Shared,
+    aliases: tuple[str, ...],
+    networking: NetworkingReader,
 ) -> None:
     """Read all these keys of a service. aliases: the names by which other services of the stack link to it."""
-    path = draft.path
+    path, name = draft.path, draft.name.removeprefix(f"{draft.stack}_")
     if service.get("container_name"):
         draft.put("container_name", "container_name", text(service["container_name"], f"{path}.container_name"))
     if service.get("ports"):
-        is_kept = _find_ours(service, "placement", "taken_over", "ports") is True
+        is_kept = networking.keeps_pairs(name)
         draft.put("ports", "ports", list(_ports(service["ports"], f"{path}.ports", draft, notes, is_kept=is_kept)))
     if service.get("extra_hosts"):
         draft.put("extra_hosts", "extra_hosts", _hosts(service["extra_hosts"], f"{path}.extra_hosts"))
@@ -55,7 +62,8 @@ def read_network(
         message = f"the network of {mode[:100]} cannot be used: it is not in this file"
         raise InvalidCall(f"{path}.network_mode", message, hint)
     if mode == "bridge":
-        if _find_ours(service, "network_mode") == mode:
+        if networking.keeps_bridge(name):
+            draft.put("network_mode", "network_mode", mode)
             return
         notes.ignore(f"{path}.network_mode", "the service joins the network of its stack, not the engine's bridge")
     if service.get("container_name"):
@@ -63,14 +71,6 @@ def read_network(
     networks = dict(_networks(service.get("networks"), f"{path}.networks", notes, shared, aliases))
     if networks != {"default": {}}:
         draft.put("networks", "networks", networks)
-
-
-def _find_ours(service: Mapping[str, Any], *keys: str) -> object:
-    """Return a value below the service's `x-raftyard`, or None."""
-    value = service.get(OURS)
-    for key in keys:
-        value = value.get(key) if isinstance(value, Mapping) else None
-    return value
 
 
 def _networks(

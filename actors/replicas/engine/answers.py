@@ -64,6 +64,7 @@ def engine_health(
     """What is wrong with an engine, and with the replicas and ports of this cluster on it."""
     unhealthy: dict[str, UnhealthyReplicas] = {}
     outdated: dict[str, str] = {}
+    outdated_networks: dict[str, str] = {}
     failed: dict[str, str] = {}
     warnings: dict[str, str] = {}
     networks: dict[str, str] = {}
@@ -75,6 +76,7 @@ def engine_health(
             if replica.warnings:
                 warnings[replica.service] = replica.warnings
             outdated |= dict.fromkeys(replica.outdated_volumes, replica.service)
+            outdated_networks |= dict.fromkeys(replica.outdated_networks, replica.service)
             no_addresses = no_addresses or replica.no_addresses
             for network, problem in replica.networks:
                 networks[network] = networks.get(network) or problem
@@ -93,6 +95,7 @@ def engine_health(
         "ports": closed,
         "unhealthy": unhealthy,
         "outdated_volumes": outdated,
+        "outdated_networks": outdated_networks,
         "failed_commands": failed,
         "warnings": warnings,
         "networks": networks,

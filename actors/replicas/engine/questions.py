@@ -142,6 +142,12 @@ class EngineQuestions:
             self._volumes.describe(
                 question.cluster, lambda volumes: self._answer(question, value | {"volumes": [volumes]})
             )
+        elif question.networks_of and self._kind == "container":
+
+            def found(result: CallResult[dict[str, list[str]]]) -> None:
+                self._answer(question, value | {"neighbours": [] if result.problem else [result.value]})
+
+            self._calls.run(Runtime.find_neighbours, *question.networks_of, lane="read", then=found)
         elif question.with_machine:
 
             def measured(result: CallResult[MachineUsage | None]) -> None:

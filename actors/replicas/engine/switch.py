@@ -143,6 +143,7 @@ def _joined_views(values: list[dict[str, Any]]) -> dict[str, Any]:
         "service_ports": [port for value in values for port in value.get("service_ports", ())],
         "problem": "; ".join([value["problem"] for value in values if value["problem"]]),
         "volumes": [volumes for value in values for volumes in value.get("volumes", ())],
+        "neighbours": [found for value in values for found in value.get("neighbours", ())],
         "health": [health for value in values for health in value.get("health", ())],
         "machine": next((value["machine"] for value in values if value.get("machine")), None),
     }

@@ -97,6 +97,7 @@ class ReplicaObserver:
             grace_s=time_to_stop_s(row["Labels"]),
             start_problem=self._hooks.problem(id),
             warnings=labels.get("warnings", ""),
+            outdated_networks=tuple(labels.get("outdated-networks", "").split()),
             outdated_volumes=tuple(labels.get("outdated-volumes", "").split()),
             networks=self._networks.problems_of(row, labels["stack"]),
             no_addresses=self._networks.without_addresses(row),

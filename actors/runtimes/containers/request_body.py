@@ -55,6 +55,7 @@ class EngineFacts(msgspec.Struct, frozen=True, kw_only=True):
     """The networks in which the engine must not know these names, not even for visiting containers."""
     network_labels: Mapping[str, str] = {}
     """The labels from which the connector learns the names of the replica."""
+    outdated_networks: tuple[str, ...] = ()
     outdated_volumes: tuple[str, ...] = ()
     """Volumes that exist with other options than the spec has."""
 
@@ -131,6 +132,8 @@ def _all_labels(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, str]:
         labels[IN_DOCKER_NETWORKS] = wanted.stack
     if spec.hostname:
         labels[HOSTNAME] = spec.hostname
+    if facts.outdated_networks:
+        labels[f"{LABEL}outdated-networks"] = " ".join(facts.outdated_networks)
     if facts.outdated_volumes:
         labels[f"{LABEL}outdated-volumes"] = " ".join(facts.outdated_volumes)
     return labels

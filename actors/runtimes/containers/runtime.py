@@ -82,6 +82,7 @@ from .later_tasks import LaterTask, LaterTasks
 from .listening import check_ports
 from .logs.frames import read_logs, stream_logs
 from .logs.podman import PodmanLogs
+from .network_checks import find_neighbours
 from .networks.spanning_networks import SpanningNetworks
 from .observation import ReplicaObserver, inspect_state
 from .podman import for_podman
@@ -253,6 +254,13 @@ class DockerRuntime:
     def events(self) -> Iterator[bool]:
         return (not self._list.is_current() or self.networks.needs_list() for _ in self._list.events())
 
+    def find_neighbours(self, stack: str, networks: tuple[str, ...]) -> dict[str, list[str]]:
+        addresses = self.networks.addresses
+        if self._api.is_podman or addresses is None or addresses.mode == "local":
+            return {}  # Networks that are in use stay as they are.
+        with refusing(self._api):
+            return find_neighbours(self._api, stack, networks)
+
     def refusals(
         self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str = "0", stack: str = ""
     ) -> tuple[tuple[str, str], ...]:
@@ -317,6 +325,7 @@ class DockerRuntime:
             unlinked=find_unlinked_networks(self._list.last_rows, replica),
             network_labels=self.networks.labels(replica),
             outdated_volumes=outdated_volumes,
+            outdated_networks=self._shared.list_outdated_networks(networks),
         )
 
     def _send_request(self, replica: DesiredReplica, request: ContainerRequest) -> str:

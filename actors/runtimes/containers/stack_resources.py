@@ -20,6 +20,7 @@ from .compose_likeness import network_labels
 from .copies.labels import is_pointer
 from .endpoints import networks_of
 from .labels import IN_DOCKER_NETWORKS, LABEL
+from .network_checks import has_other_settings
 from .network_names import original_name
 from .networks.connector_request import LABEL as CONNECTOR
 from .networks.podman_networks import create_in_podman
@@ -56,6 +57,8 @@ class StackResources:
         """Networks of containers that are being created."""
         self._found: dict[str, tuple[float, str, bool]] = {}
         """When a network was last known to exist, its name in the engine, and whether it was left to Docker."""
+        self._described: dict[str, Mapping[str, Any]] = {}
+        """These networks as the engine has described them then, by their names there."""
         self._drivers: dict[str, str] = {}
         """The drivers of networks by ID and name."""
 
@@ -80,6 +83,15 @@ class StackResources:
         finally:
             with self._lock:
                 self._in_use.subtract(names.values())
+
+    def list_outdated_networks(self, networks: Mapping[str, Network]) -> tuple[str, ...]:
+        """List those of these provided networks that exist with other settings, which an engine never changes."""
+        outdated = []
+        for name, network in networks.items():
+            found = self._described.get(name)
+            if found and not network.external and has_other_settings(found, network, is_podman=self._api.is_podman):
+                outdated.append(original_name(name))
+        return tuple(outdated)
 
     def _provided(self, wanted: DesiredReplica, name: str, network: Network) -> str:
         """The name that a network has in the engine, where it exists now."""
@@ -194,6 +206,8 @@ class StackResources:
                     create_in_podman(client, here, **settings)
                 else:
                     client.create_network(here, driver=network.driver or "bridge", **settings)
+                known |= {other["Name"]: other for other in client.networks(names=[here])}
+            self._described |= known
             if place is not None:
                 self._spanning.join(here, place)
             return here
@@ -255,6 +269,7 @@ class StackResources:
             existing = [network["Name"] for network in ours]
             for name in [name for name in existing if name not in joined and self._in_use[name] <= 0]:
                 self._found.pop(original_name(name), None)
+                self._described.pop(name, None)
                 self._spanning.leave(name)
                 if self._remove_network(name):
                     existing.remove(name)

@@ -520,6 +520,9 @@ class ProcessRuntime:
     def block_traffic(self, outage: HostOutage, is_trial: bool) -> None:
         raise EngineRefused("only a container engine can change the firewall")
 
+    def find_neighbours(self, stack: str, networks: tuple[str, ...]) -> dict[str, list[str]]:
+        return {}
+
     def refusals(
         self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str = "0", stack: str = ""
     ) -> tuple[tuple[str, str], ...]:

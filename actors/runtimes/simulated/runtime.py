@@ -176,6 +176,8 @@ class SimulatedEngine:
         """That of its host. While it is full or read-only, no replica can be created."""
         self.refuses_mounts = ""
         """Why containers with host directories are refused. Empty: they are allowed."""
+        self.neighbours: dict[str, list[str]] = {}
+        """The other projects in each of Docker's networks."""
         self.ports: dict[str, PortCheck] = {}
         """What checks of ports find, by service. The replicas of other services listen as they should."""
         self._replicas: dict[str, _Replica] = {}
@@ -204,6 +206,7 @@ class SimulatedEngine:
             case (
                 "create" | "logs" | "usage" | "prune" | "refusals" | "host_access" | "check_ports" | "probe_replicas"
                 | "block_traffic" | "observe" | "stop" | "begin_reading" | "continue_reading" | "end_reading"
+                | "find_neighbours"
             ):
                 own: Steps[Any] = getattr(self, f"_{method}")(*arguments)
                 return own
@@ -275,6 +278,10 @@ class SimulatedEngine:
     def _block_traffic(self, outage: HostOutage, is_trial: bool) -> Steps[None]:
         yield Step(kind="list")
         self.outages += [] if is_trial else [outage]
+
+    def _find_neighbours(self, stack: str, networks: tuple[str, ...]) -> Steps[dict[str, list[str]]]:
+        yield from ()
+        return {name: others for name, others in self.neighbours.items() if name in networks}
 
     def _refusals(self, services: tuple[tuple[str, ServiceSpec], ...], cluster: str, stack: str) -> Steps[Any]:
         yield from ()

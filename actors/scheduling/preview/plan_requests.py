@@ -40,6 +40,8 @@ class StackPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="s
     """Those of the command Authored."""
     keeps: tuple[str, ...] = ()
     like_compose: bool | None = None
+    mounted_ranges: tuple[tuple[str, str, str], ...] = ()
+    """For its dangers: `Findings.ranges`."""
 
 
 class CallPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="call"):

@@ -6,7 +6,7 @@ import {wordOf} from '../problems/problems.js';
 import {remedy} from '../problems/remedies.js';
 import {ask} from '../base/rest.js';
 import {followRollout} from './rollouts.js';
-import {domainLinks, portLinks} from './specs.js';
+import {domainLinks, portLinks, portText} from './specs.js';
 import {stateMark} from './states.js';
 import {missing, variablesForm, variablesOf} from './variables.js';
 import {inWords} from './versions.js';
@@ -156,6 +156,7 @@ function planned({plan, problem, text, own}, hosts) {
       h('b', null, service.name), h('span', null, effect(service)),
       kindOf(service) === 'changed' && h('ul', null, service.changes.map(({field, before, after}) =>
         h('li', null, `${field.replace(/^env\./, '')}: ${inWords(before)} → ${inWords(after)}`))),
+      plan.published_ports?.[service.name] && h('p', {class: 'soft'}, plan.published_ports[service.name].map(port => portText(port)).join(', ')),
       service.waits > 0 && h('p', {class: 'problem'}, `${plural(service.waits, 'replica')} would wait: ${hosts.inText(service.reason ?? '')}`)))),
     images('changes', 'Gets another image'),
     images('may-change', 'Keeps its image, unless a newer one is pulled, built, loaded or tagged'),
@@ -194,7 +195,7 @@ function progress(app) {
       const mark = MARKS[state] ?? {word: wordOf({kind: cause}), level: 'bad'};
       return h('li', {key: name}, h('a', {href: `#${cluster}/services/${encodeURIComponent(name)}`}, name), stateMark(mark),
         h('span', {class: 'soft'}, problem ? `${problem.sentence} ${hosts.inText(problem.reason)}` : note),
-        h('span', {key: 'ports'}, domainLinks(specs.domainsOf(name), !isSimulated && !problem), portLinks(specs.of(name), !isSimulated && !problem)), problem && remedy(app, problem));
+        h('span', {key: 'ports'}, domainLinks(specs.domainsOf(name), !isSimulated && !problem), portLinks(specs.portsOf(name), !isSimulated && !problem)), problem && remedy(app, problem));
     })),
     h('div', {class: 'confirm'}, h('a', {class: 'button', href: `#${cluster}/services`}, 'All services')),
   ];

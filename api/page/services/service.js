@@ -105,7 +105,7 @@ function facts(found, isSimulated) {
   const closed = (found.ports ?? []).filter(({problem}) => problem);
   const pairs = [
     ['image', spec.image], ['command', command], !runsWhat(spec) && found.spec && ['runs', 'nothing: its replicas are simulated'],
-    ['ports', (spec.ports?.some(({published}) => published) || closed.length > 0) && [portLinks(spec, !isSimulated && !closed.length), closed.map(({problem}) => ` ${problem}`)]],
+    ['ports', (found.published_ports || closed.length > 0) && [portLinks(found.published_ports, !isSimulated && !closed.length), closed.map(({problem}) => ` ${problem}`)]],
     ['domains', found.domains?.length > 0 && [domainLinks(found.domains, !isSimulated), found.domains.map(({problem}) => problem && ` ${problem}`)]],
     ['volumes', (spec.volumes ?? []).map(({source, target, type}) => `${source || type || 'volume'} → ${target}`).join('\n')],
     ['needs', Object.keys(spec.depends_on ?? {}).join(', ')], ['constraints', (spec.placement?.constraints ?? []).join('\n')],

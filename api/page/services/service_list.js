@@ -60,7 +60,7 @@ function contentOf(app, service, problem) {
   const command = problem && severe(app.ui.health).length > 1 ? problem.command : ''; // the headline has the button for a single problem
   return {
     ...state, note, name, stack, look, wanted, version, restarts, command, running: (state.kind === 'finished' && completed) || runs - starting,
-    cpu: usage?.cpu_milli?.total, memory: usage?.memory_mib?.total, samples: app.usage.of(name), spec: app.specs.of(name), domains: app.specs.domainsOf(name), age: app.specs.ageOf(name),
+    cpu: usage?.cpu_milli?.total, memory: usage?.memory_mib?.total, samples: app.usage.of(name), spec: app.specs.of(name), domains: app.specs.domainsOf(name), ports: app.specs.portsOf(name), age: app.specs.ageOf(name),
     cluster: app.cluster, isSimulated: app.isSimulated, isSilent: Boolean(app.ui.silent), limits: app.rights.label,
   };
 }
@@ -76,7 +76,7 @@ function row(app, shown) {
   return tree;
 }
 
-function drawRow(app, {name, stack, look, word, kind, level, note, command, running, wanted, version, age, restarts, cpu, memory, samples, spec, domains, isSimulated}) {
+function drawRow(app, {name, stack, look, word, kind, level, note, command, running, wanted, version, age, restarts, cpu, memory, samples, spec, domains, ports, isSimulated}) {
   const href = `#${app.cluster}/services/${encodeURIComponent(name)}`, what = runsWhat(spec), isShort = running < wanted && level !== 'done';
   const open = event => { if (!event.target.closest('a, button') && !getSelection().toString()) location.hash = href; };
   return h('div', {key: name, role: 'row', class: `row ${level}`, onclick: open},
@@ -88,5 +88,5 @@ function drawRow(app, {name, stack, look, word, kind, level, note, command, runn
     cell('restarts', number(restarts ?? 0)),
     cell('cpu', cores(cpu), cpu != null && graph(samples.cpu, 20)),
     cell('memory', bytes(memory), memory != null && graph(samples.memory, 16)),
-    cell('ports', domainLinks(domains, !isSimulated), portLinks(spec, !isSimulated && kind !== 'port-closed')));
+    cell('ports', domainLinks(domains, !isSimulated), portLinks(ports, !isSimulated && kind !== 'port-closed', true)));
 }

@@ -30,6 +30,8 @@ export class Specs {
 
   of(service) { return this.#found.get(service)?.spec ?? NONE; }
 
+  portsOf(service) { return this.#found.get(service)?.published_ports ?? NOWHERE; }
+
   domainsOf(service) { return this.#found.get(service)?.domains ?? NOWHERE; }
 
   /** How long a service has had its version, in words. */
@@ -54,12 +56,25 @@ export class Specs {
 /** What a service runs, in a line. */
 export const runsWhat = spec => spec.image || [spec.command ?? []].flat().join(' ') || (spec.cluster ? 'a nested cluster' : '');
 
-/** Published ports as links to the service, from wherever this page was loaded. */
-export function portLinks({ports = []}, isOpen = true) {
-  const address = published => `http://${location.hostname}:${published}/`;
-  return ports.filter(({published}) => published).map(({published, protocol = 'tcp'}) => (protocol === 'tcp' && isOpen
-    ? h('a', {key: String(published), class: 'port', href: address(published), target: '_blank', rel: 'noreferrer'}, `:${published}`)
-    : h('span', {key: `${published} ${protocol}`, class: 'port'}, `:${published}${protocol === 'tcp' ? '' : `/${protocol}`}`)));
+/** `0.0.0.0:8080 → 80/tcp (proxy)`, or with `isShort` without the port in the replica. */
+export function portText({address, published, target, protocol, publisher, is_closed: isClosed}, isShort = false) {
+  if (isClosed) return `${target}/${protocol} (closed)`;
+  const inside = isShort ? (protocol === 'tcp' ? '' : `/${protocol}`) : ` → ${target}/${protocol}`;
+  return `${inUrl(address)}:${published || 'any'}${inside} (${publisher === 'docker' ? 'Docker' : publisher})`;
+}
+
+const inUrl = address => (address.includes(':') ? `[${address}]` : address);
+const isLoopback = host => /^(127\.|\[?::1\]?$|localhost$)/.test(host);
+
+/** Published ports, as links if they answer where this page was loaded. */
+export function portLinks(ports = [], isOpen = true, isShort = false) {
+  return ports.map(port => {
+    const {address, published, protocol} = port, title = portText(port), text = portText(port, isShort);
+    const isReached = isOpen && published && protocol === 'tcp' && !port.is_closed && (!isLoopback(address) || isLoopback(location.hostname));
+    const host = ['0.0.0.0', '::', '127.0.0.1'].includes(address) ? location.hostname : inUrl(address);
+    return isReached ? h('a', {key: title, title, class: 'port', href: `http://${host}:${published}/`, target: '_blank', rel: 'noreferrer'}, text)
+      : h('span', {key: title, title, class: 'port'}, text);
+  });
 }
 
 /** The domains of a service as links. Those that do not answer are only text. */

@@ -16,6 +16,11 @@ def read(body):
     return read_stack("shop", *read_body(body))
 
 
+def plan(project):
+    planned = read_plan_request({"stack": {"name": "shop"} | project}, str)
+    return planned.make_request(planned.read())
+
+
 def images(stack):
     return {name.removeprefix("shop_"): spec.image for name, spec in stack.services}
 
@@ -33,7 +38,7 @@ def images(stack):
 )
 def test_every_form_of_a_document_gets_its_profiles_and_variables(document, beside, expected):
     stack = read({"document": document} | beside)
-    planned = read_plan_request({"stack": {"name": "shop", "document": document, "profiles": []} | beside}, str)
+    planned = plan({"document": document, "profiles": []} | beside)
 
     assert images(stack) == images(planned) == expected
     assert stack.inactive == planned.keeps == (() if "reset" in expected else ("shop_reset",))
@@ -41,7 +46,7 @@ def test_every_form_of_a_document_gets_its_profiles_and_variables(document, besi
 
 
 def test_a_bare_document_starts_all_services_and_says_so():
-    planned = read_plan_request({"stack": {"name": "shop", "document": SHOP}}, str)
+    planned = plan({"document": SHOP})
     for stack in (read(SHOP), planned):
         assert images(stack) == {"web": "shop:${TAG:-1}", "reset": "shop"}
         [(path, warning)] = stack.ignored

@@ -1,6 +1,5 @@
 """What a takeover has left to Docker stays there until the user gives it up, and keeps its services on their host."""
 
-import msgspec
 import pytest
 from control_loop import ControlLoop
 
@@ -8,13 +7,11 @@ from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.specs import merge
 from raftyard.actors.problems.clients import client_problems
 from raftyard.actors.problems.dangers import list_dangers
-from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.scheduling.preview.plan_requests import StackPlanRequest
 from raftyard.actors.state.specs.domains import sites_of
 from raftyard.actors.state.specs.service import has_docker_networks, has_docker_ports
 from raftyard.actors.state.specs.update_defaults import has_canary
 from raftyard.actors.state.values import commands as c
-from raftyard.projects.docker_networks import leave_to_docker, repeat_takeover
 
 SERVICES = {
     "web": {"image": "web", "restart": "always", "ports": ["8080:3000", "127.0.0.1:9090:90"], "depends_on": ["app"]},
@@ -259,25 +256,6 @@ def test_a_restart_replaces_a_proxy_after_the_backend_whose_name_it_resolves():
     assert shop.tasks("shop_web") == before
     shop.run()
     assert shop.tasks("shop_web") != before
-
-
-def test_later_deployments_keep_dockers_bridge_and_both_addresses_of_a_port():
-    def read_file():
-        app = {"app": {"image": "app"}}
-        web = {"image": "web", "ports": ["127.0.0.1:80:80", "[::1]:80:80"], "network_mode": "bridge"}
-        return {"services": {"web": web, "old": {"image": "old", "network_mode": "bridge", "links": ["app"]}} | app}
-
-    def deploy(document):
-        assert shop.do(c.PutStack(name="shop", services=read_stack("shop", document).services, like_compose=True)).ok
-        return shop.state.service("shop_web").spec
-
-    shop, first, later = ControlLoop(1), read_file(), read_file()
-    leave_to_docker(ServerHost(nodes=("n0",)), "shop", first)
-    kept = deploy(first)
-    assert (kept.network_mode, [port.host_ip for port in kept.ports]) == ("bridge", ["127.0.0.1", "::1"])
-    assert shop.state.service("shop_old").spec.network_mode == "", "links need names"
-    repeat_takeover(later, {"web": {"spec": msgspec.to_builtins(kept)}})
-    assert deploy(later) == kept
 
 
 def test_a_deploy_token_keeps_a_low_port_with_docker_and_cannot_move_it():

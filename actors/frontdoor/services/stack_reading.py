@@ -1,0 +1,129 @@
+"""Reads a Compose file for a deployment or its plan, in view of its stack so far, the web ports, and its neighbours."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, NamedTuple
+
+from ...errors import Conflict, Unavailable
+from ...ingress.domains.taken_ports import PortOwner
+from ...messages import Author
+from ...parsing.compose.document import StackSpec
+from ...parsing.compose.networking import Destination
+from ...problems.missing_settings import find_missing_settings
+from ...replicas.desired_replicas import RuntimeOffer
+from ...runtimes.resource_names import name_on_engine
+from ...state.specs.containers import Network, name_in_stack
+from ...state.specs.domains import list_own_ports
+from ...state.specs.networking import KnownStack, decide_defaults
+from ...state.specs.service import ServiceSpec
+from ...state.specs.taken_over import KEEP_NETWORKS, why_needs_our_networks
+from ...system import Promise
+from ..base.command_sender import CHANGE_S
+from ..base.part import Part, PartContext, kept
+from ..domains.web_ports import WebPorts
+from ..replicas.details import ReplicaDetails
+from .kept_settings import KeptSettings
+
+Read = Callable[..., StackSpec]
+"""`read_stack` for one document, without its keyword arguments."""
+
+
+class ReadStack(NamedTuple):
+    """A file as it applies here, and as it reads `by_itself`. `owner` is another proxy that has the web ports."""
+
+    stack: StackSpec
+    by_itself: StackSpec
+    owner: PortOwner | None
+
+
+class StackReading(Part):
+    """`offer` describes this host."""
+
+    def __init__(
+        self, shared: PartContext, offer: RuntimeOffer, settings: KeptSettings, replicas: ReplicaDetails
+    ) -> None:
+        super().__init__(shared)
+        self._offer, self._settings, self._replicas = offer, settings, replicas
+        self.web_ports = WebPorts(shared, offer)
+        self.published_at = offer.published_at
+
+    def read(self, name: str, read: Read, by: Author, *, patience_s: float = CHANGE_S) -> Promise[ReadStack]:
+        """Raises InvalidCall. Fails with Conflict if the deployment would cut other projects off."""
+        by_itself = read()
+
+        def settle_labels(stack: StackSpec, destination: Destination | None = None) -> Promise[ReadStack]:
+            without_labels = partial(read, destination=destination, leaves_labels=True)
+            settled = self.web_ports.settle(name, stack, without_labels, by)
+            return settled.then(lambda result: ReadStack(result[0], by_itself, result[1]))
+
+        def read_for(known: KnownStack) -> Promise[ReadStack]:
+            here = tuple([node.name for node in self._directory.here()])
+            elsewhere = tuple([node.name for node in self._directory.elsewhere()])
+            destination = Destination(known, here, elsewhere)
+            stack = read(destination=destination) if known.networking or _asks_for_docker(by_itself) else by_itself
+            return self._check_neighbours(name, stack, known, by).then(lambda _: settle_labels(stack, destination))
+
+        if not _depends_on_history(by_itself):
+            return settle_labels(by_itself)
+        return self._settings.recall_stack(name, patience_s).then(read_for)
+
+    def find_missing_settings(self, name: str, stack: StackSpec, stored: Mapping[str, ServiceSpec]) -> dict[str, Any]:
+        """Simulated replicas have no ports to reproduce."""
+        return find_missing_settings(name, stack, stored, self.published_at) if self._offer.kinds else {}
+
+    def _check_neighbours(self, name: str, stack: StackSpec, known: KnownStack, by: Author) -> Promise[None]:
+        """Refuse to replace a network of Docker's that other projects have joined."""
+        specs = dict(stack.services)
+        is_leaving = bool(known.services and known.networking and known.networking.docker_networks)
+        may_replace = "container" in self._offer.kinds and (is_leaving or not known.services)
+        if not may_replace or decide_defaults(known, specs).network_nodes:
+            return kept(None)
+
+        def check(neighbours: dict[str, list[str]] | None) -> None:
+            if neighbours is None and is_leaving:
+                raise Unavailable(f"the container engine does not say who else uses the networks of {name}")
+            if not neighbours:
+                return
+            joined = [
+                f"{network}, which is also used by {', '.join(others) if by.reads_all else 'other projects'}"
+                for network, others in neighbours.items()
+            ]
+            why = why_needs_our_networks(specs) if is_leaving else ""
+            hint = "declare that network as `external: true` with its name, or disconnect the others first"
+            if is_leaving or not self._directory.elsewhere():
+                hint = f"keep Docker's networks with {KEEP_NETWORKS} at the top level of the file, {hint}"
+            because = f", because {why}" if why else ""
+            raise Conflict(f"{name} would replace the network {', and '.join(joined)}{because}", hint=hint)
+
+        omitted = [known.services[other] for other in stack.inactive if other in known.services]
+        networks = self._list_replaced_networks(name, [*specs.values(), *omitted])
+        return self._replicas.find_neighbours(name, networks).then(check) if networks else kept(None)
+
+    def _list_replaced_networks(self, stack: str, specs: list[ServiceSpec]) -> tuple[str, ...]:
+        """Name the networks that get our addresses, as the engine does."""
+        names = set()
+        for spec in specs:
+            joined = {} if spec.network_mode else spec.networks or {"default": Network()}
+            for name, network in joined.items():
+                has_addresses = any(":" not in pool.subnet for pool in network.subnets)
+                if not (network.external or network.driver or has_addresses):
+                    stacked = name_in_stack(network, name, stack)
+                    names.add(stacked if network.exact_name else name_on_engine(stacked, self._offer.cluster))
+        return tuple(sorted(names))
+
+
+def _asks_for_docker(stack: StackSpec) -> bool:
+    """Check whether a file reads differently at its destination, even in a stack without Docker's networking."""
+    is_marked = any(spec.placement.taken_over for _, spec in stack.services)
+    return is_marked or bool(stack.networking.limited or stack.networking.bridged)
+
+
+def _depends_on_history(stack: StackSpec) -> bool:
+    """Other deployments need no question to the leader."""
+    specs = dict(stack.services)
+    if stack.like_compose or stack.networking.labelled or _asks_for_docker(stack):
+        return True
+    may_have_pairs = any(port.host_ip for spec in specs.values() for port in list_own_ports(spec))
+    return may_have_pairs or bool(why_needs_our_networks(specs))

@@ -1,0 +1,153 @@
+"""Lists the dangers of a change that lets more visitors reach a service, or makes it trust them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cached_property
+from ipaddress import IPv4Network
+
+from msgspec.structs import replace
+
+from ..responses import Danger
+from ..state.specs.containers import Network, name_in_stack
+from ..state.specs.domains import list_own_ports
+from ..state.specs.network_limits import find_binding, is_isolated
+from ..state.specs.service import HostPort, ServiceSpec, has_docker_networks, has_docker_ports, wanted_runtime
+from ..state.specs.taken_over import BEHIND_PROXY
+from .loopback import is_loopback
+from .trusted_ranges import find_ranges, list_settings
+
+Specs = Mapping[str, ServiceSpec]
+Effect = tuple[str, str]
+_DOCKER_RANGE = "172.16.0.0/12"
+
+
+class AccessComparison:
+    """Compares the stored specs of a stack `before` and `after` a change. `our_range` has the addresses of our
+    networks, and `mounted` has (service, path, range) for the ranges in mounted files."""
+
+    def __init__(
+        self, stack: str, before: Specs, after: Specs, our_range: str, mounted: Sequence[tuple[str, str, str]] = ()
+    ) -> None:
+        self._stack, self._before, self._after = stack, before, after
+        self._our_range, self._mounted = our_range, mounted
+
+    def list_dangers(self) -> Iterator[Danger]:
+        for name, spec in self._after.items():
+            old = self._before.get(name)
+            if spec.ports and spec != old:
+                effects = [*self._compare_ports(name, spec, old), *self._compare_visitors(name, spec, old)]
+                for kind, sentence in dict.fromkeys(effects):
+                    yield Danger(kind=kind, service=name, sentence=sentence)
+
+    def _compare_ports(self, name: str, spec: ServiceSpec, old: ServiceSpec | None) -> Iterator[Effect]:
+        ports = [port for port in list_own_ports(spec) if not _is_closed(port, spec)]
+        moved = f"The ports of {name} move from Docker to Raftyard's proxy: {BEHIND_PROXY}."
+        if old and has_docker_ports(old) and list_own_ports(old) and any(port.mode == "ingress" for port in ports):
+            yield "direct-ports-removed", moved
+        if old and ports and is_isolated(old) and all(_is_closed(port, old) for port in list_own_ports(old)):
+            yield "port-opened", f"The ports of {name} open, which its internal networks have kept closed."
+        for port in ports:
+            earlier, address = self._earlier_ports.get(_number_of(port)), self._address_of(port, spec)
+            if earlier is None or is_loopback(address):
+                continue
+            modes, addresses = {mode for mode, _ in earlier}, {address for _, address in earlier}
+            if port.mode == "ingress" and "ingress" not in modes:
+                yield "direct-ports-removed", moved
+            elif port.mode not in modes:
+                yield "port-opened", f"The ports of {name} move from Raftyard's proxy to Docker, which bypasses ufw."
+            if addresses.isdisjoint(("", "0.0.0.0", "::", address)):
+                where = f"{address or 'the default address'}, instead of only at {min(addresses)}"
+                yield "port-opened", f"Port {port.published}/{port.protocol} of {name} opens at {where}."
+
+    @cached_property
+    def _earlier_ports(self) -> dict[tuple[int, str], list[tuple[str, str]]]:
+        """The modes and addresses that each fixed port has had, whichever service had it: that may be renamed."""
+        ports: dict[tuple[int, str], list[tuple[str, str]]] = {}
+        for spec in self._before.values():
+            for port in spec.ports:
+                if port.published:
+                    ports.setdefault(_number_of(port), []).append((port.mode, self._address_of(port, spec)))
+        return ports
+
+    def _address_of(self, port: HostPort, spec: ServiceSpec) -> str:
+        return port.host_ip or (find_binding(spec, self._stack) if port.mode == "host" else "")
+
+    def _compare_visitors(self, name: str, spec: ServiceSpec, old: ServiceSpec | None) -> Iterator[Effect]:
+        """Behind a domain or a proxied port, visitors have the address of the network's gateway."""
+        entrances = _list_entrances(spec)
+        if old is not None and has_docker_networks(old) == has_docker_networks(spec):
+            known = set(_list_entrances(old))
+            entrances = [entrance for entrance in entrances if entrance not in known]
+        if not entrances or wanted_runtime(spec) != "container" or spec.network_mode == "host":
+            return
+        if trust := self._find_trust(name, spec):
+            arrive = f"Visitors of {entrances[0]} of {name} will come from the network's gateway"
+            yield "visitors-trusted", f"{arrive}, and {trust}, so it may let everyone in."
+
+    def _find_trust(self, name: str, spec: ServiceSpec) -> str:
+        """Say who trusts a gateway of this service. Its own settings come first, but it may pass the address on."""
+        usual = _DOCKER_RANGE if has_docker_networks(spec) or spec.network_mode == "bridge" else self._our_range
+        possible: list[IPv4Network] = []
+        for network in spec.networks.values() or [Network()]:
+            given = find_ranges(" ".join([pool.subnet for pool in network.subnets]))
+            possible += given or find_ranges(f"{usual} {_DOCKER_RANGE if network.external else ''}")
+        matching = [trusted for trusted in self._trusted if any(map(trusted.overlaps, possible))]
+        if not matching:
+            return ""
+        trusted = next((trusted for trusted in matching if name in self._trusted[trusted]), matching[0])
+        places = self._trusted[trusted]
+        service = name if name in places else next(iter(places))
+        return f"{service} trusts {trusted} in {places[service]}"
+
+    @cached_property
+    def _trusted(self) -> dict[IPv4Network, dict[str, str]]:
+        """Where services name each range."""
+        texts = [(name, place, text) for name, spec in self._after.items() for place, text in list_settings(spec)]
+        texts += [(f"{self._stack}_{name}", path, text) for name, path, text in self._mounted]
+        places: dict[IPv4Network, dict[str, str]] = {}
+        for name, place, text in texts:
+            for trusted in find_ranges(text):
+                places.setdefault(trusted, {}).setdefault(name, place)
+        return places
+
+
+def list_edited_networks(stack: str, before: Specs, after: Specs) -> Iterator[Danger]:
+    """An engine cannot change a network, and only creates it again once all containers have left it."""
+    old = _list_networks(stack, before)
+    for name, network in _list_networks(stack, after).items():
+        if old.get(name, network) != network:
+            change = "is no longer internal" if old[name].internal and not network.internal else "has other settings"
+            sentence = (
+                f"The network {name} {change} in the file, but cannot change while it has containers. "
+                "To apply that, run `raftyard down`, and deploy again."
+            )
+            yield Danger(kind="network-edited", service="", sentence=sentence)
+
+
+def _list_networks(stack: str, specs: Specs) -> dict[str, Network]:
+    """Return the settings with which the stack's networks are created."""
+    networks = {}
+    for spec in specs.values():
+        joined = {} if spec.network_mode else spec.networks or {"default": Network()}
+        for name, network in joined.items():
+            if not network.external:
+                created = replace(network, aliases=(), ipv4_address="", ipv6_address="", exact_name=False)
+                networks[name_in_stack(network, name, stack)] = created
+    return networks
+
+
+def _list_entrances(spec: ServiceSpec) -> list[str]:
+    """Name the ways by which other machines reach a service through the proxy."""
+    entrances = ["the domain"] if any(not domain.redirect for domain in spec.domains) else []
+    proxied = [port for port in spec.ports if port.mode == "ingress" and not port.proxy_protocol]
+    public = [port for port in proxied if not is_loopback(port.host_ip)]
+    return entrances + [f"port {port.published or port.target}/{port.protocol}" for port in public]
+
+
+def _is_closed(port: HostPort, spec: ServiceSpec) -> bool:
+    return port.mode == "host" and is_isolated(spec)
+
+
+def _number_of(port: HostPort) -> tuple[int, str]:
+    return port.published, port.protocol

@@ -1,0 +1,64 @@
+"""Looks at existing networks: who else has joined them, and whether they have the settings of their stack's file."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from ipaddress import ip_network
+from typing import Any
+
+from ...state.specs.containers import Network
+from .client.api import EngineApi
+from .compose_containers import COMPOSE
+from .labels import IN_DOCKER_NETWORKS, LABEL
+from .network_names import original_name
+from .networks.connector_request import LABEL as CONNECTOR
+
+_BRIDGE_NAME = "com.docker.network.bridge.name"
+
+
+def find_neighbours(api: EngineApi, stack: str, names: tuple[str, ...]) -> dict[str, list[str]]:
+    """List the other projects, and containers without one, in those of these networks that have Docker's addresses."""
+    neighbours = {}
+    with api.client() as client:
+        networks = client.networks(names=[*names])
+        replaced = {original_name(found["Name"]) for found in networks if original_name(found["Name"]) != found["Name"]}
+        for network in networks:
+            name, labels = network["Name"], network.get("Labels") or {}
+            is_dockers = f"{LABEL}home" not in labels or IN_DOCKER_NETWORKS in labels
+            if name in names and name not in replaced and is_dockers:
+                rows = client.containers(all=True, filters={"network": [name]})
+                others = {_name_project(row) for row in rows if CONNECTOR not in (row["Labels"] or {})} - {stack}
+                if others:
+                    neighbours[name] = sorted(others)
+    return neighbours
+
+
+def _name_project(row: Mapping[str, Any]) -> str:
+    labels = row["Labels"] or {}
+    project: str = labels.get(f"{LABEL}stack") or labels.get(f"{COMPOSE}project", "")
+    return project or f"the container {(row['Names'] or [row['Id']])[0].lstrip('/')}"
+
+
+def has_other_settings(found: Mapping[str, Any], wanted: Network, *, is_podman: bool) -> bool:
+    """Check whether a network lacks a setting. What the file does not state may come from the engine's defaults."""
+    if (bool(found.get("Internal")), found.get("Driver") or "bridge") != (wanted.internal, wanted.driver or "bridge"):
+        return True
+    if wanted.enable_ipv6 and not found.get("EnableIPv6"):
+        return True
+    pools = [pool for pool in (found.get("IPAM") or {}).get("Config") or () if pool.get("Subnet")]
+    subnets = {_normalize(pool["Subnet"]) for pool in pools}
+    if any(_normalize(pool.subnet) not in subnets for pool in wanted.subnets):
+        return True
+    if is_podman:  # It renames options.
+        return False
+    options = found.get("Options") or {}
+    # A successor cannot have the bridge of its predecessor.
+    skipped = _BRIDGE_NAME if original_name(found["Name"]) != found["Name"] else ""
+    return any(options.get(name) != value for name, value in wanted.driver_opts.items() if name != skipped)
+
+
+def _normalize(subnet: str) -> str:
+    try:
+        return str(ip_network(subnet, strict=False))
+    except ValueError:
+        return subnet

@@ -1,0 +1,36 @@
+"""Repeats what a takeover has kept, for servers that do not store it with the stack. Needed up to release 0.5.0."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from raftyard.actors.parsing.compose.network import read_ports
+from raftyard.actors.parsing.errors import InvalidCall
+from raftyard.actors.projects.binds import listed
+from raftyard.actors.projects.host_ties import add_fields
+
+from ..http_client import HttpClient
+
+
+def repeat_takeover(client: HttpClient, stack: str, document: dict[str, Any], deployed: Mapping[str, Any]) -> None:
+    """Keep such a server from replacing Docker's default bridge, and from merging the two addresses of a port."""
+    bridged, paired = [], []
+    for name, service in document["services"].items():
+        if name not in deployed or not isinstance(service, dict):
+            continue
+        spec, ours, ports = deployed[name]["spec"], service.get("x-raftyard") or {}, listed(service, "ports")
+        if not isinstance(ours, Mapping):
+            continue
+        if spec.get("network_mode") == service.get("network_mode") == "bridge" and not service.get("links"):
+            bridged.append(service)
+        if spec.get("placement", {}).get("taken_over", {}).get("ports") and ours.get("direct_ports") is not False:
+            with suppress(InvalidCall):  # The server reports it, with its place in the file.
+                if read_ports(ports, is_kept=True) != read_ports(ports):
+                    paired.append(service)
+    if (bridged or paired) and "docker_networks" not in client.ask("GET", f"stacks/{stack}"):
+        for service in bridged:
+            add_fields(service, {"network_mode": "bridge"})
+        for service in paired:
+            add_fields(service, {}, taken_over={"ports": True})
