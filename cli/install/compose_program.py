@@ -9,13 +9,13 @@ from urllib.request import urlopen
 
 import click
 
+from raftyard.actors.projects.compose_versions import SYSTEM_COMMANDS
 from raftyard.actors.projects.docker_compose import (
     CHECKSUMS,
     INSTALLED,
     MANUAL,
     PINNED,
     RECENT,
-    SYSTEM_COMMANDS,
     WHEEL,
     ask_version,
     is_pinned_build,

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
-from raftyard.actors.projects.docker_compose import SYSTEM_COMMANDS
+from raftyard.actors.projects.compose_versions import SYSTEM_COMMANDS, ask_compose_version
 from raftyard.actors.projects.limits import check_limits
 from raftyard.actors.projects.loader import TIMEOUT_S, reference_loader
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder, project_name, readable
@@ -29,9 +29,11 @@ def _ask_compose(sources: Sources, stack: str) -> dict[str, dict[str, str]]:
     prefers the Compose that the user would type, however old."""
     with readable(sources) as copied:
         for command in filter(None, dict.fromkeys((*SYSTEM_COMMANDS, reference_loader()))):
+            version = ask_compose_version(command)
+            if not version:
+                continue
             with suppress(OSError, ValueError, subprocess.SubprocessError):
                 run = partial(_run, command, sources.environment())
-                version = run(["version", "--short"]).strip().removeprefix("v")
                 options, resolved = copied.options(stack), ""
                 if _omits_env_files(version):
                     resolved = run([*options, "config"])
