@@ -12,6 +12,7 @@ import time
 import zlib
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
+from itertools import chain
 from os import stat
 from pathlib import Path
 from struct import Struct, error as StructError
@@ -59,6 +60,9 @@ FILES_CHECK_S = 0.02
 single write, and deleting the files loses their contents in any case."""
 PIECE_BYTES = 256 << 10
 """The size of the rows that contain a snapshot, so that a part of it can be read and checked separately."""
+MAX_ROWS = 16
+"""The entries that one statement inserts. Each statement passes the interpreter to other threads several times, which
+costs more than SQLite's work. Each number of rows is a statement of its own in the connection's cache."""
 
 _TABLES = (
     "CREATE TABLE log (idx INTEGER PRIMARY KEY, term INTEGER NOT NULL, payload BLOB NOT NULL, crc INTEGER NOT NULL)",
@@ -198,7 +202,8 @@ class SqliteStorage:
         self._check_usable()
         written = joined(persists, self._base.first_index, self._last_index)
         first = written.first_index
-        with self._transaction() as database:
+        only_appends = written.hard_state is None and first > self._last_index
+        with self._transaction(is_one_statement=only_appends and len(written.terms) <= MAX_ROWS) as database:
             if written.hard_state is not None:
                 _put(database, "promise", written.hard_state)
             if first <= self._last_index:
@@ -252,15 +257,17 @@ class SqliteStorage:
             raise StorageBroken(self._broken)
 
     @contextmanager
-    def _transaction(self) -> Iterator[sqlite3.Connection]:
+    def _transaction(self, *, is_one_statement: bool = False) -> Iterator[sqlite3.Connection]:
         """A write, which is durable at the end of this block. After any error, nothing is used until the file is read
-        again."""
+        again. SQLite makes a single statement a transaction by itself."""
         self._check_usable()
         assert self._database is not None
         try:
-            self._database.execute("BEGIN IMMEDIATE")
+            if not is_one_statement:
+                self._database.execute("BEGIN IMMEDIATE")
             yield self._database
-            self._database.execute("COMMIT")
+            if not is_one_statement:
+                self._database.execute("COMMIT")
         except (sqlite3.Error, InvalidMembership) as error:
             self._broken = _explain(self.path, "could not be written", error)
             self.close()
@@ -309,7 +316,11 @@ class SqliteStorage:
                 else _ENCRYPTED + encrypt(payload, _HEAD.pack(index, term))
                 for index, (term, payload) in enumerate(zip(terms, payloads, strict=True), first)
             ]
-        database.executemany("INSERT INTO log VALUES (?, ?, ?, ?)", _rows(first, terms, payloads))
+        rows = _rows(first, terms, payloads)
+        for start in range(0, len(rows), MAX_ROWS):
+            together = rows[start : start + MAX_ROWS]
+            placeholders = ", ".join(["(?, ?, ?, ?)"] * len(together))
+            database.execute(f"INSERT INTO log VALUES {placeholders}", list(chain.from_iterable(together)))
 
     def _put_snapshot(self, database: sqlite3.Connection, snapshot: Snapshot) -> None:
         """Replaces any other snapshot."""
