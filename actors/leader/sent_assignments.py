@@ -46,6 +46,11 @@ class SentAssignments:
         if number < self._confirmed.size:
             self._confirmed[number] = version
 
+    def note_ignored(self, number: int) -> None:
+        """A node has ignored what it was sent, so there is no answer to wait for."""
+        if number < self._sent.size:
+            self._sent[number] = NEVER
+
     def forget(self, number: int) -> None:
         """A node's answer may have been lost, so its assignments are sent again."""
         if number < self._confirmed.size:

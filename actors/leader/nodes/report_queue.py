@@ -30,6 +30,8 @@ class ReportQueue(Controller):
         """By node: the version of its assignments whose report is in the log."""
         self._waiting: dict[str, Report] = {}
         self._proposed: list[Report] = []
+        self._greeted: dict[str, int] = {}
+        """By node: the last incarnation of its agent whose first report was acknowledged."""
         self._rules = self.leader.state.rules
 
     def on_report(self, report: Report) -> None:
@@ -53,6 +55,16 @@ class ReportQueue(Controller):
                 change=report.change,
             )
             self.leader.send_to_node(report.node, acknowledged)
+            if report.version < 0 and self._greeted.get(report.node) != report.incarnation:
+                self._greet_agent(report)
+
+    def _greet_agent(self, report: Report) -> None:
+        """Repeat the assignments of a new agent at once. With an engine, it ignores them until it is acknowledged."""
+        self._greeted[report.node] = report.incarnation
+        number = self.leader.state.node_table().number(report.node)
+        if number is not None:
+            self.term.sent_assignments.note_ignored(number)
+            self.leader.look_again()
 
     def begin_round(self) -> None:
         """Ask for new reports when the rules change. They may contain what the earlier rules did not allow."""
