@@ -40,7 +40,7 @@ from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.values.task_states import TaskState
 from ...system import Actor, Timer
 from ...transport.host_table import HostTable
-from ...units import NS_PER_MS, ns_from_s
+from ...units import ns_from_s
 from ..channels.engine_channels import EngineChannels
 from ..copies.engine_pools import EnginePools
 from ..engine_messages import CallResult, NodesHere, ReplicaStates, RunReplicas
@@ -55,6 +55,7 @@ from ..volumes.writer_checks import WriterChecks
 from .cleanup import Cleanup
 from .compose_habits import ComposeHabits, Held
 from .kept_containers import KeptContainers
+from .list_pace import ListPace
 from .listening import ListeningReplicas
 from .members import EngineMembers
 from .monitor import ReplicaMonitor
@@ -77,11 +78,6 @@ RESTING_POLL_S = 8.0
 """The interval of lists once all replicas run, and nothing has happened for CALM_S. Runtimes that cannot rule out
 changes still cause a list every second, see `Runtime.events`."""
 CALM_S = 10.0
-LIST_INTERVAL_MS = 50
-"""The minimum interval between two lists. Reading a list costs the engine as much as a tenth of a start."""
-LIST_INTERVAL_PER_REPLICA_MS = 0.5
-"""The minimum interval between two lists, for each replica in them. Longer lists take more time, so this applies to
-more than a hundred replicas."""
 
 Obstacle = Cause | Held
 StartCheck = Callable[[Callable[[Obstacle | None], None]], None]
@@ -118,8 +114,7 @@ class Engine(Actor):
         """When something last happened, or was waited for."""
         self._is_listing = False
         self._lists_again = False
-        self._requested_ns = -LIST_INTERVAL_MS * NS_PER_MS
-        self._interval_ns = LIST_INTERVAL_MS * NS_PER_MS
+        self._pace = ListPace()
         self._timer: Timer | None = None
         self._busy: dict[ReplicaKey, None] = {}
         """Tasks that have a call in progress."""
@@ -339,12 +334,12 @@ class Engine(Actor):
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        wait_ns = self._requested_ns + self._interval_ns - self.context.now_ns()
+        wait_ns = self._pace.wait_ns(self.context.now_ns())
         if wait_ns > 0:
             self._timer = self.context.after_ns(wait_ns, _Look())
             return
         self._is_listing, self._lists_again = True, False
-        self._requested_ns = self.context.now_ns()
+        self._pace.note_request(self.context.now_ns())
         self._touched = dict(self._busy)
         self._outage.expect_list()
         routing = self._decide_routing() if self._is_known else None
@@ -370,8 +365,7 @@ class Engine(Actor):
         else:
             self._outage.note_list()
             self._is_known = True
-            interval_ms = max(LIST_INTERVAL_MS, LIST_INTERVAL_PER_REPLICA_MS * len(result.value.replicas))
-            self._interval_ns = round(interval_ms * NS_PER_MS)
+            self._pace.note_length(len(result.value.replicas))
             self._follow_list(result.value)
         # Only now, because a new request would reset `_touched`, which belongs to this list.
         self._is_listing = False
@@ -379,7 +373,7 @@ class Engine(Actor):
             self._request_list()
         elif self._timer is None:
             poll_s = RESTING_POLL_S if self._is_at_rest() else POLL_S
-            self._timer = self.context.after_ns(max(ns_from_s(poll_s), 2 * self._interval_ns), _Look())
+            self._timer = self.context.after_ns(max(ns_from_s(poll_s), 2 * self._pace.interval_ns), _Look())
 
     def _is_at_rest(self) -> bool:
         """Check whether nothing has happened for a while and nothing is expected, so that lists can be rare."""

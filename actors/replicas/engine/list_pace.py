@@ -1,0 +1,33 @@
+"""Limits how often an Engine reads its list, which costs the engine as much as a tenth of a start.
+
+The limit is an average. Each step towards a start waits for a list, so a few lists may follow each other at once.
+"""
+
+from __future__ import annotations
+
+from ...units import NS_PER_MS
+
+MIN_INTERVAL_MS = 50
+INTERVAL_PER_REPLICA_MS = 0.5
+"""Longer lists take more time, so this applies to more than a hundred replicas."""
+MAX_AHEAD_MS = 250
+"""How much earlier a list may be read than with even intervals."""
+
+
+class ListPace:
+    """A leaky bucket for the lists of one Engine."""
+
+    def __init__(self) -> None:
+        self.interval_ns = MIN_INTERVAL_MS * NS_PER_MS
+        self._even_ns = 0
+        """When the next list would be allowed if all had kept the interval."""
+
+    def wait_ns(self, now_ns: int) -> int:
+        """Return the time until the next list is allowed."""
+        return max(0, self._even_ns - MAX_AHEAD_MS * NS_PER_MS - now_ns)
+
+    def note_request(self, now_ns: int) -> None:
+        self._even_ns = max(self._even_ns, now_ns) + self.interval_ns
+
+    def note_length(self, replicas: int) -> None:
+        self.interval_ns = round(max(MIN_INTERVAL_MS, INTERVAL_PER_REPLICA_MS * replicas) * NS_PER_MS)
