@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Sequence
-from time import sleep
+from time import monotonic_ns, sleep
 
 from .stack import Stack
 
@@ -21,14 +21,20 @@ def sleep_briefly() -> None:
 class OtherThreads:
     """The threads beside the one that runs a system."""
 
-    def __init__(self, older: Sequence[threading.Thread]) -> None:
+    def __init__(self, older: Sequence[threading.Thread], *, one_clock: bool) -> None:
         self._older = older
+        self._one_clock = one_clock
+        self.simulated: set[threading.Thread] = set()
+        """Those that only run in their turns."""
         self._patience_ns = MAX_PATIENCE_NS
         self._now_ns = self._waited_ns = 0
 
-    def has_new(self) -> bool:
-        """Whether a thread runs that was started after the system."""
-        return any(thread not in self._older for thread in _list_others())
+    def list_new(self) -> list[threading.Thread]:
+        """List the real threads that were started after the system."""
+        return [thread for thread in self._list_real() if thread not in self._older]
+
+    def _list_real(self) -> list[threading.Thread]:
+        return [thread for thread in _list_others() if thread not in self.simulated]
 
     def note_activity(self) -> None:
         """A thread has ended a wait, so waiting for it was not in vain."""
@@ -41,12 +47,16 @@ class OtherThreads:
             self._now_ns, self._waited_ns = now_ns, 0
         if due_ns is not None and now_ns + self._waited_ns >= due_ns:
             return False
-        if not self.has_new():
-            if not (with_older and self._patience_ns > 0 and _list_others()):
-                return False
-            self._patience_ns -= POLL_NS
+        # On one clock, an idle server must not make an hour take an hour.
+        is_awaited = not (self._one_clock and due_ns is not None) and bool(self.list_new())
+        if not (is_awaited or (with_older and self._patience_ns > 0 and self._list_real())):
+            return False
+        began_ns = monotonic_ns()
         sleep_briefly()
-        self._waited_ns += POLL_NS
+        slept_ns = monotonic_ns() - began_ns
+        self._waited_ns += slept_ns
+        if not is_awaited:
+            self._patience_ns -= slept_ns
         return True
 
 

@@ -206,10 +206,19 @@ class _Inbox:
             if context is None:
                 self._early.append((message, promise))
                 return
-        if context.is_current:
-            self._system.post_request(context.cell, message, promise)
+
+        def deliver(visits: dict[str, int]) -> None:
+            message.visits.update(visits)
+            if context.is_current:
+                self._system.post_request(context.cell, message, promise)
+            else:
+                promise.fail(NoSuchActor(context.name))
+
+        waits = self._system._waits
+        if waits is not None and waits.is_on_stack:
+            waits.polling.send(context.name, deliver)
         else:
-            promise.fail(NoSuchActor(context.name))
+            deliver({})
 
     def _answer(self, message: FromPykka, result: Promise, answer: Promise) -> None:
         """Answer as Pykka does if the actor has ended first."""

@@ -4,7 +4,7 @@ internals of Pykka this needs, and why."""
 from __future__ import annotations
 
 import logging
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import pykka
@@ -32,6 +32,8 @@ class FromPykka:
 
     message: Any
     has_caller: bool
+    visits: dict[str, int] = field(default_factory=dict, compare=False, repr=False)
+    """In virtual time, see one_clock/polling.py."""
 
     @property
     def is_stop(self) -> bool:

@@ -7,18 +7,25 @@ called it: each blocks until the other hands control back.
 from __future__ import annotations
 
 import linecache
+import re
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Lock, Thread, local
-from time import process_time
+from time import monotonic, process_time
 from types import FrameType
 
 from .errors import Interrupted
 
 MAX_IDLE_S = 3.0
 """The real time after which a handler that neither returns nor computes is examined."""
+MAX_BLOCKED_S = 60.0
+"""The real time after which nobody expects it to return."""
+CHECK_S = 0.1
+_LOCK = re.compile(r"^with\b|\.(?:acquire|get)\(")
+_SOCKET = re.compile(r"\.(?:recv|recvfrom|recv_into|_?accept)\(|\bselect\.select\(|_selector\.")
+real_start, real_join = Thread.start, Thread.join
 _LIBRARIES = ("pykka.", "threading.", "queue.", "concurrent.futures.", f"{__package__}.")
 
 
@@ -46,6 +53,41 @@ def interruptible() -> Iterator[None]:
             raise interruption
 
 
+def is_at_lock(frame: FrameType | None) -> bool:
+    """Check whether a blocked thread seems to wait for a lock or a SimpleQueue. Only its line of code tells."""
+    return _LOCK.search(_read_line(frame)) is not None
+
+
+def is_at_socket(frame: FrameType | None) -> bool:
+    """Check whether a blocked thread seems to wait for a socket."""
+    return _SOCKET.search(_read_line(frame)) is not None
+
+
+def _read_line(frame: FrameType | None) -> str:
+    return "" if frame is None else linecache.getline(frame.f_code.co_filename, frame.f_lineno or 0).strip()
+
+
+class Blockage:
+    """Measures in real time how long a thread keeps all others from running."""
+
+    def __init__(self) -> None:
+        self.restart()
+
+    def restart(self) -> None:
+        self._began_s = self._checked_s = monotonic()
+        self._used_s = process_time()
+
+    def is_idle(self) -> bool:
+        """Check, once every MAX_IDLE_S, whether the process has hardly computed."""
+        if monotonic() - self._checked_s < MAX_IDLE_S:
+            return False
+        before_s, self._used_s, self._checked_s = self._used_s, process_time(), monotonic()
+        return self._used_s - before_s < MAX_IDLE_S / 50
+
+    def is_too_long(self) -> bool:
+        return monotonic() - self._began_s > MAX_BLOCKED_S
+
+
 class Stack(Thread):
     """Runs one function at a time, which can suspend itself."""
 
@@ -62,18 +104,18 @@ class Stack(Thread):
 
     # -- for the thread that runs the system
 
-    def call(self, work: Callable[[], object] | None, on_idle: Callable[[], None]) -> BaseException | None:
+    def call(self, work: Callable[[], object] | None, may_leave: Callable[[Blockage], bool]) -> BaseException | None:
         """Begin `work`, or continue the suspended work with None, until it ends or is suspended. Returns what it has
-        raised. `on_idle` is called while it blocks in real time."""
+        raised. While that takes long in real time, `may_leave` decides whether to stop waiting."""
         if self.ident is None:
             self.start()
         self._work = work
         self._may_run.release()
-        used_s = process_time()
-        while not self._has_yielded.acquire(timeout=MAX_IDLE_S):
-            before_s, used_s = used_s, process_time()
-            if used_s - before_s < MAX_IDLE_S / 50:
-                on_idle()
+        blockage = None
+        while not self._has_yielded.acquire(timeout=CHECK_S):
+            blockage = blockage or Blockage()
+            if may_leave(blockage):
+                break
         error, self._error = self._error, None
         return error
 
@@ -88,21 +130,17 @@ class Stack(Thread):
         """Let the thread end by itself, if its work ever does."""
         self._is_over, self.interruption = True, Interrupted(None)
 
-    def current_line(self) -> str:
-        """Return the line of source code that the thread is executing."""
-        frame = self._frame()
-        return "" if frame is None else linecache.getline(frame.f_code.co_filename, frame.f_lineno).strip()
-
     def describe_place(self) -> str:
         """Return the function, file and line that the program has reached."""
-        frame = self._frame()
+        frame = self.find_frame()
         while frame is not None and f"{frame.f_globals.get('__name__')}.".startswith(_LIBRARIES):
             frame = frame.f_back
         if frame is None:
             return "in a handler"
         return f"in {frame.f_code.co_name} at {Path(frame.f_code.co_filename).name}:{frame.f_lineno}"
 
-    def _frame(self) -> FrameType | None:
+    def find_frame(self) -> FrameType | None:
+        """Return the frame that the thread is executing."""
         return sys._current_frames().get(self.ident or 0)
 
     # -- on the stack
@@ -128,3 +166,31 @@ class Stack(Thread):
         except BaseException as error:
             self._error = error
         self.interruption = None
+
+
+class ThreadStack(Stack):
+    """Lets a thread of the program take turns. It uses that thread instead of its own, so the program finds the
+    `current_thread` and `is_alive` that it expects. `prepare_end` is called before the system interrupts it."""
+
+    def __init__(self, thread: Thread, prepare_end: Callable[[], None]) -> None:
+        super().__init__(thread.name)
+        self.thread, self.prepare_end = thread, prepare_end
+
+    @property
+    def ident(self) -> int | None:
+        return self.thread.ident
+
+    def serve(self, run: Callable[[], None]) -> None:
+        """In the thread: wait for the first turn, and call its function."""
+        _thread.stack = self
+        self._may_run.acquire()
+        try:
+            with suppress(Interrupted):
+                if self.interruption is None:
+                    run()
+        finally:
+            _thread.stack = None
+            self._has_yielded.release()
+
+    def end(self) -> None:
+        real_join(self.thread)

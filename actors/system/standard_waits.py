@@ -10,11 +10,13 @@ import queue
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Iterable
 from contextlib import suppress
-from typing import Any
+from types import FrameType
+from typing import Any, NamedTuple
 
 from .forked import tell_if_forked
+from .one_clock.callers import find_caller
 from .promise import Promise
 from .stack import current_stack
 from .waits import Awaited, Waits
@@ -22,10 +24,20 @@ from .waits import Awaited, Waits
 _real_wait, _real_sleep, _real_clock = threading.Condition.wait, time.sleep, time.monotonic
 
 
+class Replacement(NamedTuple):
+    """An attribute of a module or a class, with its two values."""
+
+    owner: object
+    name: str
+    real: Any
+    simulated: Any
+
+
 class _OpenSystems:
     """The systems that simulate waits, each with the threads that have started Pykka actors in it."""
 
     def __init__(self) -> None:
+        self.replaced: list[Replacement] = []
         self.forked()
         tell_if_forked(self)
 
@@ -39,23 +51,32 @@ class _OpenSystems:
 _open = _OpenSystems()
 
 
-def simulate_waits(waits: Waits) -> None:
-    """From now on, the waits of this thread and of the system's stacks run the system."""
+def open_simulation(waits: Waits, replacements: Iterable[Replacement]) -> None:
+    """Replace the waits of the standard library, and these other parts of it."""
     with _open.lock:
-        threads = _open.threads.get(waits, frozenset())
-        _open.threads = _open.threads | {waits: threads if current_stack() else threads | {threading.current_thread()}}
-        for owner, name, real, simulated in _REPLACEMENTS:
-            if getattr(owner, name, None) is real:  # Otherwise, it is ours already, or the mock of a test.
-                setattr(owner, name, simulated)
+        _open.threads = _open.threads | {waits: _open.threads.get(waits, frozenset())}
+        for one in (*_WAITS, *replacements):
+            if getattr(one.owner, one.name, None) is one.real:  # Otherwise, it is ours already, or the mock of a test.
+                setattr(one.owner, one.name, one.simulated)
+                _open.replaced.append(one)
+
+
+def simulate_waits(waits: Waits) -> None:
+    """From now on, the waits of this thread run the system."""
+    open_simulation(waits, ())
+    if current_stack() is None:
+        with _open.lock:
+            _open.threads = _open.threads | {waits: _open.threads[waits] | {threading.current_thread()}}
 
 
 def stop_simulating(waits: Waits) -> None:
     """Forget a system, and restore the standard library after the last one."""
     with _open.lock:
         _open.threads = {other: threads for other, threads in _open.threads.items() if other is not waits}
-        for owner, name, real, simulated in _REPLACEMENTS:
-            if not _open.threads and getattr(owner, name, None) is simulated:
-                setattr(owner, name, real)
+        while _open.replaced and not _open.threads:
+            one = _open.replaced.pop()
+            if getattr(one.owner, one.name, None) is one.simulated:
+                setattr(one.owner, one.name, one.real)
 
 
 def list_own_systems() -> list[Waits]:
@@ -69,6 +90,15 @@ def find_simulation() -> Waits | None:
     if not systems or any(waits.is_inside and not waits.is_on_stack for waits in systems):
         return None
     return systems[-1]
+
+
+def find_program(frame: FrameType) -> Waits | None:
+    """Return the system whose program makes a call from this frame, even if it has started no actor yet."""
+    if not _open.threads or find_caller(frame) is None:
+        return None
+    if list_own_systems():
+        return find_simulation()
+    return next((waits for waits in _open.threads if waits.test == threading.get_ident() and not waits.is_inside), None)
 
 
 def wait_for_notification(condition: Any, timeout_s: float | None, waits: Waits, awaited: Awaited) -> bool:
@@ -117,19 +147,25 @@ class _Sleep:
     """Not a function, which would become a method where a class keeps `time.sleep` as an attribute."""
 
     def __call__(self, seconds: float, /) -> None:
+        waits = find_program(sys._getframe(1))
+        self.sleep(seconds, takes_real_time=waits is None or not waits.system.one_clock)
+
+    def sleep(self, seconds: float, /, *, takes_real_time: bool) -> None:
+        """`takes_real_time` only applies to the test, which may be waiting for another process."""
         waits = find_simulation()
         if waits is None or not seconds >= 0:
             _real_sleep(seconds)
             return
         end_s = _real_clock() + seconds
         waits.wait(Promise(), seconds, Awaited.SLEEP)
-        if not waits.is_on_stack:  # A test may be waiting for another process.
+        if takes_real_time and not waits.is_on_stack:
             _real_sleep(max(0.0, end_s - _real_clock()))
 
 
-_REPLACEMENTS: tuple[tuple[object, str, Callable[..., Any], Callable[..., Any]], ...] = (
-    (threading.Condition, "wait", _real_wait, _wait),
-    (threading, "_time", _real_clock, _read_clock),
-    (queue, "time", _real_clock, _read_clock),
-    (time, "sleep", _real_sleep, _Sleep()),
+simulated_sleep = _Sleep()
+_WAITS = (
+    Replacement(threading.Condition, "wait", _real_wait, _wait),
+    Replacement(threading, "_time", _real_clock, _read_clock),
+    Replacement(queue, "time", _real_clock, _read_clock),
+    Replacement(time, "sleep", _real_sleep, simulated_sleep),
 )

@@ -41,6 +41,7 @@ from .plain_actors import PlainHost, spawn_plain, starting_in
 from .promise import CallersPromise, Promise
 from .pykka_bridge import FromPykka, error_for_caller
 from .supervision import Supervision
+from .waits import Waits
 
 _logger = logging.getLogger("raftyard")
 
@@ -89,6 +90,8 @@ class System(Supervision):
     processor was busy with others. Virtual time never stalls."""
     is_forked = False
     """Whether this is the copy in a forked process, where nothing runs."""
+    _waits: Waits | None = None
+    """In virtual time, once there is an ordinary Pykka program."""
     wrong_context: type[Context]
     """The clocks of actors with a wrong one."""
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from functools import partial
 from hashlib import sha256
 from heapq import heapify, heappop, heappush
@@ -19,9 +20,11 @@ from ..crashes import forget_crash, record_crash
 from .cell import Cell, Control, Item, State
 from .context import Context, Timer
 from .errors import BLOCKING, AskInHandler, AskTimeout, Deadlock, Interrupted
+from .one_clock.clocks import warn_of_dates
+from .one_clock.replacements import list_replacements
 from .plain_actors import PlainHost
 from .promise import Promise
-from .standard_waits import simulate_waits, stop_simulating
+from .standard_waits import open_simulation, simulate_waits, stop_simulating
 from .system import Scheduled, System
 from .waits import Awaited, Waits
 
@@ -109,6 +112,9 @@ class Virtual(System):
     different actors, reproducibly, while the messages of each actor keep their order. `codec_check` encodes and
     decodes every message that is a msgspec.Struct before it is handled. With `raise_crashes`, an unexpected crash is
     raised to the caller of `run`, after supervision has handled it. The wall clock starts at `epoch_ns` after 1970.
+
+    With `one_clock`, the timers, threads, clocks and random numbers of a Pykka program follow virtual time and the
+    seed. Otherwise they are real, which causes a warning unless it is False.
     """
 
     wrong_context = WrongVirtualContext
@@ -123,8 +129,10 @@ class Virtual(System):
         with_digest: bool = True,
         events: int = 10_000,
         epoch_ns: int = EPOCH_NS,
+        one_clock: bool | None = None,
     ) -> None:
         super().__init__(seed, events)
+        self.one_clock = one_clock
         self.clock_ns = 0
         self._epoch_ns = epoch_ns
         # Contains a cell once for each item in its mailbox: the cells to process at the current time.
@@ -144,7 +152,7 @@ class Virtual(System):
         self._raise_crashes = raise_crashes
         self._surfaced: BaseException | None = None
         self._can_inline = shuffle_seed is None and not codec_check
-        self._waits: Waits | None = None
+        self._waits = None
         self._older_threads = threading.enumerate()
 
     # -- time
@@ -164,6 +172,8 @@ class Virtual(System):
         end = self._end_of_run(for_s, until_ns)
         self._enter("run()")
         try:
+            if self._waits is not None:
+                self._waits.polling.hurry()
             while True:
                 self._drain()
                 if not self._advance(end):
@@ -176,6 +186,8 @@ class Virtual(System):
         """Run until `predicate` is true, which is evaluated after every message. Returns False if that does not
         happen within `within_s`."""
         end = self.clock_ns + round(within_s * 1e9)
+        if self._waits is not None:
+            self._waits.polling.hurry()
         while not predicate():
             if not self._step(end):
                 self.clock_ns = max(self.clock_ns, end)
@@ -194,6 +206,14 @@ class Virtual(System):
         return self._digest.hexdigest()
 
     # -- for code outside of actors
+
+    def capture_pykka(self) -> AbstractContextManager[None]:
+        """See System.capture_pykka. With `one_clock`, this thread follows virtual time until the system is closed."""
+        if not self._is_closed:
+            waits = self._open_waits()
+            if self.one_clock:
+                simulate_waits(waits)
+        return super().capture_pykka()
 
     def ask(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:
         """See System.ask. Runs the system until there is an answer."""
@@ -259,8 +279,12 @@ class Virtual(System):
                 waits.end_stacks()
                 stop_simulating(waits)
             self._leave()
+            if waits is not None:
+                waits.watchdog.end()
         self.ready.clear()
         self.heap.clear()
+        if waits is not None:
+            waits.notices.raise_error()
 
     def _close_cell(self, cell: Cell) -> None:
         if cell.state in (State.RUNNING, State.RESTARTING):
@@ -336,12 +360,18 @@ class Virtual(System):
     def _launched(self, cell: Cell) -> None:
         if not isinstance(cell.actor, PlainHost):
             return
+        waits = self._open_waits()
+        waits.add_stack(cell)
+        simulate_waits(waits)
+        warn_of_dates(waits, type(cell.actor._pykka_actor))
+
+    def _open_waits(self) -> Waits:
         if self._waits is None:
             self._waits, self._can_inline = Waits(self, self._older_threads), False
             if self._is_running:
                 self._waits.begin_driving()
-        self._waits.add_stack(cell)
-        simulate_waits(self._waits)
+            open_simulation(self._waits, list_replacements(one_clock=bool(self.one_clock)))
+        return self._waits
 
     def _post_control(self, cell: Cell, control: Control, message: Any = None, *, first: bool = False) -> None:
         if self._waits is None or cell.stack is None or not self._waits.apply_fault(cell, control, message):

@@ -7,7 +7,6 @@ other, so the seed decides who continues first.
 from __future__ import annotations
 
 import logging
-import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -15,16 +14,23 @@ from enum import Enum
 from functools import partial
 from heapq import heapify
 from math import inf
-from threading import Lock, Thread, get_ident
+from random import Random
+from threading import Lock, RLock, Thread, Timer, current_thread, get_ident
 from typing import TYPE_CHECKING, Any
 
 from ..crashes import record_crash
+from .actor import Actor
 from .cell import Cell, Control, State
 from .errors import Deadlock, Interrupted, OnPurpose
 from .messages import Restart
+from .one_clock.callers import is_debugged
+from .one_clock.notices import Notices
+from .one_clock.polling import Polling
+from .one_clock.watchdog import Watchdog
 from .other_threads import OtherThreads, sleep_briefly
 from .promise import Promise
-from .stack import Stack, current_stack
+from .pykka_bridge import FromPykka
+from .stack import Blockage, Stack, ThreadStack, current_stack, is_at_lock, is_at_socket, real_join
 
 if TYPE_CHECKING:
     from .virtual import Virtual
@@ -32,14 +38,17 @@ if TYPE_CHECKING:
 _logger = logging.getLogger("raftyard")
 
 MAX_IGNORED_INTERRUPTIONS = 100
-_REAL_WAIT = re.compile(r"^with\b|\.(?:acquire|get)\(")
+MAX_STEPS_OF_WAIT = 300_000
+"""Timers and polling never end, so a wait without a timeout fails after so many steps, and a virtual hour."""
+_HOUR_NS = 3600 * 10**9
 
 
 class Awaited(Enum):
     """What somebody waits for, if it is not the answer of a certain actor."""
 
     FUTURE = "a future"
-    CONDITION = "an event, a queue or a condition"
+    CONDITION = "an event, a lock, a queue or a condition"
+    THREAD = "the end of a thread"
     SLEEP = "the end of a sleep"
 
 
@@ -57,7 +66,7 @@ class _Wait:
 
 @dataclass(eq=False)
 class _Runner:
-    """The state of a cell that has a stack."""
+    """The state of a cell that has a stack: an actor, or a thread of the program."""
 
     cell: Cell
     stack: Stack
@@ -76,10 +85,19 @@ class Waits:
         self._by_stack: dict[Stack | None, _Runner] = {}
         self._abandoned: list[Stack] = []
         self._open_waits: dict[_Wait, None] = {}  # those that a real thread could end
-        self._threads = OtherThreads(older_threads)
+        self._threads = OtherThreads(older_threads, one_clock=bool(system.one_clock))
         self._deadlock: Deadlock | None = None
         self._driver: int | None = None  # the thread that is running the system
         self._driving = Lock()
+        self._releasing = RLock()  # A thread must not begin a wait while it is being released.
+        self._started_threads = 0
+        self.test = get_ident()
+        self.runs = 0
+        """How often anybody has run the system."""
+        self.random = Random(f"program/{system.seed}")
+        self.notices = Notices(system.one_clock)
+        self.polling = Polling(system, self.notices)
+        self.watchdog = Watchdog(self)
 
     # -- who runs
 
@@ -87,6 +105,7 @@ class Waits:
         """Wait until no other thread runs the system. The program's threads do so while they wait for answers."""
         self._driving.acquire()
         self._driver = get_ident()
+        self.runs += 1
 
     def end_driving(self) -> None:
         """Let other threads run the system."""
@@ -103,7 +122,21 @@ class Waits:
         """Whether the system has called the caller."""
         return self._driver == get_ident() or self.is_on_stack
 
+    @property
+    def is_held_up(self) -> bool:
+        """Whether the program has something to do, but nobody runs the system."""
+        return self._driver is None and bool(self._runners) and bool(self.system.ready or self.system.heap)
+
     # -- turns
+
+    def add_thread(self, stack: ThreadStack) -> None:
+        """Give a thread of the program turns. Its cell has neither an actor nor messages."""
+        self._started_threads += 1
+        cell = Cell(stack.thread.name, -self._started_threads, Actor, (), {}, Restart.never(), None, False)
+        cell.stack = stack
+        self._runners[cell] = self._by_stack[stack] = _Runner(cell, stack)
+        self._threads.simulated.add(stack.thread)
+        self.system._wake(cell)
 
     def add_stack(self, cell: Cell) -> None:
         """Give a cell its stack, whose thread starts with the first turn."""
@@ -113,11 +146,12 @@ class Waits:
     def take_turn(self, cell: Cell) -> bool:
         """Continue the cell's waiting handler, or handle its next item. Returns False if it can do neither."""
         runner = self._runners[cell]
-        if runner.wait is None:
+        wait = runner.wait
+        if wait is None and not isinstance(runner.stack, ThreadStack):
             if not cell.mailbox:
                 return False
-            self._run(runner, partial(self.system._handle_next, cell))
-        elif runner.stack.interruption is not None or (runner.wait.is_over and not runner.is_paused):
+            self._run(runner, partial(self._handle_next, cell))
+        elif wait is None or runner.stack.interruption is not None or (wait.is_over and not runner.is_paused):
             self.system._mark_continuation(cell)
             self._run(runner, None)
         else:
@@ -125,15 +159,20 @@ class Waits:
             return False
         return True
 
+    def _handle_next(self, cell: Cell) -> None:
+        message = cell.mailbox[0][0]
+        self.polling.begin_handler(message.visits if type(message) is FromPykka else {})
+        self.system._handle_next(cell)
+
     def _run(self, runner: _Runner, work: Callable[[], object] | None) -> None:
         try:
-            error = runner.stack.call(work, partial(self._refuse_real_wait, runner))
+            error = runner.stack.call(work, partial(self._examine_blockage, runner))
         except BaseException:  # also Ctrl-C, or the timeout of a test
             self._abandon(runner)
             raise
         if runner.ignored_interruptions > MAX_IGNORED_INTERRUPTIONS:
             self._abandon(runner)
-        elif runner.wait is None:
+        elif runner.wait is None and runner.cell.stack is not None:
             self._end_turn(runner)
         deadlock, self._deadlock = self._deadlock, None
         if failure := deadlock or error:
@@ -142,13 +181,15 @@ class Waits:
     def _end_turn(self, runner: _Runner) -> None:
         self.system.ready.extend([runner.cell] * runner.missed_turns)
         runner.missed_turns = runner.ignored_interruptions = 0
-        if runner.cell.state is State.ENDED:
-            self._forget(runner)
+        if runner.cell.state is State.ENDED or isinstance(runner.stack, ThreadStack):
             runner.stack.end()
+            self._forget(runner)
 
     def _forget(self, runner: _Runner) -> None:
         runner.cell.stack = None
         del self._runners[runner.cell], self._by_stack[runner.stack]
+        if isinstance(runner.stack, ThreadStack):
+            self._threads.simulated.discard(runner.stack.thread)
 
     def _abandon(self, runner: _Runner) -> None:
         """Kill an actor whose handler does not return, on a new stack."""
@@ -156,6 +197,8 @@ class Waits:
         runner.stack.abandon()
         self._abandoned.append(runner.stack)
         self._forget(runner)
+        if isinstance(runner.stack, ThreadStack):
+            return
         self.add_stack(cell)
         cell.restart = Restart.never()
         if cell.state is State.RUNNING:
@@ -168,20 +211,38 @@ class Waits:
 
     def wait(self, promise: Promise, timeout_s: float | None, awaited: Cell | Awaited) -> bool:
         """Wait in a handler or outside of actors, and return whether the promise is resolved. Raises Deadlock."""
+        self.polling.count_round(self._sleep_ns)
+        return self._wait(promise, None if timeout_s is None or timeout_s == inf else _to_ns(timeout_s), awaited)
+
+    def read_clock_ns(self) -> int:
+        """Return the time on the caller's clock."""
+        self.polling.count_round(self._sleep_ns)
+        runner = self._by_stack.get(current_stack())
+        clock = None if runner is None else self.system._wrong_clocks.get(runner.cell.name)
+        return self.system.clock_ns if clock is None else clock.at(self.system.clock_ns)
+
+    def _sleep_ns(self, time_ns: int) -> None:
+        self._wait(Promise(), time_ns, Awaited.SLEEP)
+
+    def _wait(self, promise: Promise, timeout_ns: int | None, awaited: Cell | Awaited) -> bool:
         if current_stack() in self._abandoned:
             raise Interrupted(None)
-        timeout_ns = None if timeout_s is None or timeout_s == inf else _to_ns(timeout_s)
         wait = _Wait(promise, awaited, has_timeout=timeout_ns is not None)
         if isinstance(awaited, Awaited):
             self._open_waits[wait] = None
             promise.on_settled(self._note_thread)
-        try:
+        with self._releasing:
             if (runner := self._by_stack.get(current_stack())) is not None:
+                runner.wait = wait
+        try:
+            if runner is not None:
                 self._wait_on_stack(runner, wait, timeout_ns)
             else:
                 self._wait_outside(wait, timeout_ns)
         finally:
             self._open_waits.pop(wait, None)
+            if runner is not None:
+                runner.wait = None
         return promise.kept
 
     def _wait_on_stack(self, runner: _Runner, wait: _Wait, timeout_ns: int | None) -> None:
@@ -197,17 +258,13 @@ class Waits:
             wait.has_expired = True
             wake()
 
-        runner.wait = wait
-        try:
-            if timeout_ns is None:
-                self._refuse_cycle(runner)
-            else:
-                clock = system._wrong_clocks.get(cell.name)
-                system.schedule(system.clock_ns + (timeout_ns if clock is None else clock.really(timeout_ns)), expire)
-            wait.promise.on_settled(wake)
-            stack.suspend()
-        finally:
-            runner.wait = None
+        if timeout_ns is None:
+            self._refuse_cycle(runner)
+        else:
+            clock = system._wrong_clocks.get(cell.name)
+            system.schedule(system.clock_ns + (timeout_ns if clock is None else clock.really(timeout_ns)), expire)
+        wait.promise.on_settled(wake)
+        stack.suspend()
         if wait.has_timeout and not wait.has_expired:
             system.heap[:] = [entry for entry in system.heap if entry[2] is not expire]
             heapify(system.heap)
@@ -217,7 +274,12 @@ class Waits:
     def _wait_outside(self, wait: _Wait, timeout_ns: int | None) -> None:
         system = self.system
         end_ns = None if timeout_ns is None else system.clock_ns + timeout_ns
+        began_ns, first_run = system.clock_ns, self.runs
+        if self._driver is None and get_ident() == self.test:
+            self.polling.hurry()
         while not wait.promise.kept and (end_ns is None or system.clock_ns <= end_ns):
+            if end_ns is None and self.runs - first_run > MAX_STEPS_OF_WAIT:
+                self._refuse_endless_wait(wait, system.clock_ns - began_ns)
             if self._driver is not None:
                 sleep_briefly()
             elif not system._step(end_ns) and not wait.promise.kept:
@@ -240,7 +302,7 @@ class Waits:
         return is_held or bool(system.ready)
 
     def _note_thread(self, _: Promise) -> None:
-        if not self.is_inside:
+        if not self.is_inside and get_ident() != self.test and current_thread() not in self._threads.simulated:
             self._threads.note_activity()
 
     # -- deadlocks
@@ -266,14 +328,47 @@ class Waits:
                 return
             cycle.append(following)
 
-    def _refuse_real_wait(self, runner: _Runner) -> None:
-        """Raise Deadlock if the idle handler is in a wait that cannot be simulated, and that only another actor could
-        end. Nothing but its line of code tells that from a slow server or a debugger."""
-        line, place = runner.stack.current_line(), runner.stack.describe_place()
-        if _REAL_WAIT.search(line) and not self._threads.has_new():
-            what = f"{runner.cell.name} blocks all actors {place}, because locks and SimpleQueue are not simulated"
-            hint = "release locks before waiting, or use threading.Semaphore and queue.Queue, which are simulated"
+    def _refuse_endless_wait(self, wait: _Wait, waited_ns: int) -> None:
+        if waited_ns > _HOUR_NS and (self.system.one_clock or self.polling.has_paused):
+            what = f"the program has waited for {_name(wait.awaited)} for {waited_ns / 1e9:.0f} s of virtual time"
+            raise _report_deadlock(what + self.describe_waiting())
+
+    def _examine_blockage(self, runner: _Runner, blockage: Blockage) -> bool:
+        """Deal with a turn that takes long in real time. Returns True if a thread continues without turns. An actor
+        cannot, so this raises Deadlock if only others could end its wait."""
+        frame = runner.stack.find_frame()
+        if is_debugged(frame):
+            blockage.restart()
+            return False
+        is_idle = blockage.is_idle()
+        if isinstance(runner.stack, ThreadStack):
+            return (is_idle or is_at_socket(frame) or blockage.is_too_long()) and self._release_thread(runner)
+        blocks = f"{runner.cell.name} blocks all actors {runner.stack.describe_place()}"
+        if is_idle and is_at_lock(frame) and not self._has_busy_threads():
+            what = f"{blocks}, because this lock or SimpleQueue is not simulated"
+            hint = "release locks before waiting, or create them within capture_pykka of a Virtual with one_clock=True"
             raise _report_deadlock(what + self.describe_waiting(), hint)
+        if blockage.is_too_long():
+            hint = "other actors only run while this one waits for a future, an event, a queue or time.sleep"
+            raise _report_deadlock(f"{blocks}, and does not return", hint)
+        if self.system.one_clock and (is_idle or is_at_socket(frame)):
+            self.notices.warn(f"{blocks}, in a wait that is not simulated", frame)
+        return False
+
+    def _has_busy_threads(self) -> bool:
+        """Check whether a real thread could release a lock. Timers hold none until they expire."""
+        threads = self._threads.list_new()
+        return not all(isinstance(one, Timer) and vars(one.finished)["_cond"]._waiters for one in threads)
+
+    def _release_thread(self, runner: _Runner) -> bool:
+        """Let a thread run beside the system from now on, unless it is just ending its turn."""
+        with self._releasing:
+            if runner.wait is not None:
+                return False
+            self._forget(runner)
+        what = f"the thread {runner.cell.name} blocks {runner.stack.describe_place()}, which is not simulated"
+        self.notices.warn(f"{what}; it now runs in real time, so the run cannot be replayed", runner.stack.find_frame())
+        return True
 
     # -- faults
 
@@ -308,7 +403,8 @@ class Waits:
         """End all waiting handlers except for `on_stop`, so that their actors can stop."""
         runners = [runner for runner in self._list_waiting() if runner.cell.state is not State.STOPPING]
         for runner in reversed(runners):
-            self._interrupt(runner)
+            if not isinstance(runner.stack, ThreadStack):  # `on_stop` may end a thread, and join it.
+                self._interrupt(runner)
 
     def close_cell(self, cell: Cell, stop: Callable[[], None], timeout_s: float) -> None:
         """Call `stop` on the cell's stack. Other actors run while its `on_stop` waits, for at most `timeout_s`."""
@@ -331,6 +427,9 @@ class Waits:
 
     def end_stacks(self) -> None:
         """End the threads that are left after all actors have stopped."""
+        while threads := [stack for stack in self._by_stack if isinstance(stack, ThreadStack)]:
+            for thread in threads:
+                self._end_thread(thread)
         for runner in self._list_waiting():
             self._interrupt(runner)
         for runner in tuple(self._runners.values()):
@@ -338,7 +437,16 @@ class Waits:
                 self._forget(runner)
                 runner.stack.end()
         for stack in self._abandoned:
-            stack.join(0.1)
+            real_join(stack.thread if isinstance(stack, ThreadStack) else stack, 0.1)
+
+    def _end_thread(self, stack: ThreadStack) -> None:
+        runner = self._by_stack[stack]
+        stack.prepare_end()
+        if runner.wait is not None and runner.wait.is_over:
+            with suppress(Deadlock):
+                self._run(runner, None)
+        if stack in self._by_stack:
+            self._interrupt(runner)
 
 
 def _to_ns(timeout_s: float) -> int:

@@ -15,7 +15,8 @@ FILES = sorted(file for top in ("actors", "api", "cli", "raftyard") for file in 
 # Each of these is one object whose code is spread over several files.
 ONE_OBJECT = {
     "actors/raft": "core changing elections read_index replication roles snapshots",
-    "actors/system": "system actor cell context plain_actors pykka_bridge supervision virtual waits standard_waits",
+    "actors/system": "system actor cell context plain_actors pykka_bridge supervision virtual waits standard_waits "
+    "one_clock",
     "actors/state/tables": "cluster_tables restarted_nodes successors volume_places  services reserved_room",
     "actors/state/queries": "queries services waiting_reasons",
 }

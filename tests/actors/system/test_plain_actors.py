@@ -306,6 +306,7 @@ def test_the_program_waits_for_an_event_that_an_actor_sets(runtime):
     assert done.wait(60)
 
 
+@pytest.mark.filterwarnings("ignore:ThreadPoolExecutor does not follow")
 def test_a_handler_waits_for_a_thread_that_asks_another_actor(runtime):
     def delegate(_):
         with ThreadPoolExecutor(1) as pool:

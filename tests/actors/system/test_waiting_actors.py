@@ -303,6 +303,7 @@ def test_a_lock_that_a_waiting_actor_holds_is_reported(system, monkeypatch):
 # -- real threads
 
 
+@pytest.mark.filterwarnings("ignore:ThreadPoolExecutor does not follow")
 def test_a_timeout_waits_for_the_threads_of_the_program(system):
     def work():
         assert system_is_idle.acquire(timeout=60)
