@@ -341,7 +341,17 @@ class ServiceSummary(TypedDict):
     upgrade: NotRequired[UpgradeView]
 
 
-class EarlierSpec(TypedDict):
+class VersionOutcome(TypedDict, total=False):
+    """What is recorded of a service's version. A restart or scaling continues the one before it."""
+
+    release: int
+    """The release that has brought it."""
+    outcome: str
+    """As for a release."""
+    exact_image: str
+
+
+class EarlierSpec(VersionOutcome):
     """An earlier spec."""
 
     version: int
@@ -462,12 +472,16 @@ class PortView(TypedDict):
     """The address of the host with this problem, if the cluster has several."""
 
 
-class ServiceDetail(ServiceSummary):
+class ServiceDetail(ServiceSummary, VersionOutcome):
     """Also where it runs, why the other replicas wait, which tasks have ended, and earlier specs, newest first."""
 
     load_distribution: dict[str, int]
     history: list[PastTask]
     earlier: list[EarlierSpec]
+    rollback_to: NotRequired[int]
+    """The release to which a rollback of this service would return, or 0 if that is older than all releases."""
+    rollback: NotRequired["StackRollback"]
+    """After a rollback: what it does."""
     dangers: NotRequired[list["Danger"]]
     """After a change of a service with data."""
     verdict: NotRequired["RolloutView"]
@@ -789,6 +803,10 @@ class StackDetail(StackSummary):
     """Also the services themselves."""
 
     services: list[ServiceSummary]
+    release: NotRequired[int]
+    """The number of its newest release."""
+    rollback: NotRequired["StackRollback"]
+    """After a rollback: what it does."""
     verdict: NotRequired["RolloutView"]
     """With `?wait`."""
     dangers: NotRequired[list[Danger]]
@@ -804,19 +822,58 @@ class StackDetail(StackSummary):
     log_index: NotRequired[int]
 
 
+class ReleaseView(TypedDict):
+    """A deployment or a rollback that has changed a stack."""
+
+    number: int
+    outcome: str
+    """Of the services that it has changed: `worked`, `in-progress`, `failed`, `crashing` if they passed their update
+    but have kept crashing since their start, or `overtaken` if they were replaced or removed without a result."""
+    changes: dict[str, str]
+    """By service, in words. Variables and secrets appear without their values."""
+    images: dict[str, str]
+    """By service: the exact image, or its name until a host has resolved that."""
+    age_s: NotRequired[float]
+    author: NotRequired[str]
+    commit: NotRequired[str]
+    """Ends with `-dirty` if the project had changes that were not committed."""
+    restores: NotRequired[int]
+    """For a rollback: the release to which it has returned, or 0 if that is unknown."""
+
+
+class ReleaseList(TypedDict):
+    """The releases of a stack, newest first."""
+
+    stack: str
+    metadata: Metadata
+    results: list[ReleaseView]
+    rollback_to: NotRequired[int]
+    """The release to which a rollback would return."""
+
+
 class RestoredVersion(TypedDict):
     """The version to which a service returns."""
 
     version: int
-    """0 if an older server has stored it without its number."""
+    """0 if that number is unknown, or means another version since the service was removed."""
     image: str
 
 
 class StackRollback(TypedDict):
-    """The services that a rollback of a stack would bring back, change and remove."""
+    """The services that a rollback would bring back, change and remove."""
 
     version: int
-    """The current version of the stack, or 0 if it has been removed."""
+    """The current version of the stack or service, or 0 if it has been removed."""
+    release: NotRequired[int]
+    """The release that returns, or 0 if that is unknown."""
+    continues: NotRequired[bool]
+    """Whether it only continues a rollback that has yet to succeed."""
+    changes: NotRequired[dict[str, str]]
+    """By service, in words."""
+    risks: NotRequired[list[str]]
+    """With `to_release`: what needs `confirm`."""
+    expired: NotRequired[list[str]]
+    """The services that cannot return, because they were removed more than seven days ago."""
     restored: list[str]
     changed: list[str]
     removed: list[str]

@@ -47,6 +47,7 @@ if TYPE_CHECKING:
         NodeDetail,
         NodeFacts,
         NodeView,
+        ReleaseView,
         ServiceDetail,
         ServiceSummary,
         SettingsView,
@@ -129,7 +130,7 @@ class Client(OutputVerbs):
         return self._await_rollout(change, [self._patch(change, name, spec) for name, spec in specs.items()])
 
     def rollback(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
-        """Return services to the spec before their last update."""
+        """Return services to their newest version that worked and differs from what runs."""
         return self._act_on_services("rollback", services, within)
 
     def restart_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
@@ -206,10 +207,25 @@ class Client(OutputVerbs):
         """Remove stacks with all their services. With `within`, wait until their replicas have ended."""
         return self._remove("undeploy", [path_of("stacks", name) for name in listed(stacks)], within)
 
-    def rollback_stack(self, stacks: str | Iterable[str], *, within: Within = None) -> list[StackDetail]:
-        """Return stacks to their previous deployment, or undo their removal."""
+    def releases(self, stack: str) -> list[ReleaseView]:
+        """List the last ten releases of a stack, newest first."""
+        return self._ask("GET", path_of("stacks", stack, "releases"))["results"]
+
+    def rollback_stack(
+        self,
+        stacks: str | Iterable[str],
+        *,
+        to_release: int | None = None,
+        confirm: bool = False,
+        within: Within = None,
+    ) -> list[StackDetail]:
+        """Return stacks to their newest release that worked and differs from what runs, or undo their removal.
+
+        `to_release` selects a release. If that changes a credential, or the image, volumes or backups of a service with
+        data, this raises Conflict, unless you `confirm`."""
+        body = None if to_release is None else {"to_release": to_release, "confirm": confirm}
         change = self._begin_change("rollback", within)
-        changed = [self._send(change, "POST", path_of("stacks", name, "rollback")) for name in listed(stacks)]
+        changed = [self._send(change, "POST", path_of("stacks", name, "rollback"), body) for name in listed(stacks)]
         for stack in changed:
             self._report_deployment(stack)
         return self._await_rollout(change, changed)

@@ -12,7 +12,8 @@ Sections = dict[str, dict[str, tuple[str, str]]]
 EVERYDAY: Sections = {
     "Run the Compose project in this directory": {
         "up": ("stacks.commands.up", "Deploy the project, and wait until it runs."),
-        "rollback": ("stacks.commands.rollback", "Undo the last deployment of the project or a service."),
+        "releases": ("stacks.commands.releases", "List the last deployments, and what they changed."),
+        "rollback": ("stacks.commands.rollback", "Return the project or a service to an earlier release."),
         "down": ("stacks.commands.down", "Stop and remove the project, and keep its data."),
         "status": ("commands.status", "Show whether all is well, and how to fix what is not."),
         "ps": ("commands.replica_tables", "List the replicas of services."),

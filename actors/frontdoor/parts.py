@@ -46,6 +46,7 @@ from .services.past_usage import PastUsage
 from .services.plan_previews import PlanPreviews
 from .services.rebalancing import Rebalancing
 from .services.release_checks import ReleaseChecks
+from .services.releases import Releases
 from .services.rollouts import Rollouts
 from .services.services import Services
 from .services.stack_mounts import MountChecks
@@ -104,6 +105,7 @@ class Parts:
             WaitingServices(shared),
             PastUsage(shared, home),
             Stacks(shared, others, notes, kept, reading, domains),
+            Releases(shared, others, kept),
             MountChecks(shared, offer),
             PlanPreviews(shared, others, notes, kept, reading, domains),
             Rebalancing(shared),

@@ -57,6 +57,7 @@ EVENT_KINDS = {
     "cron-missed": "service, missed, up_to_ms; runs missed without a leader, and not made up for",
     "service-removed": "service, replicas (to be stopped)",
     "stack-set": "stack, services, version",
+    "stack-released": "stack, release, services, changes (names of fields) and images by service, commit, restores",
     "stack-rolled-back": "stack",
     "stack-removed": "stack, services",
     "tasks-placed": "service, replicas, runs [node, first slot, last slot]",

@@ -154,7 +154,7 @@ class Rules(IntEnum):
     DESCRIPTIONS_STAY_DISTINCT = 16
     """A service call finds a service by its description if that has more than ASCII (`services/call_names.py`)."""
     VERSIONS_KEEP_IMAGES = 16
-    """A rollback to any earlier version of a service gets the image that it had (`services/earlier_images.py`)."""
+    """A rollback to any earlier version of a service gets the image that it had (`tables/versions.py`)."""
     CONTAINERS_ARE_LIKE_COMPOSE = 16
     """A stack can ask for containers like those of Docker Compose (`services/like_compose.py`)."""
     REPLACED_DATA_IS_OUTRANKED = 16
@@ -174,7 +174,7 @@ class Rules(IntEnum):
     CAUSES_ARE_VALUES = 17
     """A notice about a replica has its cause as a value, beside its text (`causes/packed.py`)."""
     ROLLBACKS_RESTORE_WHAT_SERVED = 17
-    """Services and stacks record which versions have served, and only return to those (`services/deployments.py`)."""
+    """Services and stacks record which versions have served, and only return to those (`older_rollbacks/`)."""
     LOGS_HAVE_DRIVERS = 17
     """A spec can have a log driver with options, and a limit for swap."""
     RETRIES_ARE_ADVISED = 17
@@ -203,3 +203,5 @@ class Rules(IntEnum):
     """A stack records what it has of Docker's networking, which is the default of its ports (`specs/networking.py`)."""
     PORTS_CAN_BE_SWAPPED = 18
     """Services that would wait for each other's ports stop at once (`services/port_swaps.py`)."""
+    RELEASES_ARE_RECORDED = 18
+    """Stacks and services record their releases, and rollbacks are chosen before the log (`releases/`)."""

@@ -31,7 +31,7 @@ _QUESTIONS = frozenset(
         *("state", "call", "services", "service", "stacks", "stack", "stack-document", "slots", "tasks", "task"),
         *("volumes", "volume", "losses", "volume-backups", "node", "nodes", "machines", "running"),
         *("health", "usage", "settings", "rebalance", "plan", "known-stack", "holdings", "rollout"),
-        *("history", "open-problems", "drains", "removal", "stack-change"),
+        *("history", "open-problems", "drains", "removal", "stack-change", "stack-releases"),
     }
 )
 """What they may ask leaders (`leader/answers/`). Other answers contain secrets, keys or tokens."""

@@ -11,7 +11,7 @@ from falcon import Request
 
 from raftyard.actors.messages.replicas import ALL_LINES
 from raftyard.actors.parsing.errors import did_you_mean
-from raftyard.actors.requests import DescribeHistory, DescribeLogs
+from raftyard.actors.requests import COMMIT, DescribeHistory, DescribeLogs
 from raftyard.actors.units import NS_PER_MS, NS_PER_S, duration_ns
 
 from ..errors import Malformed
@@ -238,6 +238,9 @@ FIELDS = {
     "limit": Field(_limit, _LIMIT),
     "offset": Field(lambda req: _whole(req, "offset", 0), _WHOLE),
     "version": Field(lambda req: _whole(req, "version", 0), _WHOLE),
+    "to_release": Field(lambda req: _whole(req, "to_release", 0), _WHOLE, is_filter=True),
+    "to_version": Field(lambda req: _whole(req, "to_version", 0), _WHOLE, is_filter=True),
+    "commit": Field(lambda req: req.get_param("commit") or "", {"type": "string", "pattern": COMMIT}),
     "accept_loss": Field(lambda req: _flag(req, "accept_loss"), {"type": "boolean", "default": False}),
     "pull": Field(lambda req: _flag(req, "pull"), {"type": "boolean", "default": False}),
     "sizes": Field(lambda req: _flag(req, "sizes"), {"type": "boolean", "default": True}),

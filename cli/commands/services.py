@@ -27,7 +27,7 @@ from ..output.service_settings import settings_of
 from ..output.standbys import describe_upgrade, standbys_of
 from ..output.tables import SERVICES, TASKS
 from ..stacks.commands.logs import logs
-from ..stacks.commands.rollback import undo_service_changes
+from ..stacks.commands.rollback import RollbackOptions, roll_back_services
 from ..stacks.dangers import confirm_service_change, echo_dangers
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
 from .standbys import rebuild_standby, revert_upgrade, switchover, upgrade
@@ -226,8 +226,8 @@ def _update(
 def _rollback(
     client: Client, names: tuple[str, ...], to_version: int | None, is_waiting: bool, timeout_s: float
 ) -> None:
-    """Roll back services to their previous version, or undo their removal."""
-    undo_service_changes(client, names, to_version, timeout_s if is_waiting else None)
+    """Roll back services to the last version that worked, or undo their removal."""
+    roll_back_services(client, names, RollbackOptions(timeout_s if is_waiting else None, to_version=to_version))
 
 
 @service.command("restart", hidden=True)

@@ -16,6 +16,7 @@ from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted, some, span
 
 from .printing import Answer
+from .release_words import describe_release_event
 
 TOGETHER = ("link-", "tasks-", "membership-", "node-added", "node-removed", "node-down", "node-ready")
 NEAR_NS, LONGEST_NS = 100_000_000, 2_000_000_000
@@ -234,6 +235,7 @@ SPECIAL: dict[str, Callable[[list[Answer]], str]] = {
     "node-added": _nodes_added,
     "node-updated": _node_updated,
     "service-set": _service_set,
+    "stack-released": lambda events: describe_release_event(events[0]["data"]),
     "service-update": _service_update,
     "settings-changed": lambda events: "; ".join(_settings(events[0]["data"])),
     "replica-exited": _replica_exited,

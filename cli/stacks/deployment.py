@@ -15,10 +15,13 @@ from raftyard.actors.errors import InvalidRequest, RaftyardError
 from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.projects.copies import has_copies
+from raftyard.actors.projects.sources import project_folder
 from raftyard.actors.rollouts.waiting import versions_in
+from raftyard.api.calling.http_client import UnknownParameter
 from raftyard.api.calling.polling import poll
 from raftyard.api.calling.rollouts import RolloutReader
 from raftyard.api.client import Client
+from raftyard.projects.git_commit import find_commit
 from raftyard.projects.labels import find_compose_labels
 from raftyard.projects.local_engine import LocalEngine, find_local_engine
 
@@ -207,7 +210,11 @@ def _plan_stack(client: Client, deployment: Deployment, document: dict[str, Any]
 
 def _put_stack(client: Client, deployment: Deployment, document: dict[str, Any]) -> StackDetail:
     pull = "true" if deployment.pull else None
-    deployed = client.ask("PUT", f"stacks/{deployment.name}", document, version=deployment.version, pull=pull)
+    put = partial(client.ask, "PUT", f"stacks/{deployment.name}", document, version=deployment.version, pull=pull)
+    try:
+        deployed = put(commit=find_commit(project_folder(deployment.sources)) or None)
+    except UnknownParameter:
+        deployed = put()  # Older servers record no commit.
     return cast("StackDetail", deployed)
 
 

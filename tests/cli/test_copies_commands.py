@@ -150,7 +150,7 @@ def test_up_succeeds_after_a_takeover_has_undone_the_migration_of_its_release(sh
     assert [*shop.sim.hosts.find_host(copy["node"]).engine.completed.values()] == [1]
 
 
-def test_adding_the_line_a_drain_and_a_rollback_are_announced_and_raise_no_alarm(shop):
+def test_adding_the_line_a_drain_and_removing_the_line_are_announced_and_raise_no_alarm(shop):
     shop.write(copies=1)
     shop.run("up")
     shop.write()
@@ -163,7 +163,9 @@ def test_adding_the_line_a_drain_and_a_rollback_are_announced_and_raise_no_alarm
     assert not shop.list_alarms(8)
     assert [copy["node"] for copy in shop.copies()] == [source]
 
-    assert "The copies of shop_data are deleted" in shop.run("stack rollback shop --wait")
+    assert "differs from what runs" in shop.run("stack rollback shop", 1)
+    shop.write(copies=1)
+    assert "The copies of shop_data are deleted" in shop.run("up")
     assert "pool" not in shop.client.ask("GET", "volumes/shop_data")
 
 

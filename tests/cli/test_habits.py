@@ -193,7 +193,7 @@ def test_rollback_undoes_the_change_of_a_project_a_stack_or_a_service(project: C
     run("up")  # A rollback only returns to a version that has served.
     edit("nginx:1", "nginx:2")
     run("up")
-    assert run("rollback --dry-run").startswith("changed: shop_web\nshop_web returns to version 1 (")
+    assert run("rollback --dry-run") == "stack shop returns to release 1\n  web: image nginx:1\n"
     assert image_of(client, "shop_web") == "nginx:2"
     assert "stack shop rolled back" in run("rollback")
     assert image_of(client, "shop_web") == "nginx:1"
@@ -206,7 +206,7 @@ def test_rollback_undoes_the_change_of_a_project_a_stack_or_a_service(project: C
     assert "wbe" in run("rollback wbe", 4)
     monkeypatch.chdir("/")
     run("stack remove shop")
-    assert "restored: shop_db, shop_web" in run("rollback --no-wait shop")
+    assert "db, web: restored" in run("rollback --no-wait shop")
 
 
 def test_options_before_a_command_select_the_project(client: Client, monkeypatch, capfd) -> None:

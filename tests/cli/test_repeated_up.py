@@ -134,4 +134,4 @@ def test_a_failed_up_ends_with_the_state_of_each_service_and_a_command_that_rest
     shop.write(web=QUICK | {"environment": ["A=1"]}, worker=QUICK | broken)
     *_, web, worker, _, command = shop.run("up", 1).stderr.splitlines()
     assert (web, worker) == ("  web runs the new version 2", "  worker is broken with the new version 2")
-    assert "shop_worker returns to version 1" in shop.run(command.removeprefix("  raftyard ")).stdout
+    assert "stack shop returns to release 1" in shop.run(command.removeprefix("  raftyard ")).stdout

@@ -124,7 +124,8 @@ def test_a_stack_is_restarted_without_its_finished_job(visit_real, real):
 @pytest.mark.release("long-tests")
 def test_one_button_rolls_back_to_any_version(visit_real, real):
     for seconds in ("601", "602", "603"):
-        real.call("PUT", f"{SERVICES}/web", {"command": ["sleep", seconds], "replicas": 0})
+        spec = {"command": ["sleep", seconds], "update": {"monitor_s": 0.1}}
+        real.call("PUT", f"{SERVICES}/web?wait=30s", spec)
     page = visit_real("0/services/web")
 
     page.get_by_role("button", name="Roll back").click()

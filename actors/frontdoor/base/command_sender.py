@@ -108,8 +108,7 @@ class CommandSender:
         right after the command was applied. Fails if the command is refused, or not confirmed in time.
 
         Raises NotPermitted if the author may not send the command, and Conflict if this host may not."""
-        check_change(command, by, self._rules)
-        self.check_host(command)
+        self.check_sender(command, by)
         promise = self._door.context.promise()
         # Before there is a leader, nothing is known about the rules. Commands that need newer ones will wait.
         rules = max(self._rules, commands.rules_for(command))
@@ -130,6 +129,11 @@ class CommandSender:
         except QueueFull as error:
             promise.fail(error)
         return promise
+
+    def check_sender(self, command: commands.Command, by: Author) -> None:
+        """Raises NotPermitted if the author may not send such a command, and Conflict if this host may not."""
+        check_change(command, by, self._rules)
+        self.check_host(command)
 
     def check_host(self, command: commands.Command) -> None:
         """Raises Conflict if this host only runs replicas, because the others would ignore the command."""

@@ -21,7 +21,7 @@ def check_change(command: commands.Command, by: Author, rules: int) -> None:
     match command:
         case commands.RemoveStack(name=name) | commands.RollBackStack(name=name) if name in by.stacks:
             return
-        case commands.RecordNotes(name=name) if name in by.stacks:
+        case commands.RecordNotes(name=name) | commands.RestoreRelease(stack=name, service="") if name in by.stacks:
             return
         case commands.PutStack(name=name, services=services) if name in by.stacks:
             if rules < Rules.RIGHTS_JUDGE_CHANGES:

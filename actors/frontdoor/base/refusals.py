@@ -86,6 +86,8 @@ def refusal(refused: Mapping[str, Any], cluster: str, name: str = "", path: str 
             return UnknownNode(reason)
         case "stale-version":
             return StaleVersion(reason, hint="send its current version")
+        case "stale-choice":
+            return StaleVersion(reason, hint="look at what has changed, and roll back again if you still want to")
         case "no-earlier":
             hint = "send as to_version one of the versions that the service has in earlier, or PUT the spec itself"
             command = command_line("service", "rollback", name, "--to-version", "VERSION", cluster=cluster)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from functools import partial
-from typing import cast
 
 import msgspec
 from msgspec.structs import replace
@@ -14,10 +13,7 @@ from ...leader.answers.stacks import (
     DANGERS,
     STACK,
     STACK_DOCUMENT,
-    STACK_ROLLBACK,
     STACKS,
-    RollbackPreview,
-    RollbackRefusal,
     StoredDocument,
 )
 from ...messages import Author
@@ -29,11 +25,9 @@ from ...requests import (
     ChangeStack,
     DescribeStack,
     DescribeStackDocument,
-    DescribeStackRollback,
     DescribeStacks,
-    RollBackStack,
 )
-from ...responses import Danger, StackDetail, StackDocument, StackList, StackRollback, StackWarning
+from ...responses import Danger, StackDetail, StackDocument, StackList, StackWarning
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.rules import Rules
 from ...state.specs.credentials import hidden_values
@@ -41,8 +35,8 @@ from ...state.specs.service import ServiceSpec, tidied
 from ...state.values import commands
 from ...system import Promise
 from ..access.other_clusters import OtherClusters
-from ..base.part import Part, PartContext, handles, kept
-from ..base.refusals import refusal, unknown_stack
+from ..base.part import Part, PartContext, handles
+from ..base.refusals import unknown_stack
 from ..domains.domains import Domains
 from ..replicas.port_views import with_published_ports
 from .deployment_notes import DeploymentNotes, Notes
@@ -138,6 +132,7 @@ class Stacks(Part):
             variables=variables if document else {},
             like_compose=stack.like_compose,
             compose_labels=stack.compose_labels,
+            commit=request.commit if self._sender.has_rules(Rules.RELEASES_ARE_RECORDED) else "",
         )
 
     def _document_to_store(self, name: str, body: object, stack: StackSpec, variables: Mapping[str, str]) -> str:
@@ -165,7 +160,7 @@ class Stacks(Part):
         return self._send_with_dangers(command, by, dangers)
 
     def _send_with_dangers(
-        self, command: commands.PutStack | commands.RollBackStack, by: Author, asked: Promise[Dangers]
+        self, command: commands.PutStack, by: Author, asked: Promise[Dangers]
     ) -> Promise[StackDetail]:
         """Send a command once the question for its dangers has been answered, or has failed."""
         listed: Promise[Dangers] = self._door.context.promise()
@@ -177,7 +172,7 @@ class Stacks(Part):
 
         def send(_: Dangers) -> Promise[StackDetail]:
             sent = command
-            if isinstance(command, commands.PutStack) and self._settings.lacks(Rules.CONTAINERS_ARE_LIKE_COMPOSE):
+            if self._settings.lacks(Rules.CONTAINERS_ARE_LIKE_COMPOSE):
                 sent = _adapt_to_older_hosts(command)
             return self._sender.change(sent, by, about=STACK(command.name)).then(add_dangers)
 
@@ -192,44 +187,6 @@ class Stacks(Part):
             return warned | {"notes": notes} if notes else warned
 
         return self._notes.find_notes(detail["name"], stack.services, detail["services"]).then(answer)
-
-    # -- rolling back
-
-    @handles(DescribeStackRollback)
-    def describe_rollback(self, question: DescribeStackRollback) -> Promise[StackRollback]:
-        def omit_specs(preview: RollbackPreview) -> StackRollback:
-            return cast(StackRollback, {key: value for key, value in preview.items() if key != "specs"})
-
-        return self._preview_rollback(question.stack).then(omit_specs)
-
-    @handles(RollBackStack)
-    def roll_back(self, request: RollBackStack) -> Promise[StackDetail]:
-        """Return to the previous deployment. A token for the stack may do so if it could deploy that."""
-        stack = request.stack
-        command = commands.RollBackStack(name=stack, version=request.version)
-
-        def check_other_clusters(preview: RollbackPreview) -> Promise[None]:
-            specs = msgspec.convert(preview["specs"], dict[str, ServiceSpec])
-            return self._others.check(stack, specs.items(), request.by)
-
-        def list_dangers(preview: RollbackPreview | RollbackRefusal) -> Dangers:
-            return [] if "code" in preview else preview.get("dangers", [])
-
-        def send(_: None) -> Promise[StackDetail]:
-            previewed = self._questions.ask_any_leader(STACK_ROLLBACK(stack), ELECTION_S)
-            return self._send_with_dangers(command, request.by, previewed.then(list_dangers))
-
-        is_limited = stack in (request.by.stacks or ())
-        permitted = self._preview_rollback(stack).then(check_other_clusters) if is_limited else kept(None)
-        return permitted.then(send)
-
-    def _preview_rollback(self, stack: str) -> Promise[RollbackPreview]:
-        def raise_refusal(preview: RollbackPreview | RollbackRefusal) -> RollbackPreview:
-            if "code" in preview:
-                raise refusal(preview, self._door.id, stack)
-            return preview
-
-        return self._questions.ask_leader(STACK_ROLLBACK(stack)).then(raise_refusal)
 
 
 def list_warnings(ignored: Iterable[tuple[str, str]]) -> list[StackWarning]:

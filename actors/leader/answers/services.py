@@ -17,10 +17,12 @@ from ...state.queries.waiting_reasons import explain, find_update_delay
 from ...state.services.kept_images import list_rejected
 from ...state.specs.redaction import spec_view
 from ...state.tables.exit_history import Exit, Past
+from ...state.tables.versions import earlier_specs, find_origin
 from ...state.values.records import ServiceRecord
 from ..loop import ControlLoop
 from . import usage
 from .kinds import Address, QuestionKind, Source, Value, select_page
+from .releases import add_outcomes
 from .standbys import database_condition, standbys_view, upgrade_view
 
 MAX_NODES_SHOWN = 100
@@ -136,9 +138,11 @@ def _service_detail(
         view["depends_on_unmet"] = list(unmet)
     add_progress(view, record, Source(state, address, loop, cluster, now_ms))
     view["earlier"] = [
-        {"version": version, "spec": spec_view(spec, rules=state.rules)} for version, spec in reversed(record.earlier)
+        {"version": version, "spec": spec_view(spec, rules=state.rules)}
+        for version, spec in reversed(earlier_specs(record).items())
     ]
     add_ages((view, *view["earlier"]), record, loop)
+    add_outcomes(view, state)
     usage.add_usage_and_schedule(view, state, record, loop)
     return view
 
@@ -177,12 +181,12 @@ def add_ages(
     views: Iterable[responses.ServiceSummary | responses.EarlierSpec], record: ServiceRecord, loop: ControlLoop | None
 ) -> None:
     """Add the age and the author of each of these versions of the service."""
-    dates, authors = dict(record.dates), dict(record.authors)
     for view in views:
-        if view["version"] in authors:
-            view["version_author"] = authors[view["version"]]
-        if loop is not None and view["version"] in dates:
-            view["version_age_s"] = max(0, loop.term.wall_ms() - dates[view["version"]]) / 1_000
+        origin = find_origin(record, view["version"])
+        if origin.author:
+            view["version_author"] = origin.author
+        if loop is not None and origin.at_ms:
+            view["version_age_s"] = max(0, loop.term.wall_ms() - origin.at_ms) / 1_000
 
 
 def _past_task_view(past: Past, node: str, now_ms: int, exit: Exit | None) -> responses.PastTask:

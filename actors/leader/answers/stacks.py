@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TypedDict, cast, final
+from typing import cast
 
 import msgspec
 
@@ -12,7 +12,7 @@ from ...problems.dangers import list_dangers, list_service_dangers
 from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
-from ...state.values.records import Refused, StackRecord
+from ...state.values.records import StackRecord
 from .kinds import QuestionKind, Source, Value, select_page
 from .services import summarize_service
 
@@ -21,21 +21,6 @@ class StoredDocument(responses.StackDocument):
     """The Compose file of a stack. If none was stored, `specs` has the services to write one from."""
 
     specs: dict[str, responses.Spec]
-
-
-@final
-class RollbackPreview(responses.StackRollback):
-    """What a rollback would do, and the specs that it would deploy."""
-
-    specs: dict[str, responses.Spec]
-
-
-@final
-class RollbackRefusal(TypedDict):
-    """Why a stack cannot be rolled back."""
-
-    code: str
-    reason: str
 
 
 def _list_stacks(source: Source, question: Question) -> responses.StackList:
@@ -51,6 +36,8 @@ def _describe_stack(source: Source, question: Question) -> responses.StackDetail
         summarize_service(state, record, source.cluster, source.now_ms, source.loop) for record in stack.services
     ]
     detail = cast(responses.StackDetail, {**_summarize_stack(state, stack), "services": services})
+    if release := state.newest_release(stack.name):
+        detail["release"] = release.number
     first = state.service_table().all[stack.services[0].number]
     if networking := state.networking_table().get(stack.name):
         detail["docker_networks"] = networking.docker_networks
@@ -80,22 +67,6 @@ def _read_stack_document(source: Source, question: Question) -> StoredDocument |
     return {"document": document, "variables": variables, "specs": specs}
 
 
-def _preview_stack_rollback(source: Source, question: Question) -> RollbackPreview | RollbackRefusal:
-    try:
-        preview = source.state.preview_rollback(question.name or "")
-    except Refused as refusal:
-        return {"code": refusal.outcome.code, "reason": refusal.outcome.reason}
-    specs = {name: spec_view(spec, rules=source.state.rules) for name, spec in preview.specs.items()}
-    stack = source.state.stack(question.name or "")
-    keeps = [record.name for record in stack.services if record.name not in preview.removed] if stack else []
-    deployment = StackPlanRequest(name=question.name or "", services=tuple(preview.specs.items()), keeps=tuple(keeps))
-    dangers = [danger for danger in list_dangers(source.state, deployment) if danger["kind"] != "service-removed"]
-    view = cast(RollbackPreview, preview._asdict() | {"specs": specs})
-    if dangers:
-        view["dangers"] = dangers
-    return view
-
-
 def _list_deployment_dangers(source: Source, question: Question) -> list[responses.Danger]:
     if isinstance(question.of, ServicePlanRequest):
         return list_service_dangers(source.state, question.of)
@@ -119,4 +90,3 @@ KNOWN_STACK = QuestionKind("known-stack", _recall_stack)
 STACKS = QuestionKind("stacks", _list_stacks)
 STACK = QuestionKind("stack", _describe_stack)
 STACK_DOCUMENT = QuestionKind("stack-document", _read_stack_document)
-STACK_ROLLBACK = QuestionKind("stack-rollback", _preview_stack_rollback)

@@ -26,6 +26,7 @@ from ...requests import (
     ChangeStack,
     DescribeCall,
     DescribeRebalance,
+    DescribeReleases,
     DescribeRemoval,
     DescribeRollout,
     DescribeService,
@@ -43,6 +44,7 @@ from ...requests import (
     StopService,
     SubmitServiceCall,
 )
+from ...responses import ReleaseView
 from ...rollouts.changes import IDEMPOTENT, ONCE
 from ...rollouts.waiting import rollout_error, versions_in
 from ...system import ActorError, Promise
@@ -134,7 +136,7 @@ class ServiceVerbs(Stage):
         change.follow_rollout([self._patch(change, name, spec) for name, spec in specs.items()])
 
     def rollback(self, services: str | list[str], *, within: str | float | None = None) -> None:
-        """Return services to the spec before their last update. With `within`, wait until their replicas are
+        """Return services to the last version that worked. With `within`, wait until their replicas are
         replaced, and jobs have finished, or raise StepFailed."""
         self._roll_out("rollback", services, lambda name: RollBackService(service=name), within)
 
@@ -242,10 +244,25 @@ class ServiceVerbs(Stage):
             self.emit("scenario-log", text=note)
         return self.deploy(project.document, within=within)
 
-    def rollback_stack(self, stacks: str | list[str], *, within: str | float | None = None) -> None:
-        """Return stacks to their previous deployment, or undo their removal. With `within`, wait until all replicas
-        run, or raise StepFailed."""
-        self._roll_out("rollback_stack", stacks, lambda name: RollBackStack(stack=name), within)
+    def releases(self, stack: str) -> list[ReleaseView]:
+        """List the last ten releases of a stack, newest first."""
+        return self.ask(DescribeReleases(stack=stack), f"releases {stack}")["results"]
+
+    def rollback_stack(
+        self,
+        stacks: str | list[str],
+        *,
+        to_release: int | None = None,
+        confirm: bool = False,
+        within: str | float | None = None,
+    ) -> None:
+        """Return stacks to the last release that worked, or undo their removal. With `within`, wait until all
+        replicas run, or raise StepFailed. `to_release` and `confirm` are as for a `Client`."""
+
+        def request(name: str) -> RollBackStack:
+            return RollBackStack(stack=name, to_release=to_release, confirm=confirm)
+
+        self._roll_out("rollback_stack", stacks, request, within)
 
     def undeploy(self, stacks: str | list[str], *, within: str | float | None = None) -> None:
         """Stop and remove stacks. With `within`, wait until their replicas have ended, or raise StepFailed."""

@@ -40,8 +40,8 @@ def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ..
             _check_dns_names(tables, command)
         case c.RecordNotes(name=name) if name in stacks:
             pass
-        case c.RollBackStack():
-            pass  # The deployment that it amounts to is judged (`services/rollbacks.py`).
+        case c.RollBackStack(name=name) | c.RestoreRelease(stack=name, service="") if name in stacks:
+            pass  # The deployment that it amounts to is judged (`releases/restoring.py`).
         case c.RemoveStack(name=name):
             if judges_changes:
                 services = tables.services.of_stack(name)

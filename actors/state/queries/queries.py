@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..nodes.hosts import Hosts
-from ..services import jobs, nested, removals, temporary
+from ..services import jobs, nested, outcomes, removals, temporary
 from ..services.commands import fault_of_request
 from ..services.updates import is_complete
 from ..simulation.usage import waits_for_its_beginning
@@ -29,11 +29,12 @@ from .access import AccessQueries
 from .domains import DomainQueries
 from .metrics import ClusterCounts, cluster_counts
 from .nodes import NodeQueries
+from .releases import ReleaseQueries
 from .services import ServiceQueries
 from .volumes import VolumeQueries
 
 
-class Queries(ServiceQueries, NodeQueries):
+class Queries(ServiceQueries, ReleaseQueries, NodeQueries):
     """The questions. `machine.ClusterState` adds the changes. Answers are plain values, created on request.
 
     Questions about services, nodes and tasks are inherited, because users' checkers call them: `state.services()`.
@@ -82,6 +83,8 @@ class Queries(ServiceQueries, NodeQueries):
         ):
             return True
         if removals.waits_for_time(tables, now_ms):
+            return True
+        if tables.releases.crashing and outcomes.list_recovered(tables, now_ms):
             return True
         for service in tables.services.unsettled():
             if service.held > service.done and restarts.any_due(service.restarts, clock_ms, now_ms):

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from itertools import islice
 
 import msgspec
 
 from ...causes.delays import Delay, Noticed
 from ...causes.kinds import Cause
-from ..services import deployments, like_compose, nested
+from ..services import like_compose, nested
 from ..services.dependencies import is_waiting, unmet, unmet_for_update
-from ..services.earlier_images import list_rollback_builds
 from ..services.retries import waits_for_newer_image
-from ..services.rollbacks import RollbackPreview, preview_rollback
 from ..services.updates import policy_of
 from ..specs.networking import KnownStack, StackNetworking
 from ..specs.service import Reservations, ServiceSpec, UpdatePolicy, wanted_runtime
@@ -78,18 +76,6 @@ class ServiceQueries:
     def stack(self, name: str) -> StackRecord | None:
         found = self._tables.services.of_stack(name)
         return _stack(name, found) if found else None
-
-    def preview_rollback(self, stack: str) -> RollbackPreview:
-        """Say what a rollback of a stack would do. Raises Refused if it has no previous deployment."""
-        return preview_rollback(self._tables, stack)
-
-    def list_undoable(self, stack: str, index: int) -> list[str]:
-        """List the services in which a rollback would undo the deployment of the entry `index`."""
-        return deployments.list_undoable(self._tables, stack, index)
-
-    def list_rollback_builds(self, known_local: Collection[str]) -> list[str]:
-        """List the images without a registry that rollbacks can need. `known_local` are such, despite their digests."""
-        return list_rollback_builds(self._tables, known_local)
 
     def recall_stack(self, stack: str) -> KnownStack:
         """Return what the ports and networks of its next deployment depend on."""

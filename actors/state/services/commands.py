@@ -8,12 +8,11 @@ import msgspec
 
 from ...causes.kinds import PausedByRequest
 from ..access import older_ownership, owners
-from ..domains.kept_guards import keep_guards_since, update_removed_guards
+from ..domains.kept_guards import update_removed_guards
 from ..domains.publishing import check_ports
 from ..rules import Rules
 from ..simulation import stay_simulated as simulation
 from ..specs.circles import find_circle, in_words
-from ..specs.kept_settings import keep_in_rollback
 from ..specs.redaction import (
     exposed_credential,
     unknown_credential,
@@ -26,24 +25,24 @@ from ..specs.taken_over import find_conflict
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.kept_settings import complete_spec
+from ..tables.releases import subject_of
 from ..tables.services import Service, with_count_of
+from ..tables.versions import remember_image
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from . import (
-    deployments,
     host_faults,
     image_lookups,
-    jobs,
     nested,
     removals,
     served,
     updates,
 )
-from .copy_checks import check_copied_once, check_keeps_copies, with_copies_of
-from .earlier_images import remember_image
+from .copy_checks import check_copied_once, check_keeps_copies
 from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
+from .outcomes import record_outcome
 from .restarts_in_place import keep_containers
 from .retries import retry_failures
 from .standby_checks import check_standbys
@@ -77,6 +76,8 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
 def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, stack: str = "") -> Outcome:
     """Create a service, or replace its spec, after all checks have passed. `stack` is being deployed with it."""
     service = tables.services.find(command.name)
+    if service is not None:
+        record_outcome(tables, service)
     had_stops = service is not None and bool(service.stopped_slots)
     is_started = (service is not None and start_replicas(tables, change, service)) or had_stops
     before = None if service is None else service.spec
@@ -147,7 +148,7 @@ def check_spec(tables: ClusterTables, command: c.PutService) -> None:
         raise Refused("invalid", fault)
     before = None if service is None else service.spec
     counted = before if before is not None and command.keeps_replicas else command.spec
-    _check_taken_over(command.name, command.spec, counted.replicas)
+    check_taken_over(command.name, command.spec, counted.replicas)
     secret = unknown_secret(command.spec, before)
     if secret:
         raise Refused("unknown-secret", f"{command.name} has no secret {secret} yet; send its content")
@@ -159,7 +160,8 @@ def check_spec(tables: ClusterTables, command: c.PutService) -> None:
         check_stays_hidden(command.name, command.spec, before, tables.rules)
 
 
-def _check_taken_over(name: str, spec: ServiceSpec, replicas: int) -> None:
+def check_taken_over(name: str, spec: ServiceSpec, replicas: int) -> None:
+    """Raises Refused if what Docker has kept of a service cannot do what the spec asks for."""
     if conflict := find_conflict(name, spec, replicas):
         raise Refused("invalid", conflict)
 
@@ -196,70 +198,6 @@ def cannot_become(name: str, mode: str, other: str) -> str:
     return f"{name} is {mode} and cannot become {other}; remove it first, or choose another name"
 
 
-def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBackService) -> Outcome:
-    service = tables.services.known(command.name)
-    check_version(command.name, service, command.version)
-    keeps_count = bool(tables.rules)
-    if command.to_version is None:
-        if service.previous is None:
-            raise Refused("no-earlier", f"{command.name} has no previous spec")
-        if not served.has_way_back(service):
-            raise Refused("no-earlier", f"the previous version of {command.name} has never served")
-        check_ports(tables, {command.name: service.previous[1]})
-        _check_taken_over(command.name, keep_in_rollback(service.previous[1], service.spec), service.spec.replicas)
-        if not service.spec.standbys:
-            check_standbys(tables, service.stack, {command.name: service.previous[1]})
-    else:
-        spec = dict(service.earlier).get(command.to_version)
-        if spec is None:
-            kept = ", ".join(str(version) for version, _ in service.earlier) or "none"
-            raise Refused(
-                "no-earlier", f"{command.name} has no spec of version {command.to_version}; there is {kept}"
-            )
-        if tables.rules >= Rules.ROLLBACKS_KEEP_GUARDS:
-            spec = keep_guards_since(spec, service, command.to_version, tables.rules)
-        if keeps_count:
-            spec = with_count_of(spec, service)
-        spec = with_copies_of(spec, service)
-        if tables.rules >= Rules.TIES_ARE_KEPT:
-            spec = keep_in_rollback(spec, service.spec)
-        check_ports(tables, {command.name: spec})
-        _check_taken_over(command.name, spec, spec.replicas)
-        check_standbys(tables, service.stack, {command.name: spec})
-        image, images = dict(service.earlier_images).get(command.to_version, ""), dict(service.images)
-        is_other = image != images.get(service.template) if image else _had_other_image(service, command.to_version)
-        if spec.is_cron or (is_same_template(service.spec, spec) and not is_other):
-            set_spec(tables, change, service, spec)
-            if spec.is_cron and image:
-                service.images = (*service.images, (service.next_template, image))
-            return Outcome(services=True, version=service.version)
-        known = service.previous
-        is_known = known is not None and is_same_template(known[1], spec) and image in ("", images.get(known[0]))
-        # A new number without any tasks, so that all replicas are replaced as by any other update.
-        service.previous = (known[0] if known is not None and is_known else service.version + 1, spec)
-        if image and not is_known:
-            service.images = (*service.images, (service.version + 1, image))
-    assert service.previous is not None
-    before, restored_version = service.spec.simulate, command.to_version or service.previous[0]
-    updates.roll_back(service, change, tables.clock_ms, keeps_count=keeps_count)
-    updates.record_restored_version(service, restored_version)
-    jobs.withdraw_waiting_updates(tables, change, service)
-    tables.tell_load(change, service, before)
-    finish_change(tables, change, service)
-    return Outcome(services=True, version=service.version)
-
-
-def _had_other_image(service: Service, version: int) -> bool:
-    """Whether a version whose image was not recorded had the current spec with the previous image."""
-    previous, images = service.previous, dict(service.images)
-    return (
-        previous is not None
-        and previous[0] <= version < service.template
-        and is_same_template(previous[1], service.spec)
-        and images.get(previous[0]) != images.get(service.template)
-    )
-
-
 def restart_service(tables: ClusterTables, change: Change, command: c.RestartService) -> Outcome:
     """Replace all replicas without changing anything else."""
     service = tables.services.known(command.name)
@@ -280,6 +218,7 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
 
 def restart(tables: ClusterTables, change: Change, service: Service, *, in_place: bool = False) -> None:
     """Replace all replicas. Those from a simulation are replaced by real ones."""
+    record_outcome(tables, service)
     if service.spec.is_cron or not service.replicas:
         simulation.end(service)
     else:
@@ -296,6 +235,7 @@ def stop_or_start_service(tables: ClusterTables, change: Change, command: c.Stop
     if service.spec.cluster is not None:
         reason = f"{command.name} is a cluster, which would lose its data"
         raise Refused("invalid", f"{reason}; stop the services in it instead")
+    record_outcome(tables, service)
     switch = stop_replicas if isinstance(command, c.StopService) else start_replicas
     stopped_slots = service.stopped_slots
     is_changed = switch(tables, change, service) or stopped_slots != service.stopped_slots
@@ -349,8 +289,10 @@ def remove_service(tables: ClusterTables, change: Change, command: c.RemoveServi
     service = tables.services.known(command.name)
     check_version(command.name, service, command.version)
     older_ownership.remember_stack(tables, service)
-    if not is_temporary(service.spec):
-        deployments.keep_deployment(tables, service.stack, change.index, leaving=[service.name])
+    record_outcome(tables, service)
+    if not service.stack:
+        # Its releases have the numbers of its versions, which begin again if it returns.
+        tables.releases.histories.pop(subject_of("", service.name), None)
     removals.keep_service(tables, change, service)
     stopped = tables.remove_service(change, service)
     others = tables.services.of_stack(service.stack) if service.stack else ()

@@ -1,24 +1,17 @@
-"""The images of a service's earlier versions, so that a rollback gets the image that its version had."""
+"""The images that hosts keep, so that a rollback gets the one that its version had."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING
 
-from ..rules import Rules
 from ..specs.service import ServiceSpec
+from ..tables.releases import subject_of
 from ..tables.services import Service
+from ..tables.versions import list_earlier_images, pinned_image
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
-
-
-def remember_image(service: Service, rules: int) -> None:
-    """Record the image of the current version. Must be called before the next version begins."""
-    if rules >= Rules.VERSIONS_KEEP_IMAGES and (image := dict(service.images).get(service.next_template)):
-        earlier = dict(service.earlier)
-        kept = [known for known in service.earlier_images if known[0] in earlier]
-        service.earlier_images = (*kept, (service.version, image))
 
 
 def list_rollback_builds(tables: ClusterTables, known_local: Collection[str]) -> list[str]:
@@ -34,10 +27,32 @@ def may_be_local_image(pinned: str, spec: ServiceSpec) -> bool:
 
 def _rollback_targets(tables: ClusterTables) -> Iterator[tuple[str, ServiceSpec]]:
     for service in tables.services:
-        if service.earlier_images:
-            images = dict(service.earlier_images)
-            yield from ((images.get(version, ""), spec) for version, spec in service.earlier)
-        if service.previous is not None:
-            yield dict(service.images).get(service.previous[0], ""), service.previous[1]
+        if service.version > 1:
+            yield from list_earlier_images(service)
+    for history in tables.releases.histories.values():
+        for versions in history.versions.values():
+            yield from [(version.image, version.spec) for version in versions[:-1]]
     for deployment in tables.previous_deployments.values():
         yield from ((definition.image, definition.spec) for definition in deployment.definitions)
+    yield from [
+        (removed.definition.image, removed.definition.spec) for removed in tables.removed.values() if removed.stack
+    ]
+
+
+def list_next_rollback_images(tables: ClusterTables, service: Service) -> list[str]:
+    """List the images to which a service would return next, so that this needs no registry."""
+    images = [] if service.previous is None else [pinned_image(service, service.previous[0])]
+    if deployment := tables.previous_deployments.get(service.stack):
+        images += [definition.image for definition in deployment.definitions if definition.name == service.name]
+    history = tables.releases.histories.get(subject_of(service.stack, service.name))
+    if history is None or len(history.versions.get(service.name, ())) < 2:
+        return images
+    *earlier, current = history.versions[service.name]
+    for version in reversed(earlier):
+        if version.has_worked and version.image != current.image:
+            images.append(version.image)
+            # The stack skips this version if another service of its release has failed.
+            release = history.find_release(version.release)
+            if release is None or all(other.has_worked for other in history.changed_versions(release).values()):
+                break
+    return images

@@ -15,11 +15,11 @@ from ..rules import Rules
 from ..specs.service import ServiceSpec, runtime_of
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
+from ..tables.versions import remember_image
 from ..values.changes import Change
 from ..values.commands import Pin
 from ..values.records import ImageLookup, Lookup, Template
-from . import deployments, updates
-from .earlier_images import remember_image
+from . import updates
 from .kept_images import list_brought, list_rejected, record_brought
 from .like_compose import tell_hosts
 
@@ -77,9 +77,7 @@ def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -
             service.kept_image = service.next_template, answer.image
             return True
         change.touch(list(lookup.nodes))
-        deployments.keep_deployment(tables, service.stack, lookup.index)
         replace_image(tables, change, service, answer.image)
-        deployments.begin_trial(tables, service.stack, [service])
         return True
     asks_registry = lookup.pulls or service.spec.pull_policy == "always"
     if answer.image and asks_registry:

@@ -6,8 +6,6 @@ them where the log still places them. Engines delete them once the record has ex
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
 from msgspec.structs import replace
 
 from ..domains.kept_guards import spec_before_release
@@ -80,10 +78,11 @@ def waits_for_time(tables: ClusterTables, now_ms: int) -> bool:
     return now_ms >= min(oldest.until_ms, tables.clock_ms + CLOCK_INTERVAL_MS)
 
 
-def expire_removals(tables: ClusterTables, change: Change) -> None:
-    """Start the period of new records, and forget the records whose period is over."""
+def expire_removals(tables: ClusterTables, change: Change) -> list[RemovedService]:
+    """Start the period of new records, and forget the records whose period is over. Returns those of them whose
+    services have not come back."""
     if not waits_for_time(tables, tables.clock_ms):
-        return
+        return []
     with_data = {slot_with(name)[0] for name in tables.volumes.places if is_anonymous(name)}
     expired = [name for name in tables.removed if name not in with_data][:-MAX_KEPT_WITHOUT_DATA]
     for name, removed in tables.removed.items():
@@ -91,25 +90,16 @@ def expire_removals(tables: ClusterTables, change: Change) -> None:
             tables.removed[name] = replace(removed, until_ms=tables.clock_ms + KEPT_MS)
         elif removed.until_ms <= tables.clock_ms:
             expired.append(name)
+    gone = [tables.removed[name] for name in dict.fromkeys(expired) if tables.services.find(name) is None]
     for name in dict.fromkeys(expired):
         for volume in _kept_volumes(tables, name) if name in with_data else ():
             del tables.volumes.places[volume]
             change.emit("volume-expired", volume=volume, service=name)
         del tables.removed[name]
-    if expired:
-        _forget_deployments(tables, {name for name in expired if tables.services.find(name) is None})
+    return gone
 
 
 def _kept_volumes(tables: ClusterTables, name: str) -> list[str]:
     """List the anonymous volumes that will be deleted when the record of this service expires."""
     is_removed = tables.services.find(name) is None
     return [volume.name for volume in anonymous_places(tables, name).values() if is_removed or volume.is_spare]
-
-
-def _forget_deployments(tables: ClusterTables, services: Collection[str]) -> None:
-    """Forget deployments with these services, which a rollback would start without their data."""
-    tables.previous_deployments = {
-        stack: previous
-        for stack, previous in tables.previous_deployments.items()
-        if not any(definition.name in services for definition in previous.definitions)
-    }

@@ -1,4 +1,4 @@
-"""Which versions of a service have served. A rollback returns to no other, unless the user names it.
+"""Which versions of a service have served. A failed update, or a removed service, returns to no other.
 
 A version has served once its update is complete, and a job once it has completed. The first version of a service has
 no update, so it counts unless it is failing, or is held back by a job or a failure.
@@ -6,6 +6,7 @@ no update, so it counts unless it is failing, or is held back by a job or a fail
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from ..rules import Rules
@@ -23,10 +24,10 @@ def has_served(tables: ClusterTables, service: Service) -> bool:
         return is_completed(service) or not service.spec.replicas
     if service.update is not None:
         return False
-    return is_up(tables, service) or not (service.history or _is_held_back(tables, service))
+    return is_up(tables, service) or not (service.history or is_held_back(tables, service))
 
 
-def _is_held_back(tables: ClusterTables, service: Service) -> bool:
+def is_held_back(tables: ClusterTables, service: Service) -> bool:
     """Check whether a service has yet to start because it waits for a job, or for a service that has failed."""
     if service.has_begun or not service.spec.replicas:
         return False
@@ -61,3 +62,13 @@ def remember_if_served(tables: ClusterTables, service: Service) -> None:
     """Record the result of `has_served`, before a change ends the replicas that show it."""
     if service.unproven and has_served(tables, service):
         mark_served(service)
+
+
+def list_proven(updated: Iterable[Service]) -> list[Service]:
+    """Select the services whose complete update shows that they serve. That of a job says nothing about its result."""
+    return [
+        service
+        for service in updated
+        if (update := service.update) is not None and not service.spec.is_job
+        if update.state != "completed" or not update.message
+    ]

@@ -17,8 +17,7 @@ from ..tables.volume_places import store_pool
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
-from ..values.removals import PreviousDeployment
-from . import commands as service_commands, deployments, removals
+from . import commands as service_commands, removals
 from .copy_checks import check_copied_once
 from .docker_networks import leave_docker_networks
 from .like_compose import tell_hosts
@@ -35,10 +34,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     named = [name for name, _ in command.services]
     staying = {*named, *command.keeps}
     leaving = [service.name for service in before if service.name not in staying and not is_temporary(service.spec)]
-    deployments.end_trial_if_passed(tables, command.name)
-    target = deployments.choose_target(tables, command.name, change.index, leaving)
-    replaced = deployments.capture_deployment(tables, command.name, change.index)
-    version_before = version_of_stack(before)
+    counts = {service.name: service.spec.replicas for service in before}
     owners.record(tables, command.name, [spec for _, spec in command.services])
     tables.documents.pop(command.name, None)
     if command.document:
@@ -74,14 +70,11 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     _set_likeness(tables, change, command, was_like_compose=any(service.like_compose for service in before))
     if change.is_limited:
         domain_guards.note_own(after, guards)
+    if tables.rules >= Rules.RELEASES_ARE_RECORDED:
+        for service in after:
+            if service.spec.replicas < counts.get(service.name, 0):
+                removals.keep_service(tables, change, service)  # The replicas that it loses keep their data.
     version = version_of_stack(after)
-    if target is not None and (version != version_before or target.on_trial):
-        _keep_target(tables, change, target, replaced)
-    if is_changed:
-        added = set(named).difference([service.name for service in before])
-        if target is not None and version == version_before:
-            added.update(target.on_trial)  # The same deployment tries again.
-        deployments.begin_trial(tables, command.name, map(tables.services.known, named), added)
     if not is_changed:
         return Outcome(duplicate=True, version=version)
     change.emit("stack-set", stack=command.name, services=tuple(named), version=version)
@@ -101,27 +94,11 @@ def _set_likeness(tables: ClusterTables, change: Change, command: c.PutStack, *,
             tell_hosts(tables, change)
 
 
-def _keep_target(
-    tables: ClusterTables, change: Change, target: PreviousDeployment, replaced: PreviousDeployment | None
-) -> None:
-    """Record what undoes a deployment. Replicas that it takes away keep their data, as removed services do."""
-    rescaled = dict.fromkeys(target.rescaled)
-    if replaced is not None:
-        for definition in replaced.services:
-            service, replicas = tables.services.find(definition.name), definition.spec.replicas
-            if service is not None and replicas and service.spec.replicas != replicas:
-                rescaled[service.name] = None
-                if service.replicas < replicas:
-                    removals.keep_service(tables, change, service)
-    tables.previous_deployments[target.stack] = replace(target, rescaled=tuple(rescaled))
-
-
 def remove_stack(tables: ClusterTables, change: Change, command: c.RemoveStack) -> Outcome:
     services = tables.services.of_stack(command.name)
     if not services:
         raise Refused("unknown-stack", f"there is no stack {command.name}")
-    _check_version(command.name, services, command.version)
-    deployments.keep_deployment(tables, command.name, change.index, leaving=[service.name for service in services])
+    check_stack_version(command.name, services, command.version)
     tables.documents.pop(command.name, None)
     for service in services:
         service_commands.remove_service(tables, change, c.RemoveService(name=service.name))
@@ -142,7 +119,7 @@ def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutSta
     names = [name for name, _ in command.services]
     if not names or len(dict.fromkeys(names)) < len(names):
         raise Refused("invalid", f"{command.name}: a stack has at least one service, and each once")
-    _check_version(command.name, before, command.version)
+    check_stack_version(command.name, before, command.version)
     uncounted = frozenset(command.keeps_replicas)
     for name, spec in command.services:
         service = tables.services.find(name)
@@ -158,7 +135,7 @@ def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutSta
     service_commands.check_circles(tables, dict(command.services), leaving)
 
 
-def _check_version(name: str, services: tuple[Service, ...], wanted: int | None) -> None:
+def check_stack_version(name: str, services: tuple[Service, ...], wanted: int | None) -> None:
     present = version_of_stack(services)
     if wanted is None or wanted == present:
         return

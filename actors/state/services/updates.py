@@ -20,12 +20,12 @@ from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
 from ..specs.update_defaults import has_canary, is_undone_without_canary, rollback_policy, update_policy
 from ..tables.services import Service, UpdateStatus, is_completed, with_count_of
 from ..tables.tasks import Tasks
+from ..tables.versions import remember_image
 from ..values.changes import Change
 from ..values.records import Listening, ServiceRecord
 from ..values.task_states import TaskState
 from . import served
 from .copy_checks import with_copies_of
-from .earlier_images import remember_image
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables

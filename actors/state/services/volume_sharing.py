@@ -7,6 +7,7 @@ tell: after a volume has passed from one service to another, a rollback of the f
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from functools import cached_property
 
 from msgspec.structs import replace
@@ -17,7 +18,9 @@ from ..specs.service import ServiceSpec
 from ..specs.volumes import SLOT, allows_outsiders, name_of, written_mounts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, ServiceTable
+from ..tables.versions import earlier_specs
 from ..values.changes import Change
+from ..values.records import Refused
 from ..values.removals import RemovedService
 from ..values.volume_sharing import AllowedWriters, DeclaredVolume
 
@@ -26,10 +29,10 @@ def declare_volumes(tables: ClusterTables, change: Change, service: Service, spe
     """Record which volumes the user gives a service. Call this before `spec` replaces its current one."""
     if not (spec.volumes or service.spec.volumes or service.declared_volumes):
         return
-    before, names = _declarations(service), _written_volumes(spec, service.stack)
-    restorable = [service.spec, *[older for _, older in (*service.earlier, *service.templates)]]
+    before, names = _declarations(service), written_volumes(spec, service.stack)
+    restorable = [service.spec, *earlier_specs(service).values(), *[older for _, older in service.templates]]
     restorable += [] if service.previous is None else [service.previous[1]]
-    may_return = {name for older in restorable for name in _written_volumes(older, service.stack)}
+    may_return = {name for older in restorable for name in written_volumes(older, service.stack)}
     after = {
         name: declared if name in names else replace(declared, until_index=declared.until_index or change.index)
         for name, declared in before.items()
@@ -51,7 +54,7 @@ def volumes_from_before_checks(service: Service) -> tuple[str, ...]:
 
 def withdrawn_volumes(services: ServiceTable, service: Service, spec: ServiceSpec) -> tuple[str, ...]:
     """List the volumes in a spec of the service that the user has since given to another service instead."""
-    names = _written_volumes(spec, service.stack)
+    names = written_volumes(spec, service.stack)
     ended = [own for own in service.declared_volumes if own.until_index is not None and own.name in names]
     others = services.of_stack(service.stack) if ended else ()
     current = [declared for other in others for declared in other.declared_volumes if declared.until_index is None]
@@ -66,12 +69,28 @@ def withdraw_volumes(service: Service, names: tuple[str, ...]) -> None:
     )
 
 
-def volumes_taken_over(removed: RemovedService, other: Service) -> list[str]:
+def withdraw_forgotten_volumes(change: Change, service: Service, restored: ServiceSpec) -> None:
+    """Do the same for the volumes of a spec that is so old that nobody knows with whom it has shared them."""
+    known = _declarations(service)
+    forgotten = [name for name in dict.fromkeys(written_volumes(restored, service.stack)) if name not in known]
+    service.declared_volumes += tuple([DeclaredVolume(name=name, since_index=change.index) for name in forgotten])
+    withdraw_volumes(service, tuple(forgotten))
+
+
+def check_no_successor(removed: RemovedService, others: Sequence[Service]) -> None:
+    """Raise Refused if another service has got its volume meanwhile, as after a rename. Both would write to it."""
+    for other in others:
+        for volume in _volumes_taken_over(removed, other):
+            advice = f"remove {other.name} first" + (", or roll back the whole stack" if removed.stack else "")
+            raise Refused("in-use", f"{other.name} has taken over {volume} from {removed.definition.name}; {advice}")
+
+
+def _volumes_taken_over(removed: RemovedService, other: Service) -> list[str]:
     """List the volumes of a removed service that another one only got with that removal, or later."""
     theirs = _declarations(other)
     return [
         name
-        for name in _written_volumes(removed.definition.spec, removed.stack)
+        for name in written_volumes(removed.definition.spec, removed.stack)
         if name in theirs and theirs[name].until_index is None and theirs[name].since_index >= removed.index
     ]
 
@@ -126,9 +145,10 @@ def _family_of(volume: str) -> str:
 
 
 def _declarations(service: Service) -> dict[str, DeclaredVolume]:
-    unrecorded = {name: DeclaredVolume(name=name) for name in _written_volumes(service.spec, service.stack)}
+    unrecorded = {name: DeclaredVolume(name=name) for name in written_volumes(service.spec, service.stack)}
     return unrecorded | {declared.name: declared for declared in service.declared_volumes}
 
 
-def _written_volumes(spec: ServiceSpec, stack: str) -> list[str]:
+def written_volumes(spec: ServiceSpec, stack: str) -> list[str]:
+    """List the volumes and directories to which a spec can write."""
     return [name_of(mount, stack) for mount in written_mounts(spec)]

@@ -35,6 +35,7 @@ from .history import HistoryTable
 from .known_stacks import adopt_takeovers
 from .nodes import NodeTable
 from .rebalance import Rebalance
+from .releases import ReleaseTable
 from .reserved_room import Returning
 from .services import Service, ServiceTable, jobs_under_way
 from .successors import nodes_of_next
@@ -81,7 +82,8 @@ class ClusterTables:
         self.removed: dict[str, RemovedService] = {}
         """By name, oldest first (`state/services/removals.py`)."""
         self.previous_deployments: dict[str, PreviousDeployment] = {}
-        """By stack."""
+        """By stack, until there are `releases` (`state/older_rollbacks/`)."""
+        self.releases = ReleaseTable()
         self.notices: dict[int, tuple[StoredNotice, ...]] = {}
         """About replicas on each node, by its number (`state/tasks/notices.py`)."""
         self.backups: dict[str, BackupRecord] = {}

@@ -37,8 +37,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     autoscaled one the last decision, for a cron service that of its current run. misplaced: how many of the placed
     ones have to leave their nodes. is_removed: the service only exists until its last tasks have ended. restarts,
     history: rows (`restarts.py`, `exit_history.py`). held: slots that are not running because their task has ended; of
-    these, `done` will not restart, and `completed` were successful. previous: the template and the spec for a
-    rollback. demand_ms: when the simulated demand was set, on the cluster clock.
+    these, `done` will not restart, and `completed` were successful. previous: the template and the spec for an
+    automatic rollback. demand_ms: when the simulated demand was set, on the cluster clock.
     """
 
     number: int
@@ -106,7 +106,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     is_stopped: bool = False
     """Whether it has no replicas, whatever its spec says (`state/services/stopping.py`)."""
     earlier_images: tuple[tuple[int, str], ...] = ()
-    """(version, pinned image) of the `earlier` specs (`state/services/earlier_images.py`)."""
+    """(version, pinned image) of the `earlier` specs (`versions.py`)."""
     like_compose: bool = False
     """Whether its containers are like those of Docker Compose (`state/services/like_compose.py`)."""
     compose_labels: dict[str, str] = {}

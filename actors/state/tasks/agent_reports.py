@@ -5,7 +5,9 @@ from __future__ import annotations
 
 import msgspec
 
-from ..services.image_lookups import take_answer
+from ..older_rollbacks import tracking
+from ..rules import Rules
+from ..services import image_lookups
 from ..services.kept_images import record_brought
 from ..services.like_compose import record_hostname, set_stopped
 from ..simulation import stay_simulated as simulation
@@ -40,6 +42,7 @@ def observe(tables: ClusterTables, change: Change, command: Observe) -> Outcome:
     if runtimes != record.runtimes:
         simulation.runtimes_changed(tables, was_real=was_real, since=command.since)
         change.emit("node-runtimes", name=command.node, runtimes=runtimes)
+    take_answer = tracking.take_answer if tables.rules < Rules.RELEASES_ARE_RECORDED else image_lookups.take_answer
     pinned = [
         pin
         for pin in command.pins

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from ..rules import Rules
-from ..services.earlier_images import may_be_local_image
+from ..services.earlier_images import list_next_rollback_images, may_be_local_image
 from ..services.image_lookups import lookups_of
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
 from ..services.restarts_in_place import list_restarted_templates, list_unplaced_slots
@@ -188,11 +188,7 @@ def _kept_images(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun]) -
     removed = [kept.definition for kept in tables.removed.values()]
     found = [one.image for one in removed if may_be_local_image(one.image, one.spec)]
     for number in dict.fromkeys([run.service for run in runs]):
-        service = tables.services.all[number]
-        if service.previous is not None:
-            found.append(dict(service.images).get(service.previous[0], ""))
-        if deployment := tables.previous_deployments.get(service.stack):
-            found += [one.image for one in deployment.definitions if one.name == service.name]
+        found += list_next_rollback_images(tables, tables.services.all[number])
     return tuple([image for image in dict.fromkeys(found) if image])
 
 

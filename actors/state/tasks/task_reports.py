@@ -6,8 +6,9 @@ from __future__ import annotations
 import msgspec
 import numpy as np
 
+from ..older_rollbacks import deployments
 from ..rules import Rules
-from ..services import deployments, host_faults, jobs, like_compose, updates
+from ..services import host_faults, jobs, like_compose, outcomes, served, updates
 from ..specs.service import restart_of
 from ..tables import exit_history, restarts, volume_places
 from ..tables.cluster_tables import ClusterTables
@@ -83,7 +84,11 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
         _record(tables, service, failed[mine], (were_running * age_ms)[mine])
         has_lasted = service.update is None and not service.spec.is_job and bool((mine & ~is_early).any())
         if has_lasted or (service.spec.is_job and is_completed(service) and not service.is_paused):
+            served.mark_served(service)
             deployments.record_success(tables, service)
+        crashed = mine & (failed.states == TaskState.FAILED) & (failed.versions == service.template)
+        if crashed.any() and not service.stopped_slots:
+            outcomes.record_crashes(tables, service, int(crashed.sum()), int((were_running * age_ms)[crashed].max()))
         load = service.spec.simulate
         updates.count_failures(service, change, failures, tables.clock_ms, keeps_count=bool(tables.rules))
         if failures:

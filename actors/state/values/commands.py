@@ -27,6 +27,7 @@ from .history import HistoryEntry, ProblemChange
 from .major_upgrades import Phase
 from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
+from .removals import Definition
 from .standbys import Decision
 from .volume_backups import AnonymousPath, BackupJobKind, Snapshot, SshKey
 
@@ -106,6 +107,7 @@ NEWER: dict[str, int] = {
     ),
     "RecordDataMount": int(Rules.DATA_MOUNTS_ARE_RECORDED),
     **dict.fromkeys(("PutStack.keeps", "RollBackStack"), 11),
+    **dict.fromkeys(("PutStack.commit", "RestoreRelease", "Definition"), int(Rules.RELEASES_ARE_RECORDED)),
 }
 """The rules needed by commands that are newer than rules 1, and by newer fields of commands and specs: `Class` or
 `Class.field`. The default value of a field needs nothing. Commands wait until all hosts know their rules.
@@ -365,7 +367,7 @@ class RemoveService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, 
 
 
 class RollBackService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="roll-back-service"):
-    """Return a service to an earlier spec: that of `to_version`, or the one before the last update."""
+    """Before `RestoreRelease`: return a service to the spec of `to_version`, or to that before its last update."""
 
     name: str
     version: int | None = None
@@ -468,10 +470,40 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     """Whether its containers are like those of Docker Compose. None: as before."""
     compose_labels: dict[str, dict[str, str]] = {}
     """By service: labels of Compose that only the user's files reveal, without their prefix."""
+    commit: str = ""
+    """The Git commit of the project, if it is known."""
+
+
+class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restore-release"):
+    """Roll back a stack, or one `service`, as the leader has chosen (`state/releases/choice.py`). Rejected unless
+    `chosen_at` is still the last entry that has changed the stack, or the service if it has none."""
+
+    stack: str = ""
+    service: str = ""
+    chosen_at: int = 0
+    release: int = 0
+    """The one that returns. 0 if it is unknown."""
+    services: tuple[Definition, ...] = ()
+    continues: bool = False
+    """Whether they already have these definitions, from a rollback that has yet to succeed."""
+    keeps: tuple[str, ...] = ()
+    keeps_replicas: tuple[str, ...] = ()
+    document: str = ""
+    variables: dict[str, str] = {}
+    """These four are as in PutStack."""
+    at_ms: int = 0
+
+    @property
+    def name(self) -> str:
+        return self.service or self.stack
+
+    @property
+    def is_whole_stack(self) -> bool:
+        return not self.service
 
 
 class RollBackStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="roll-back-stack"):
-    """Return a stack to its previous deployment."""
+    """Before `RestoreRelease`: return a stack to its previous deployment."""
 
     name: str
     version: int | None = None
@@ -1087,6 +1119,7 @@ Command = (
     | RecordNotes
     | RemoveStack
     | RollBackStack
+    | RestoreRelease
     | PassTime
     | RemoveNode
     | MoveNodes

@@ -45,7 +45,7 @@ class RemovedService(msgspec.Struct, frozen=True, kw_only=True, array_like=True)
 
 
 class PreviousDeployment(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A stack as it last served before the log entry `index` changed it (`services/deployments.py`)."""
+    """A stack as it last served before the log entry `index` changed it (`older_rollbacks/deployments.py`)."""
 
     stack: str
     index: int

@@ -1,5 +1,6 @@
 // Events as people read them: a sentence for what happened, and one line for what happened together.
 
+import {releaseSentence} from '../base/release_words.js';
 import {TEMPLATES} from './templates.js';
 import {age, plural, some, why} from '../base/words.js';
 
@@ -50,6 +51,7 @@ const says = {
   'node-added': ({data}, events) => (events.length > 1 ? `${some(named(events))} joined` : `${data.name} joined with ${plural(data.capacity, 'slot')}`),
   'node-updated': ({data}) => `${data.name} ${{drain: 'is being drained', pause: 'paused', active: 'is active'}[data.availability]}`,
   'service-set': serviceSet,
+  'stack-released': ({data}) => releaseSentence(data),
   'service-update': ({data}) => `${data.service}: ${UPDATES[data.state?.toLowerCase()] ?? `update ${data.state}`}${data.message ? ` (${firstLine(data.message)})` : ''}`,
   'settings-changed': ({data}) => [
     'preemption' in data && `Preemption ${data.preemption ? 'enabled' : 'disabled'}`,

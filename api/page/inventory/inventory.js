@@ -9,12 +9,13 @@ import {copy} from '../base/frame.js';
 import {Hosts} from './hosts.js';
 import {PastEvents} from './past_events.js';
 import {nothing} from './sheet.js';
+import {Releases} from './releases.js';
 import {Volumes} from './volumes.js';
 import {wide} from '../services/wide.js';
 import {number} from '../base/words.js';
 
 /** By the name of the view in the address. */
-export const LISTS = {hosts: Hosts, data: Volumes, domains: Domains, history: PastEvents};
+export const LISTS = {hosts: Hosts, data: Volumes, domains: Domains, history: PastEvents, releases: Releases};
 
 export class InventoryView {
   #app;

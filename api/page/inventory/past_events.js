@@ -4,8 +4,9 @@ import {h} from '../base/draw.js';
 import {Listing} from './listing.js';
 import {ask} from '../base/rest.js';
 import {EventLines, sentence} from '../events/sentences.js';
+import {failedIn, findReleases} from './release_events.js';
 import {failuresIn, findRepeats, summarize} from './repeats.js';
-import {cell, heading, nothing, row, sheet} from './sheet.js';
+import {cell, heading, nothing, row, sheet, some} from './sheet.js';
 import {dateAndTime, number, plural} from '../base/words.js';
 
 const COLUMNS = [['what', 'Time'], ['event', 'Event']];
@@ -29,6 +30,13 @@ function linesOf(events) {
 function foldedLine(series) {
   const {seq, t_ns} = series.at(-1), text = summarize(series, dateAndTime(series[0].time_ms));
   return {kind: 'repeats', key: `from ${series[0].time_ms} ${series[0].data.service}`, seq, t_ns, text, alarms: failuresIn(series).length > 0, lines: linesOf(series)};
+}
+
+/** One line for a release and its updates. Its event is repeated if hosts find more images, so the last one has all changes. */
+function releaseLine(series) {
+  const announced = series.filter(({kind}) => kind === 'stack-released'), {kind, seq, t_ns, data} = announced[0], failed = failedIn(series);
+  const text = `${sentence({kind, events: announced.slice(-1)})}${failed.length ? `: ${some(failed)} failed` : ''}`;
+  return {kind, key: `release ${t_ns} ${data.stack}`, seq, t_ns, text, alarms: failed.length > 0, lines: linesOf(series.filter(event => !announced.includes(event)))};
 }
 
 export class PastEvents {
@@ -101,7 +109,8 @@ export class PastEvents {
       return {...event, seq: this.#metadata.count - events.length + place + 1, t_ns: event.time_ms * 1e6, was: last?.replicas ?? data.replicas, switched,
         data: kind.startsWith('host-') ? {...data, id: hosts.ofId(data.id)} : data};
     });
-    const repeats = findRepeats(numbered), folded = new Set(repeats.flat());
-    return [...linesOf(numbered.filter(event => !folded.has(event))), ...repeats.map(foldedLine)].sort((a, b) => b.seq - a.seq);
+    const releases = findReleases(numbered), released = new Set(releases.flat()), others = numbered.filter(event => !released.has(event));
+    const repeats = findRepeats(others), folded = new Set(repeats.flat());
+    return [...linesOf(others.filter(event => !folded.has(event))), ...releases.map(releaseLine), ...repeats.map(foldedLine)].sort((a, b) => b.seq - a.seq);
   }
 }

@@ -5,8 +5,9 @@ import {h} from '../base/draw.js';
 import {ask} from '../base/rest.js';
 import {lineOf, words} from '../base/shell.js';
 import {allServices} from './specs.js';
-import {difference, versionsOf} from './versions.js';
-import {age, number, plural} from '../base/words.js';
+import {serviceRollback, stackRollback} from './rollbacks.js';
+import {difference} from './versions.js';
+import {number, plural} from '../base/words.js';
 
 const list = names => new Intl.ListFormat('en').format(names);
 const is = names => (names.length === 1 ? 'is' : 'are');
@@ -28,7 +29,7 @@ function lost(names, services) {
     kept.length > 0 && `The ${kept.length > 1 ? 'volumes' : 'volume'} ${list(kept)} ${is(kept)} kept.`,
     ports.length > 0 && `The published ${ports.length > 1 ? 'ports' : 'port'} ${list(ports)} ${is(ports)} closed.`,
     dependents(names, services),
-    'For seven days, a rollback can undo this. Earlier versions are lost.',
+    'For seven days, a rollback can undo this.',
   ];
 }
 
@@ -70,22 +71,8 @@ export function questionsFor(app) {
         lines: [`${list(names)} will stop.`, ...lost(names, services)],
         confirm: `Remove ${stack}`, isDanger: true, requests: [actions.removeStack(stack)], leads: 'services'};
     }),
-    rollBackStack: opens(async stack => {
-      const {version, restored, changed, removed, dangers = []} = await ask(`/clusters/${cluster}/stacks/${encodeURIComponent(stack)}/rollback`);
-      const lines = [[restored, 'brought back'], [changed, 'changed back'], [removed, 'removed']]
-        .filter(([names]) => names.length).map(([names, what]) => `${list(names)} ${is(names)} ${what}.`);
-      if (!lines.length) throw new Error(`Stack ${stack} is already as it was before its last deployment.`);
-      return {title: `Roll stack ${stack} back to its previous deployment?`,
-        lines: [...lines, ...dangers.map(({sentence}) => sentence), 'The data in volumes is not rolled back. Domains keep their passwords and address lists.'],
-        confirm: `Roll back ${stack}`, requests: [actions.rollBackStack(stack, version)]};
-    }),
-    /** Only asks if the server finds a danger. */
-    scale: opens(async (name, replicas) => {
-      const request = actions.scale(name, replicas), lines = await scalingDangers(name, replicas);
-      if (lines.length) return {title: `Scale ${name} to ${plural(replicas, 'replica')}?`, lines, confirm: 'Scale anyway', isDanger: true, requests: [request]};
-      app.run(request);
-      return null;
-    }),
+    rollBackStack: opens((stack, release) => stackRollback(app, stack, release)),
+    rollBack: opens(name => serviceRollback(app, name)),
     restart: opens(async names => {
       const services = await allServices(cluster);
       const lines = names.map(name => `${names.length > 1 ? `${name}: ` : ''}${replacing(services.get(name) ?? {}, wantedOf(name))}`);
@@ -105,13 +92,6 @@ export function questionsFor(app) {
     rebuildStandby: opens((name, nodes) => ({title: `Rebuild a standby of ${name}?`,
       lines: ['It deletes its data, and copies the primary. Until then, another failure would stop the database.', 'Clients have to reconnect once.'],
       fields: [hostField(nodes)], confirm: 'Delete and copy', isDanger: true, requestsFor: node => [actions.rebuildStandby(name, node, hostOf(node))]})),
-    rollBack: opens(async name => {
-      const older = versionsOf(await service(name)).filter(({returns}) => returns);
-      if (!older.length) throw new Error(`There is no earlier version of ${name} to return to.`);
-      const options = older.map(({version, since}) => [String(version), `v${version}${since == null ? '' : `, deployed ${age(since)} ago`}`]);
-      return {title: `Roll ${name} back?`, fields: [{label: 'Version', options, value: options[0][0]}], isCode: true, confirm: `Roll back ${name}`,
-        linesFor: chosen => older.find(({version}) => version === Number(chosen)).returns, requestsFor: chosen => [actions.rollBack(name, Number(chosen))]};
-    }),
     label: opens(async label => {
       const [name, value] = label.split('='), all = [...app.now.nodes.values()].filter(({labels}) => labels); // a request replaces all labels of a node
       const requestsFor = node => [actions.labels(node, hostOf(node), {...app.now.nodes.get(node).labels, [name]: value}, label)];

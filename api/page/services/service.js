@@ -12,6 +12,7 @@ import {lineOf} from '../base/shell.js';
 import {domainLinks, portLinks, runsWhat} from './specs.js';
 import {scaleOf, standbysView} from './standbys.js';
 import {isFailing, stateMark, stateOf} from './states.js';
+import {outcomeOf} from '../base/release_words.js';
 import {versionsOf} from './versions.js';
 import {age, bytes, cores, nameInStack, number, plural} from '../base/words.js';
 import {icon} from '../nodes/yard.js';
@@ -28,10 +29,10 @@ export function serviceView(app, service, problem) {
   return [
     h('div', {key: 'title', class: 'title'},
       h('nav', {'aria-label': 'path'}, h('a', {href: `#${app.cluster}/services`}, 'Services'), ' / ',
-        stack ? h('a', {href: `#${app.cluster}/deploy/${encodeURIComponent(stack)}`}, `stack ${stack}`) : 'without a stack', ' · ', historyLink(app, 'service', name),
+        stack ? h('a', {href: `#${app.cluster}/releases/${encodeURIComponent(stack)}`}, `stack ${stack}`) : 'without a stack', ' · ', historyLink(app, 'service', name),
         stack && [' · ', h('a', {href: `#${app.cluster}/logs/${encodeURIComponent(stack)}`}, 'Logs of the stack')]),
       h('h2', null, icon(service.look), name), stateMark(state), !problem && h('span', {class: 'note'}, app.hosts.inText(state.note)),
-      actions(app, service, found, versions.some(({returns}) => returns) && !(problem && isRollback(problem)))),
+      actions(app, service, found, (found.outcome ? found.rollback_to != null : versions.length > 1) && !(problem && isRollback(problem)))),
     problem && trouble(app, problem, found, service),
     !problem && (progress(app, service, found) ?? delay(app, state, found)),
     found.cron && scheduleView(app, service, found),
@@ -41,7 +42,7 @@ export function serviceView(app, service, problem) {
       facts(found, app.isSimulated),
       replicas(app, rows, service),
       variables(found.spec?.env),
-      history(versions, problem?.kind === 'update-failed')),
+      history(versions, stack)),
     logsView(app, rows),
   ];
 }
@@ -142,9 +143,14 @@ function replicas({hosts, isSimulated, now}, rows, {stack}) {
 }
 
 /** Each version with what it changed. */
-function history(versions, hasFailed) {
+function history(versions, stack) {
+  const mark = (outcome, isCurrent) => {
+    const {word, level} = outcomeOf(outcome);
+    if (level === 'bad') return h('span', {class: 'bad'}, word);
+    return (isCurrent || outcome === 'overtaken') && h('span', {class: 'soft'}, isCurrent ? 'current' : word);
+  };
   return h('section', {key: 'versions', class: 'versions', 'aria-label': 'versions'}, h('h2', null, 'Versions'),
-    h('ol', null, versions.map(({version, since, author, changes}, i) => h('li', {key: version},
-      h('div', null, h('b', null, `v${version}`), !i && h('span', {class: hasFailed ? 'bad' : 'soft'}, hasFailed ? 'failed' : 'current'), since != null && h('span', {class: 'soft'}, `${age(since)} ago${author ? ` by ${author}` : ''}`)),
+    h('ol', null, versions.map(({version, since, author, changes, release, outcome}, i) => h('li', {key: version},
+      h('div', null, h('b', null, `v${version}`), Boolean(stack && release) && h('span', null, `release ${release}`), mark(outcome, !i), since != null && h('span', {class: 'soft'}, `${age(since)} ago${author ? ` by ${author}` : ''}`)),
       h('ul', null, changes.map(change => h('li', null, change)))))));
 }

@@ -47,6 +47,7 @@ function group(app, stack, i) {
   return h('div', {key: ` ${stack}`, role: 'row', class: 'group'},
     cell('', h('h2', null, h('span', {class: 'soft'}, 'Stack '), stack)),
     cell('', h('a', {href: `#${app.cluster}/logs/${encodeURIComponent(stack)}`, 'aria-label': `Logs of ${stack}`}, 'Logs'),
+      h('a', {href: `#${app.cluster}/releases/${encodeURIComponent(stack)}`, 'aria-label': `Releases of ${stack}`}, 'Releases'),
       h('a', {href: `#${app.cluster}/deploy/${encodeURIComponent(stack)}`}, 'Change'),
       restarted.length > 0 && h('button', changing(app, {class: 'link', onclick: () => app.ask.restart(restarted)}, stack), 'Restart stack…'),
       h('button', changing(app, {class: 'link', onclick: () => app.ask.rollBackStack(stack)}, stack), 'Roll back stack…'),

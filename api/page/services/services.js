@@ -86,7 +86,7 @@ export class ServicesView {
     if (!exists) return h('p', {class: 'empty'}, app.ui.health ? `There is no stack ${stack}.` : 'Loading…');
     return [
       h('div', {key: 'title', class: 'title'},
-        h('nav', {'aria-label': 'path'}, h('a', {href: `#${app.cluster}/services`}, 'Services'), ' · ', historyLink(app, 'stack', stack)),
+        h('nav', {'aria-label': 'path'}, h('a', {href: `#${app.cluster}/services`}, 'Services'), ' · ', h('a', {href: `#${app.cluster}/releases/${encodeURIComponent(stack)}`}, 'Releases'), ' · ', historyLink(app, 'stack', stack)),
         h('h2', null, h('span', {class: 'soft'}, 'Stack '), stack)),
       logsView(app),
     ];

@@ -1,6 +1,4 @@
-// The versions of a service: what each has changed, and to which it can return.
-
-const UNVERSIONED = ['replicas', 'force_update']; // a service keeps its number of replicas, whatever version it returns to
+// The versions of a service: what each has changed.
 
 function flat(spec, path = '') {
   return Object.entries(spec ?? {}).flatMap(([key, value]) => (
@@ -24,17 +22,18 @@ export function difference(before, after, ignored = []) {
     key === 'force_update' ? 'restarted' : `${key.replace(/^env\./, '')}: ${was.has(key) ? `${shown(was.get(key))} → ` : ''}${shown(is.get(key))}`));
 }
 
-const template = spec => JSON.stringify(flat(spec).filter(([key]) => !UNVERSIONED.includes(key)).sort());
+/** A line if two versions have different images under the same name, as builds do. */
+export function imageChange(before, after) {
+  const [was, is] = [before, after].map(version => version.exact_image?.split(':').at(-1).slice(0, 12));
+  return Boolean(was && is) && was !== is && before.spec.image === after.spec.image && `image: ${was} → ${is}`;
+}
 
-/** The current version and earlier ones, newest first. `returns` is what a rollback would change, if it is possible. */
+/** The current version and earlier ones, newest first. `isOwn`: it is more than a restart or scaling of the one before. */
 export function versionsOf(service) {
-  const {version, spec, earlier = []} = service;
-  if (!version) return [];
-  const all = [service, ...earlier];
+  const all = service.version ? [service, ...service.earlier ?? []] : [];
   return all.map((one, i) => {
-    const before = all[i + 1], changes = before ? difference(before.spec, one.spec) : [one.version === 1 ? 'first version' : 'oldest stored version'];
-    const isOther = all.slice(0, i).every(newer => template(newer.spec) !== template(one.spec));
-    const returns = difference(spec, one.spec, ['replicas', 'force_update']);
-    return {version: one.version, since: one.version_age_s, author: one.version_author, changes: changes.length ? changes : ['restarted'], returns: i > 0 && isOther ? returns : null};
+    const before = all[i + 1], isOwn = !before || before.release !== one.release;
+    const changes = before ? [imageChange(before, one), ...difference(before.spec, one.spec, ['force_update'])].filter(Boolean) : [one.version === 1 ? 'first version' : 'oldest stored version'];
+    return {...one, since: one.version_age_s, author: one.version_author, isOwn, changes: changes.length ? changes : [isOwn ? 'another image' : 'restarted']};
   });
 }

@@ -18,7 +18,7 @@ export function wide(app, main, keys, isOne = false) {
   document.title = `${first} Raftyard`;
   document.body.className = ['wide', ui.silent && 'silent', isOne && 'one'].filter(Boolean).join(' ');
   return [
-    bar(app, ui.stack ? 'services' : ui.view ?? 'services'),
+    bar(app, ui.stack || ui.view === 'releases' ? 'services' : ui.view ?? 'services'),
     h('header', {key: 'head', class: level}, h('i', {'aria-hidden': true}, MARKS[level]),
       h('div', {class: 'sentence', role: 'status'}, h('h1', null, h('strong', null, first)),
         h('span', {class: 'detail', title: second}, found.length > 1 ? linksTo(app, found) : [second, !isNamed && [' ', h('a', {href: `#${app.cluster}/services/${encodeURIComponent(found[0].service)}`}, `Service ${found[0].service}`)]])),

@@ -1,55 +1,89 @@
-"""`raftyard rollback` and `stack rollback`: undo the last deployment or removal of a stack, or of single services."""
+"""`raftyard rollback` and `stack rollback`: return a stack, or single services, to an earlier release."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 import click
 
 from raftyard.actors.errors import NotFound, NotPermitted
+from raftyard.actors.parsing.printable import printable
 from raftyard.api.client import Client
 
 from ...client.declaring import name_of, with_client
 from ...client.lookups import current_project, find_service, find_stack
 from ...client.short_names import name_in_project
-from ...errors import Invalid
+from ...errors import Failed, Invalid
 from ...output.printing import Answer
+from ...output.release_words import group_changes
 from ...output.rollout import follow, follow_services, wait_options, with_wait
-from ..dangers import echo_dangers
+from ..dangers import echo_dangers, is_attended
 from ..options import with_selection
 from ..selection import Selection, require_project_name
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackDetail
 
+_with_yes = click.option("-y", "--yes", "is_agreed", is_flag=True, help="Accept the risks of a numbered release.")
+_with_dry_run = click.option("--dry-run", "is_dry_run", is_flag=True, help="Only show what would change.")
+
+
+class RollbackOptions(NamedTuple):
+    """Without a target, the server chooses one. With `wait_s`, the command waits for the replicas, and raises Exit."""
+
+    wait_s: float | None
+    to_release: int | None = None
+    to_version: int | None = None
+    is_dry_run: bool = False
+    is_agreed: bool = False
+
 
 @click.command("rollback")
 @with_selection()
 @click.option("--to-version", type=click.IntRange(min=1), metavar="N", help="Return a service to this version.")
-@click.option("--dry-run", "is_dry_run", is_flag=True, help="Only show what would change in a stack.")
+@_with_dry_run
+@_with_yes
 @wait_options("Wait until all replicas run [default: wait].", by_default=True)
 @with_client
 def rollback(
-    client: Client, selection: Selection, to_version: int | None, is_dry_run: bool, is_waiting: bool, timeout_s: float
+    client: Client,
+    selection: Selection,
+    to_version: int | None,
+    is_dry_run: bool,
+    is_agreed: bool,
+    is_waiting: bool,
+    timeout_s: float,
 ) -> None:
-    """Undo the last deployment of the project in this directory, or of a stack.
+    """Return to the newest release that worked and differs from what runs.
 
-    With the NAME of a service, only its last change is undone. The data in volumes is not rolled back, and neither are
-    your files, so the next `raftyard up` deploys them again. Versions that have never served are skipped. Once a
-    rollback has succeeded, a second one undoes it.
+    This concerns the project in this directory, or the stack or services NAME. To select a release, end with its number
+    from `raftyard releases`, as in `raftyard rollback 7`.
+
+    The data in volumes is not rolled back, and neither are your files, so the next `raftyard up` deploys them again.
+    A second rollback continues the first until that has succeeded, and then undoes it.
     """
-    wait_s = timeout_s if is_waiting else None
+    selection, to_release = _split_release(client, selection)
+    options = RollbackOptions(timeout_s if is_waiting else None, to_release, to_version, is_dry_run, is_agreed)
     if services := _name_services(client, selection):
-        if is_dry_run:
-            versions = f"raftyard service inspect {services[0]} --json"
-            raise Invalid(f"--dry-run needs a whole stack; `{versions}` shows the earlier versions of a service")
-        undo_service_changes(client, services, to_version, wait_s)
+        roll_back_services(client, services, options)
     elif to_version is not None:
-        raise Invalid("--to-version needs the name of a service; a stack only returns to its previous deployment")
+        raise Invalid("--to-version needs the name of a service; a stack takes a number from `raftyard releases`")
     else:
         stack = selection.names[0] if selection.names else selection.project or require_project_name()
-        _undo_deployment(client, stack, None, wait_s, is_dry_run=is_dry_run)
+        _roll_back_stack(client, stack, None, options)
+
+
+def _split_release(client: Client, selection: Selection) -> tuple[Selection, int | None]:
+    """Take the number of a release from the end of the names, unless a service or a stack is called that."""
+    last = selection.names[-1] if selection.names else ""
+    if not last.isdecimal() or len(last) > 18:
+        return selection, None
+    project = selection.project or current_project()
+    is_service = find_service(client, last) or (project and find_service(client, name_in_project(project, last)))
+    if is_service or find_stack(client, last):
+        return selection, None
+    return selection._replace(names=selection.names[:-1]), int(last)
 
 
 def _name_services(client: Client, selection: Selection) -> list[str]:
@@ -75,62 +109,112 @@ def _is_stack(client: Client, name: str) -> bool:
         return False
 
 
-def undo_service_changes(client: Client, names: Sequence[str], to_version: int | None, wait_s: float | None) -> None:
-    """Return services to an earlier spec. With `wait_s`, wait for their replicas, and raise Exit."""
-    body = None if to_version is None else {"to_version": to_version}
-    changed = []
-    for name in names:
-        changed.append(client.ask("POST", f"services/{name}/rollback", body))
-        click.echo(f"{name} rolled back, version {changed[-1]['version']}")
-        if version := changed[-1].get("update", {}).get("restored_version"):
-            _echo_target(name, version, changed[-1]["spec"].get("image", ""))
-    if wait_s is not None:
-        raise click.exceptions.Exit(follow_services(client, changed, wait_s))
-
-
 @click.command("rollback")
 @name_of("stacks")
+@click.argument("release", type=click.IntRange(min=1), required=False)
 @click.option("--version", type=click.IntRange(min=0), help="Fail unless the stack has this version.")
-@click.option("--dry-run", "is_dry_run", is_flag=True, help="Only show what would change.")
+@_with_dry_run
+@_with_yes
 @with_wait
 @with_client
 def roll_back_stack(
-    client: Client, name: str, version: int | None, is_dry_run: bool, is_waiting: bool, timeout_s: float
+    client: Client,
+    name: str,
+    release: int | None,
+    version: int | None,
+    is_dry_run: bool,
+    is_agreed: bool,
+    is_waiting: bool,
+    timeout_s: float,
 ) -> None:
-    """Return a stack to its previous deployment, including removed services.
+    """Return a stack to the newest release that worked, or to RELEASE.
 
-    This also undoes the removal of a stack, for seven days. The data in volumes is not rolled back, and domains keep
-    their current passwords and address lists. Once a rollback has succeeded, a second one undoes it.
+    This also undoes the removal of a stack or its services, for seven days. The data in volumes is not rolled back, and
+    domains keep their passwords and address lists. Once a rollback has succeeded, a second one undoes it.
     """
-    _undo_deployment(client, name, version, timeout_s if is_waiting else None, is_dry_run=is_dry_run)
+    options = RollbackOptions(timeout_s if is_waiting else None, release, is_dry_run=is_dry_run, is_agreed=is_agreed)
+    _roll_back_stack(client, name, version, options)
 
 
-def _undo_deployment(client: Client, name: str, version: int | None, wait_s: float | None, *, is_dry_run: bool) -> None:
+def _roll_back_stack(client: Client, name: str, version: int | None, options: RollbackOptions) -> None:
     path = f"stacks/{name}/rollback"
-    preview = client.ask("GET", path)
-    if is_dry_run:
-        _echo_changes(preview)
+    plan = client.ask("GET", path, to_release=options.to_release)
+    _echo_plan(f"stack {name}", plan, name)
+    if options.is_dry_run:
         return
-    deployed = client.ask("POST", path, version=preview["version"] if version is None else version)
-    click.echo(f"stack {name} rolled back, version {deployed['version']}")
-    _echo_changes(preview)
-    if wait_s is not None:
-        raise click.exceptions.Exit(follow(client, cast("StackDetail", deployed), wait_s))
+    _confirm_risks([plan], options)
+    deployed = client.ask(
+        "POST", path, _make_body(plan, options), version=plan["version"] if version is None else version
+    )
+    number = f"release {deployed['release']}" if "release" in deployed else f"version {deployed['version']}"
+    click.echo(f"stack {name} rolled back, now at {number}")
+    if options.wait_s is not None:
+        raise click.exceptions.Exit(follow(client, cast("StackDetail", deployed), options.wait_s))
 
 
-def _echo_target(service: str, version: int, image: str) -> None:
-    target = f"version {version}" if version else "its previous version"
-    click.echo(f"{service} returns to {target}" + (f" ({image})" if image else ""))
+def roll_back_services(client: Client, names: Sequence[str], options: RollbackOptions) -> None:
+    """Return each of these services to an earlier version."""
+    plans: dict[str, Answer] = {}
+    if options.is_dry_run or options.to_release is not None:
+        for name in names:
+            path = f"services/{name}/rollback"
+            plans[name] = client.ask("GET", path, to_release=options.to_release, to_version=options.to_version)
+            _echo_plan(name, plans[name])
+    if options.is_dry_run:
+        return
+    _confirm_risks([*plans.values()], options)
+    changed = []
+    for name in names:
+        plan = plans.get(name, {})
+        service = client.ask(
+            "POST", f"services/{name}/rollback", _make_body(plan, options), version=plan.get("version")
+        )
+        click.echo(f"{name} rolled back, version {service['version']}")
+        if not plan:
+            _echo_target(service)
+        changed.append(service)
+    if options.wait_s is not None:
+        raise click.exceptions.Exit(follow_services(client, changed, options.wait_s))
 
 
-def _echo_changes(preview: Answer) -> None:
-    kinds = [kind for kind in ("restored", "changed", "removed") if preview[kind]]
-    for kind in kinds:
-        click.echo(f"{kind}: {', '.join(preview[kind])}")
-    for name, target in preview.get("returns_to", {}).items():
-        _echo_target(name, target["version"], target["image"])
-    for name in preview.get("kept", ()):
-        click.echo(f"{name} stays as it is, because no earlier version of it has served")
-    echo_dangers(preview.get("dangers", ()))
-    if not kinds:
-        click.echo("all services are already as they were before the last deployment")
+def _make_body(plan: Answer, options: RollbackOptions) -> Answer | None:
+    # A rollback that is under way could succeed before this request arrives, which would then undo it.
+    if release := options.to_release or (plan.get("continues") and plan["release"]):
+        return {"to_release": release, "confirm": True}
+    return None if options.to_version is None else {"to_version": options.to_version}
+
+
+def _confirm_risks(plans: Sequence[Answer], options: RollbackOptions) -> None:
+    """Raise Failed unless the user accepts the risks of these plans, if they have any."""
+    if options.is_agreed or not any(plan.get("risks") for plan in plans):
+        return
+    if not is_attended():
+        raise Failed("nothing was changed; to accept these risks, add --yes")
+    if not click.confirm("Roll back anyway?", err=True):
+        raise Failed("nothing was changed")
+
+
+def _echo_target(service: Answer) -> None:
+    name, plan = service["name"], service.get("rollback", {})
+    if "stack" in service and plan.get("release"):
+        _echo_plan(name, plan, service["stack"])
+    elif version := service.get("update", {}).get("restored_version"):
+        image = service["spec"].get("image")
+        click.echo(f"{name} returns to version {version}" + (f" ({image})" if image else ""))
+
+
+def _echo_plan(subject: str, plan: Answer, stack: str = "") -> None:
+    target = f"release {plan['release']}" if plan.get("release") else "what it had before"
+    changes = dict.fromkeys(plan["changed"], "changed") | plan.get("changes", {})
+    changes |= dict.fromkeys(plan["restored"], "restored") | dict.fromkeys(plan["removed"], "removed")
+    if plan.get("continues"):
+        click.echo(f"{subject} continues its return to {target}")
+    else:
+        click.echo(f"{subject} {'returns to' if changes else 'already runs'} {target}")
+    changes |= dict.fromkeys(plan.get("kept", ()), "unchanged, because no earlier version has worked")
+    changes |= dict.fromkeys(plan.get("expired", ()), "not restored, because the removal is more than seven days old")
+    for line in group_changes(changes, stack):
+        click.echo(f"  {printable(line)}")
+    echo_dangers(plan.get("dangers", ()))
+    for risk in plan.get("risks", ()):
+        click.echo(f"warning: {printable(risk)}", err=True)

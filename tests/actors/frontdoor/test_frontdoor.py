@@ -15,7 +15,7 @@ from raftyard.actors.requests import (
     AddNodeRequest,
     CreateClusterRequest,
     RemoveNodeRequest,
-    RollBackService,
+    RestartService,
     SubmitServiceCall,
 )
 
@@ -115,7 +115,7 @@ def test_a_change_that_finds_the_queue_full_is_refused_and_the_front_door_lives_
 @pytest.mark.parametrize(
     ("order", "actor"),
     [
-        (RollBackService(service="web", to_version=10**30), "0"),
+        (RestartService(service="web", version=10**30), "0"),
         (CreateClusterRequest(cluster=5, nodes=()), ORCHESTRATOR),  # type: ignore[arg-type]
     ],
 )

@@ -18,6 +18,7 @@ def test_every_request_has_exactly_one_handler():
     declared = [kind for kind in vars(requests).values() if isinstance(kind, type) and kind not in BASES]
     wanted = [kind for kind in declared if issubclass(kind, requests.Request)]
     passed_on = [kind for kind in wanted if issubclass(kind, requests.CommandRequest)]
+    passed_on.remove(requests.RollBackService)  # Its command is chosen first.
 
     with Yard() as yard:
         marked = [kind for part in yard.front()._parts.all for kind in part.handlers()]
@@ -30,7 +31,7 @@ def test_workers_cannot_ask_the_questions_whose_answers_contain_secrets():
     refused = KINDS.keys() ^ worker_limits._QUESTIONS
     not_needed = {"dangers", "releases", "stack-rollback"}
     with_secrets = {"certificates", "cluster-backups", "copy", "dns-zone", "logins", "notifying", "secrets", "tokens"}
-    assert refused == with_secrets | not_needed
+    assert refused == with_secrets | {"rollback"} | not_needed
 
 
 def test_a_handler_promises_what_its_request_declares():
@@ -42,7 +43,8 @@ def test_a_handler_promises_what_its_request_declares():
         for kind, handler in handlers.items()
         if issubclass(kind, requests.Request) and get_origin(answer := get_type_hints(handler)["return"]) is Promise
     }
-    declared = {kind: get_args(kind.__orig_bases__[0])[0] for kind in promised}
+    declared = {kind: get_args(kind.__orig_bases__[0])[0] for kind in promised if kind is not requests.RollBackService}
+    declared[requests.RollBackService] = get_args(requests.ServiceCommandRequest.__orig_bases__[0])[0]
 
     assert len(promised) > 50
     assert {kind for kind in promised if promised[kind] != declared[kind]} == {requests.ChangeService}  # Adds `is_new`.

@@ -4,6 +4,7 @@ from base64 import b64decode
 from pathlib import Path
 
 import pytest
+from control_loop import choose_command
 
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.state.machine import ClusterState
@@ -11,7 +12,7 @@ from raftyard.actors.state.values import commands as c
 
 
 def apply(state, command):
-    outcome = state.apply(state.applied_index + 1, 1, command)
+    outcome = state.apply(state.applied_index + 1, 1, choose_command(state, command))
     state.check()
     assert not outcome.code, outcome
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from control_loop import choose_command
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.runtimes.interface import DesiredReplica, EngineRefused, ReplicaKey
@@ -282,7 +283,7 @@ def test_a_guard_keeps_its_owner_if_a_rollback_skips_its_release(as_admin: bool)
     assert not log.deploy("shop", with_domain())
     assert not log.deploy("shop", release, as_admin=as_admin)
     assert not log.add(c.RemoveStack(name="shop"))
-    assert not log.add(c.RollBackStack(name="shop"))
+    assert not log.add(choose_command(log.state, c.RollBackStack(name="shop")))
     assert log.state.service("shop_app").spec.image == "app"
     assert ("has restricted who may visit" in log.deploy("shop", with_domain())) == as_admin
 

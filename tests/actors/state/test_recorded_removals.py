@@ -1,8 +1,10 @@
 """Removals that were stored with rules 11 can be undone in every later version, and older services keep sharing."""
 
 
+from control_loop import choose_command
 from recorded_states import apply, restore
 
+from raftyard.actors.state.older_rollbacks.adoption import adopt_targets
 from raftyard.actors.state.services.volume_sharing import VolumeSharing
 from raftyard.actors.state.values import commands as c
 
@@ -29,8 +31,9 @@ def test_its_anonymous_volume_is_kept_for_seven_days():
 def test_a_service_from_before_the_upgrade_may_share_its_volume_even_after_its_return():
     state = restore("recorded_rules_10.base64")
     state._tables.follow_rules(c.RULES)
+    adopt_targets(state._tables)
     for command in (c.RemoveStack(name="shop"), c.RollBackStack(name="shop")):
-        assert not apply(state, command).code
+        assert not apply(state, choose_command(state, command)).code
     service = state._tables.services.known("shop_db")
     [allowed] = VolumeSharing(state._tables.services).allowed_writers(service, service.spec)
     assert allowed.includes_outsiders

@@ -4,6 +4,7 @@ from base64 import b64decode
 from pathlib import Path
 
 import pytest
+from control_loop import choose_command
 from msgspec.structs import replace
 
 from raftyard.actors.state.machine import ClusterState
@@ -20,7 +21,7 @@ def restore_upgraded(name):
 
 
 def apply(state, command):
-    assert state.apply(state.applied_index + 1, 1, command).ok
+    assert state.apply(state.applied_index + 1, 1, choose_command(state, command)).ok
     state.check()
     return {service.spec.image for service in state.services()}
 

@@ -7,9 +7,25 @@ from raftyard.actors.parsing.nodes import read_node
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.scheduling.reconcile import plan_call, plan_repair
 from raftyard.actors.state.machine import ClusterState
+from raftyard.actors.state.releases.choice import RollbackRequest
+from raftyard.actors.state.rules import Rules
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.number_runs import report_updates
+from raftyard.actors.state.values.records import Refused
 from raftyard.actors.state.values.task_states import TaskState
+
+
+def choose_command(state, command):
+    """Replace a request for a rollback by the leader's choice, if the rules need that. Raises Refused."""
+    if isinstance(command, c.Authored):
+        return msgspec.structs.replace(command, command=choose_command(state, command.command))
+    if state.rules < Rules.RELEASES_ARE_RECORDED:
+        return command
+    if isinstance(command, c.RollBackStack):
+        command = RollbackRequest(command.name, version=command.version)
+    elif isinstance(command, c.RollBackService):
+        command = RollbackRequest(service=command.name, to_version=command.to_version, version=command.version)
+    return state.choose_rollback(command).command if isinstance(command, RollbackRequest) else command
 
 
 class ControlLoop:
@@ -21,6 +37,13 @@ class ControlLoop:
             self.add(f"n{number}", capacity)
 
     def do(self, command):
+        try:
+            command = choose_command(self.state, command)
+        except Refused as refusal:
+            return refusal.outcome
+        return self.apply(command)
+
+    def apply(self, command):
         self.index += 1
         outcome = self.state.apply(self.index, self.term, c.decode(c.encode(command)))
         self.state.check()

@@ -26,8 +26,8 @@ class Storm(ControlLoop):
         for _ in range(self.rng.randrange(1, 6)):
             self.join()
 
-    def do(self, command):
-        outcome = super().do(command)
+    def apply(self, command):
+        outcome = super().apply(command)
         assert self.other.apply(self.index, self.term, c.decode(c.encode(command))) == outcome
         for event in outcome.events:
             if event.kind in ("call-executed", "call-failed"):

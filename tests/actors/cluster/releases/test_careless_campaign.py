@@ -5,15 +5,18 @@ from __future__ import annotations
 
 import os
 import random
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
 from careless_checks import GuardCheck
 from careless_story import CarelessStory, ShopFile, service
+from control_loop import choose_command
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.values import commands as c
+from raftyard.actors.state.values.records import Refused
 
 FIRST = int(os.environ.get("RAFTYARD_SEED", "0"))
 IS_FULL = os.environ.get("RAFTYARD_CAMPAIGN") == "full"
@@ -71,4 +74,5 @@ def shuffle_guards(seed: int) -> None:
                 mistakes.append(c.RollBackService(name=name, to_version=chance.randint(1, record.version)))
                 mistakes.append(c.FailUpdate(name=name, template=record.template, reason="it crashes"))
             print(command := chance.choice(mistakes))
-            apply(command)
+            with suppress(Refused):
+                apply(choose_command(state, command))

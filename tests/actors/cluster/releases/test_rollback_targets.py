@@ -42,10 +42,10 @@ def test_a_release_that_has_not_succeeded_is_skipped_with_its_jobs(shop, flaw):
 
 def test_a_failed_release_does_not_return_with_the_second_rollback(shop):
     shop.release(2, "worker")
-    for _ in range(2):
-        assert (shop.roll_back()["state"], releases(shop)) == ("succeeded", ({1}, {1}))
-    with pytest.raises(StepFailed, match="no previous spec"):
-        shop.roll_back("worker")
+    assert (shop.roll_back()["state"], releases(shop)) == ("succeeded", ({1}, {1}))
+    for service in ("", "worker"):
+        with pytest.raises(StepFailed, match="has worked and differs from what runs"):
+            shop.roll_back(service)
     shop.sim.ask(RollBackService(service="shop_worker", to_version=2), "roll back")
     shop.wait(2)
     assert shop.started[-1] == ("worker", 2)
@@ -110,7 +110,7 @@ def test_a_rollback_is_refused_if_nothing_has_served_before():
     with released_shop() as shop:
         for cache in (BROKEN, CACHE):
             shop.follow(shop.deploy({"cache": cache}))
-        with pytest.raises(StepFailed, match="no earlier version of shop_cache has served"):
+        with pytest.raises(StepFailed, match="no earlier release of stack shop has worked"):
             shop.roll_back()
 
 

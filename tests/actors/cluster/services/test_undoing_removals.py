@@ -95,7 +95,7 @@ def test_a_rollback_returns_to_the_image_that_a_tag_meant_before(yard):
 
 def test_replicas_that_a_deployment_took_away_return_with_their_data(yard):
     deploy(yard, db=DB | {"deploy": {"replicas": 3}})
-    deploy(yard, db=DB | {"deploy": {"replicas": 1}})
+    deploy(yard, db=DB | {"deploy": {"replicas": 1}}, web=WEB)
     assert len(kept(yard)) == 2
     roll_back(yard)
     yard.run(35)

@@ -14,12 +14,12 @@ from msgspec.structs import replace
 from ..access.domain_guards import guards_of
 from ..domains.kept_guards import keep_stack_guards
 from ..rules import Rules
+from ..services import served
+from ..services.removals import describe_service
 from ..specs.service import is_same_template, is_temporary
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, has_finished
 from ..values.removals import Definition, PreviousDeployment
-from . import served
-from .removals import describe_service
 
 
 def find_target(tables: ClusterTables, stack: str) -> PreviousDeployment | None:
@@ -31,12 +31,6 @@ def find_target(tables: ClusterTables, stack: str) -> PreviousDeployment | None:
     if on_trial := tuple([service.name for service in services if not _has_passed(tables, service)]):
         return replace(target, on_trial=on_trial)
     return replace(target.undone or target, index=target.index, on_trial=(), is_being_restored=False)
-
-
-def end_trial_if_passed(tables: ClusterTables, stack: str) -> None:
-    """Store the result of `find_target`, before a deployment restarts services that have passed."""
-    if (target := find_target(tables, stack)) is not None:
-        tables.previous_deployments[stack] = target
 
 
 def list_undoable(tables: ClusterTables, stack: str, index: int) -> list[str]:
@@ -177,20 +171,11 @@ def _is_unfinished(tables: ClusterTables, service: Service) -> bool:
 
 
 def record_success(tables: ClusterTables, service: Service) -> None:
-    """Record that the current version of a service has worked, so that later trouble does not count against it."""
-    served.mark_served(service)
+    """End the trial of a service whose version has served, so that later trouble does not count against it."""
     target, update = tables.previous_deployments.get(service.stack), service.update
     if target is not None and service.name in target.on_trial and (update is None or _has_passed(tables, service)):
         on_trial = tuple([name for name in target.on_trial if name != service.name])
         tables.previous_deployments[service.stack] = replace(target, on_trial=on_trial)
-
-
-def record_completed_updates(tables: ClusterTables, services: Iterable[Service]) -> None:
-    """Record the success of these updates. The update of a job says nothing about its result."""
-    for service in services:
-        update = service.update
-        if update is not None and not service.spec.is_job and (update.state != "completed" or not update.message):
-            record_success(tables, service)
 
 
 def adopt_unfinished(tables: ClusterTables) -> None:
@@ -211,6 +196,15 @@ def adopt_unfinished(tables: ClusterTables) -> None:
         begin_trial(tables, stack, services)
         on_trial = dict.fromkeys([*tables.previous_deployments[stack].on_trial, *rejected])
         tables.previous_deployments[stack] = replace(target, on_trial=tuple(on_trial))
+
+
+def forget_deployments(tables: ClusterTables, services: Collection[str]) -> None:
+    """Forget deployments with these services, which a rollback would start without their data."""
+    tables.previous_deployments = {
+        stack: previous
+        for stack, previous in tables.previous_deployments.items()
+        if not any(definition.name in services for definition in previous.definitions)
+    }
 
 
 def _list_services(tables: ClusterTables, stack: str) -> list[Service]:

@@ -2,28 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from ..access.ownership import check_owner
 from ..domains.kept_guards import keep_stack_guards
+from ..releases.restoring import mark_restored
 from ..rules import Rules
+from ..services import commands as service_commands, updates
+from ..services.image_lookups import replace_image
+from ..services.volume_sharing import check_no_successor, withdraw_volumes
 from ..specs.kept_settings import request_rollback
 from ..specs.service import ServiceSpec, is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.kept_settings import complete_spec
-from ..tables.services import Service, is_completed, version_of_stack, with_count_of
+from ..tables.services import Service, version_of_stack, with_count_of
 from ..tables.volume_places import image_is_known
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
-from ..values.removals import KEPT_DAYS, Definition, PreviousDeployment, RemovedService
-from . import commands as service_commands, deployments, served, updates
-from .image_lookups import replace_image
-from .stacks import put_stack
-from .volume_sharing import volumes_taken_over, withdraw_volumes
+from ..values.removals import KEPT_DAYS, Definition, PreviousDeployment
+from . import deployments, single_services, tracking
+from .tracking import put_stack
 
 
 class RollbackPreview(NamedTuple):
@@ -131,18 +133,9 @@ def roll_back_stack(tables: ClusterTables, change: Change, command: c.RollBackSt
     if tables.rules >= Rules.ROLLBACKS_RESTORE_WHAT_SERVED:
         _await_rollback(tables, change, target, replaced)
         for definition in definitions:
-            _mark_restored(tables.services.known(definition.name), definition, templates.get(definition.name))
+            mark_restored(tables.services.known(definition.name), definition, templates.get(definition.name))
     change.emit("stack-rolled-back", stack=stack)
     return Outcome(services=True, version=version_of_stack(tables.services.of_stack(stack)))
-
-
-def _mark_restored(service: Service, definition: Definition, template_before: int | None) -> None:
-    """Record that a rollback of its stack has given a service this definition."""
-    if service.update is not None and service.template != template_before:
-        updates.record_restored_version(service, definition.version)
-    if definition.has_served:
-        served.mark_served(service)
-        service.may_fail = service.spec.is_job and not service.spec.is_cron and not is_completed(service)
 
 
 def _await_rollback(
@@ -175,9 +168,9 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
         return Outcome(services=True, version=service.version)
     name, removed = command.name, tables.removed.get(command.name)
     if removed is None or service is not None or command.version or command.to_version:
-        return service_commands.roll_back_service(tables, change, command)
+        return single_services.roll_back_service(tables, change, command)
     spec, others = removed.definition.spec, tables.services.of_stack(removed.stack)
-    _check_no_successor(removed, others)
+    check_no_successor(removed, others)
     if removed.stack:
         keeps = tuple([other.name for other in others])
         put_stack(tables, change, c.PutStack(name=removed.stack, services=((name, spec),), keeps=keeps))
@@ -185,14 +178,6 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
         service_commands.put_service(tables, change, c.PutService(name=name, spec=spec))
     _restore_details(tables, change, removed.definition)
     return Outcome(services=True, version=tables.services.known(name).version)
-
-
-def _check_no_successor(removed: RemovedService, others: Sequence[Service]) -> None:
-    """Raise Refused if another service has got its volume meanwhile, as after a rename. Both would write to it."""
-    for other in others:
-        for volume in volumes_taken_over(removed, other):
-            advice = f"remove {other.name} first" + (", or roll back the whole stack" if removed.stack else "")
-            raise Refused("in-use", f"{other.name} has taken over {volume} from {removed.definition.name}; {advice}")
 
 
 def _restore_details(tables: ClusterTables, change: Change, definition: Definition) -> None:
@@ -214,4 +199,10 @@ def _restore_details(tables: ClusterTables, change: Change, definition: Definiti
     change.touch(tables.replicas_of(service).node_numbers())
 
 
-HANDLERS: Handlers = {c.RollBackStack: roll_back_stack, c.RollBackService: roll_back_service}
+def refuse_late_rollback(_: ClusterTables, __: Change, command: c.RollBackStack | c.RollBackService) -> Outcome:
+    """Refuse a command that was on its way while the rules changed."""
+    raise Refused("invalid", f"the cluster has just been upgraded, so {command.name} was not rolled back; try again")
+
+
+HANDLERS: Handlers = {**tracking.HANDLERS, c.RollBackStack: roll_back_stack, c.RollBackService: roll_back_service}
+"""These take the place of the usual ones."""

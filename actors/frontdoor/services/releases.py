@@ -1,0 +1,159 @@
+"""Lists releases, and rolls back. The leader chooses once, and its command is repeated until it is applied."""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from functools import partial
+from typing import TypeVar
+
+from ...errors import UPGRADE_ALL_HOSTS, Conflict, command_line
+from ...leader.answers.kinds import TypedQuestion
+from ...leader.answers.releases import (
+    ROLLBACK,
+    STACK_RELEASES,
+    RollbackChoice,
+    RollbackRefusal,
+    encode_request,
+)
+from ...leader.answers.services import SERVICE
+from ...leader.answers.stacks import STACK
+from ...messages.uploads import SurveyImage
+from ...replicas.engine_messages import engine_actor
+from ...requests import (
+    DescribeReleases,
+    DescribeServiceRollback,
+    DescribeStackRollback,
+    RollBackService,
+    RollBackStack,
+)
+from ...responses import ReleaseList, ServiceDetail, StackDetail, StackRollback
+from ...state.releases.choice import RollbackRequest
+from ...state.rules import Rules
+from ...state.values import commands
+from ...system import Promise
+from ..access.other_clusters import OtherClusters
+from ..base.command_sender import CHANGE_S
+from ..base.part import Part, PartContext, handles, kept
+from ..base.questions import Answers
+from ..base.refusals import refusal, unknown_stack
+from .kept_settings import KeptSettings
+from .older_rollbacks import OlderRollbacks
+
+SURVEY_S = 2.0
+"""An engine that is silent for so long may have the image."""
+
+T = TypeVar("T")
+
+
+class Releases(Part):
+    """The releases and rollbacks of one cluster, for clients."""
+
+    def __init__(self, shared: PartContext, others: OtherClusters, settings: KeptSettings) -> None:
+        super().__init__(shared)
+        self._others = others
+        self._has_older_rules = partial(settings.lacks, Rules.RELEASES_ARE_RECORDED)
+        self._older = OlderRollbacks(shared, others)
+
+    @handles(DescribeReleases)
+    def list_releases(self, question: DescribeReleases) -> Promise[ReleaseList]:
+        self._require_releases()
+        return self._questions.ask_leader(STACK_RELEASES(question.stack), unknown_stack(question.stack, self._door.id))
+
+    @handles(DescribeStackRollback)
+    def describe_stack_rollback(self, question: DescribeStackRollback) -> Promise[StackRollback]:
+        if self._has_older_rules() and question.to_release is None:
+            return self._older.describe_rollback(question.stack)
+        wanted = RollbackRequest(question.stack, to_release=question.to_release)
+        return self._choose(wanted).then(lambda choice: choice["plan"])
+
+    @handles(DescribeServiceRollback)
+    def describe_service_rollback(self, question: DescribeServiceRollback) -> Promise[StackRollback]:
+        wanted = RollbackRequest(
+            service=question.service, to_release=question.to_release, to_version=question.to_version
+        )
+        return self._choose(wanted).then(lambda choice: choice["plan"])
+
+    @handles(RollBackStack)
+    def roll_back_stack(self, request: RollBackStack) -> Promise[StackDetail]:
+        """A token for the stack may return to what it could deploy."""
+        if self._has_older_rules() and request.to_release is None:
+            return self._older.roll_back_stack(request)
+        self._sender.check_sender(commands.RestoreRelease(stack=request.stack), request.by)
+
+        def add_plan(plan: StackRollback, detail: StackDetail) -> StackDetail:
+            detail = detail | {"rollback": plan}
+            return detail | {"dangers": plan["dangers"]} if "dangers" in plan else detail
+
+        def send(choice: RollbackChoice) -> Promise[StackDetail]:
+            return self._send(choice, request, STACK(request.stack)).then(partial(add_plan, choice["plan"]))
+
+        wanted = RollbackRequest(request.stack, to_release=request.to_release, version=request.version)
+        return self._choose(wanted, CHANGE_S).then(send)
+
+    @handles(RollBackService)
+    def roll_back_service(self, request: RollBackService) -> Promise[ServiceDetail]:
+        if self._has_older_rules() and request.to_release is None:
+            return self._older.roll_back_service(request)
+        self._sender.check_sender(commands.RestoreRelease(service=request.service), request.by)
+
+        def send(choice: RollbackChoice) -> Promise[ServiceDetail]:
+            sent = self._send(choice, request, SERVICE(request.service))
+            return sent.then(lambda detail: detail | {"rollback": choice["plan"]})
+
+        wanted = RollbackRequest("", request.service, request.to_release, request.to_version, request.version)
+        return self._choose(wanted, CHANGE_S).then(send)
+
+    def _require_releases(self) -> None:
+        if self._has_older_rules():
+            raise Conflict("a host has an older version of Raftyard, which records no releases", hint=UPGRADE_ALL_HOSTS)
+
+    def _choose(self, wanted: RollbackRequest, patience_s: float = 0.0) -> Promise[RollbackChoice]:
+        self._require_releases()
+
+        def check(answer: RollbackChoice | RollbackRefusal) -> Promise[RollbackChoice]:
+            if "code" in answer:
+                raise refusal(answer, self._door.id, wanted.service or wanted.stack)
+            return self._check_images(answer, wanted.stack)
+
+        return self._questions.ask_any_leader(ROLLBACK(encode_request(wanted)), patience_s).then(check)
+
+    def _check_images(self, choice: RollbackChoice, stack: str) -> Promise[RollbackChoice]:
+        """Fail if an image is certainly gone. Its service would keep running, but the others would go back."""
+        hosts, me = choice["engine_hosts"], self._directory.hosts.me
+        engine, reply_to = engine_actor("container"), self._door.context.name
+        engines = {
+            f"{image} {host}": engine if host in ("", me) else f"{engine}@{host}"
+            for image in choice["local_images"].values()
+            for host in hosts
+        }
+
+        def survey(ref: int, name: str) -> SurveyImage:
+            return SurveyImage(ref=ref, reply_to=reply_to, name=name, image=name.partition(" ")[0])
+
+        def check(answers: Answers) -> RollbackChoice:
+            lacking = [
+                name for name, answer in answers.items() if answer.error is None and not answer.value["is_present"]
+            ]
+            for service, image in choice["local_images"].items():
+                if all(f"{image} {host}" in lacking for host in hosts):
+                    raise Conflict(
+                        f"no host has the earlier image of {service} any more, so nothing was rolled back",
+                        hint="choose another release, or build that code again and deploy it",
+                        command=stack and command_line("releases", "-p", stack, cluster=self._door.id),
+                    )
+            return choice
+
+        return self._questions.ask_actors(engines, survey, SURVEY_S).then(check) if engines else kept(choice)
+
+    def _send(
+        self, choice: RollbackChoice, request: RollBackStack | RollBackService, about: TypedQuestion[T | None]
+    ) -> Promise[T]:
+        if (risks := choice["plan"].get("risks")) and not request.confirm:
+            raise Conflict(
+                " ".join(risks), hint="nothing was changed; to accept that, repeat the request with `confirm`"
+            )
+        command = commands.decode(b64decode(choice["command"]))
+        assert isinstance(command, commands.RestoreRelease)
+        specs = [(definition.name, definition.spec) for definition in command.services]
+        permitted = kept(None) if request.by.stacks is None else self._others.check(command.stack, specs, request.by)
+        return permitted.then(lambda _: self._sender.change(command, request.by, about=about))

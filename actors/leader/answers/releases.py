@@ -1,0 +1,153 @@
+"""The leader's answers about releases, and its choice of a rollback."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from contextlib import suppress
+from typing import TypedDict, final
+
+import msgspec
+
+from ... import responses
+from ...messages import Question
+from ...problems.dangers import list_dangers
+from ...scheduling.preview.plan_requests import StackPlanRequest
+from ...state.machine import ClusterState
+from ...state.releases.choice import RollbackRequest
+from ...state.releases.plans import Rollback
+from ...state.releases.reading import Timeline
+from ...state.releases.wording import describe_release, describe_rollback, list_risks
+from ...state.rules import Rules
+from ...state.services.image_lookups import is_local_image
+from ...state.values import commands
+from ...state.values.records import Refused
+from ...state.values.releases import ADDED, REMOVED, Release
+from .kinds import QuestionKind, Source
+
+
+@final
+class RollbackChoice(TypedDict):
+    """What a rollback would do, and its `command` in base64, which contains secrets."""
+
+    plan: responses.StackRollback
+    command: str
+    local_images: dict[str, str]
+    """By service: the images that it needs, and that no registry has."""
+    engine_hosts: list[str]
+    """The hosts that could have them. Empty if nodes have engines of their own."""
+
+
+@final
+class RollbackRefusal(TypedDict):
+    """Why there is no rollback."""
+
+    code: str
+    reason: str
+
+
+def encode_request(request: RollbackRequest) -> str:
+    """Return the `name` of the question for this rollback."""
+    return msgspec.json.encode(request).decode()
+
+
+def _choose_rollback(source: Source, question: Question) -> RollbackChoice | RollbackRefusal:
+    state, request = source.state, msgspec.json.decode(question.name or "[]", type=RollbackRequest)
+    try:
+        rollback = state.choose_rollback(request)
+    except Refused as refusal:
+        return {"code": refusal.outcome.code, "reason": refusal.outcome.reason}
+    changed = [definition for definition in rollback.command.services if definition.name in rollback.changes]
+    return {
+        "plan": _describe_plan(state, request, rollback),
+        "command": b64encode(commands.encode(rollback.command)).decode(),
+        "local_images": {one.name: one.image for one in changed if one.image and is_local_image(one.image, one.spec)},
+        "engine_hosts": _list_engine_hosts(state),
+    }
+
+
+def _list_engine_hosts(state: ClusterState) -> list[str]:
+    nodes = [node for node in state.node_table().present() if "container" in node.runtimes]
+    return [] if any(node.engine for node in nodes) else sorted({node.host_id for node in nodes})
+
+
+def _describe_plan(state: ClusterState, request: RollbackRequest, rollback: Rollback) -> responses.StackRollback:
+    command, changes = rollback.command, rollback.changes
+    current = state.service(request.service) if request.service else state.stack(request.stack)
+    plan: responses.StackRollback = {
+        "version": 0 if current is None else current.version,
+        "release": command.release,
+        "continues": command.continues,
+        "restored": [name for name, fields in changes.items() if fields == ADDED],
+        "changed": [name for name, fields in changes.items() if fields not in (ADDED, REMOVED)],
+        "removed": [name for name, fields in changes.items() if fields == REMOVED],
+        "kept": [*rollback.kept],
+        "expired": [*rollback.expired],
+        "changes": describe_rollback(rollback),
+        "returns_to": {
+            definition.name: {"version": definition.version, "image": definition.spec.image}
+            for definition in command.services
+            if definition.name in changes
+        },
+    }
+    if request.to_release is not None:
+        plan["risks"] = [*list_risks(state.read_releases(request.stack, request.service), rollback)]
+    if command.is_whole_stack:
+        specs = tuple([(definition.name, definition.spec) for definition in command.services])
+        deployment = StackPlanRequest(name=command.stack, services=specs, keeps=command.keeps)
+        if dangers := [danger for danger in list_dangers(state, deployment) if danger["kind"] != "service-removed"]:
+            plan["dangers"] = dangers
+    return plan
+
+
+def _list_stack_releases(source: Source, question: Question) -> responses.ReleaseList | None:
+    stack = question.name or ""
+    timeline = source.state.read_releases(stack)
+    if not timeline.releases:
+        return None
+    views = [_describe_release(source, timeline, release) for release in reversed(timeline.releases)]
+    answer: responses.ReleaseList = {"stack": stack, "metadata": {"count": len(views)}, "results": views}
+    with suppress(Refused):
+        answer["rollback_to"] = source.state.choose_rollback(RollbackRequest(stack)).command.release
+    return answer
+
+
+def _describe_release(source: Source, timeline: Timeline, release: Release) -> responses.ReleaseView:
+    origin, versions = release.origin, timeline.versions_in(release)
+    view: responses.ReleaseView = {
+        "number": release.number,
+        "outcome": timeline.judge_release(release),
+        "changes": describe_release(timeline, release),
+        "images": {
+            name: version.image or version.spec.image for name, version in versions.items() if version.spec.image
+        },
+    }
+    if origin.at_ms and source.loop is not None:
+        view["age_s"] = max(0, source.loop.term.wall_ms() - origin.at_ms) / 1_000
+    if origin.author:
+        view["author"] = origin.author
+    if origin.commit:
+        view["commit"] = origin.commit
+    if release.restores is not None:
+        view["restores"] = release.restores
+    return view
+
+
+def add_outcomes(view: responses.ServiceDetail, state: ClusterState) -> None:
+    """Add the exact image and the outcome to the versions of a service, and where its rollback would go."""
+    name = view["name"]
+    if state.rules < Rules.RELEASES_ARE_RECORDED:
+        return
+    timeline = state.read_releases("", name)
+    shown: list[responses.ServiceDetail | responses.EarlierSpec] = [view, *view["earlier"]]
+    for numbered in shown:
+        if version := timeline.find_version(timeline.services[name], numbered["version"]):
+            numbered["release"] = version.release
+            numbered["outcome"] = timeline.judge_version(name, version)
+            if version.image:
+                numbered["exact_image"] = version.image
+    with suppress(Refused):
+        view["rollback_to"] = state.choose_rollback(RollbackRequest(service=name)).command.release
+
+
+ROLLBACK = QuestionKind("rollback", _choose_rollback)
+STACK_RELEASES = QuestionKind("stack-releases", _list_stack_releases)

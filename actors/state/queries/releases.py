@@ -1,0 +1,79 @@
+"""Questions about releases and rollbacks."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ..older_rollbacks import commands as older_commands, deployments as older_deployments
+from ..releases import reading
+from ..releases.choice import RollbackRequest, choose_rollback
+from ..releases.plans import Rollback
+from ..releases.wording import describe_release
+from ..rules import Rules
+from ..services.earlier_images import list_rollback_builds
+from ..tables.cluster_tables import ClusterTables
+from ..values.records import Refused
+from ..values.releases import Release
+
+
+class ReleaseQueries:
+    """A base class of `Queries`."""
+
+    _tables: ClusterTables
+
+    def read_releases(self, stack: str, service: str = "") -> reading.Timeline:
+        """Read the releases of a stack, or those of a service that exists."""
+        if service:
+            return reading.read_service(self._tables, self._tables.services.known(service))
+        return reading.read_stack(self._tables, stack)
+
+    def newest_release(self, stack: str) -> Release | None:
+        history = self._tables.releases.of_stack(stack)
+        return history.releases[-1] if history else None
+
+    def describe_changes(self, stack: str) -> dict[str, str]:
+        """Say what the newest release of a stack has changed, by service."""
+        history = self._tables.releases.of_stack(stack)
+        return describe_release(history, history.releases[-1]) if history else {}
+
+    def release_of(self, name: str, template: int) -> int:
+        """Return the release that has given a service this template, or 0 if that is unknown."""
+        service = self._tables.services.find(name)
+        if service is None:
+            return 0
+        history = self._tables.releases.of_service(service)
+        for version in reversed(history.versions.get(name, ())):
+            if (version.service_number, version.template) == (service.number, template):
+                return version.release
+        restarted = history.find_version(service, template)
+        return 0 if restarted is None else restarted.release
+
+    def choose_rollback(self, request: RollbackRequest) -> Rollback:
+        """Decide what a rollback would do. Raises Refused if it has nowhere to go."""
+        return choose_rollback(self._tables, request)
+
+    def preview_rollback(self, stack: str) -> older_commands.RollbackPreview:
+        """Say what a rollback of a stack would do while hosts have older rules. Raises Refused."""
+        return older_commands.preview_rollback(self._tables, stack)
+
+    def list_undoable(self, stack: str, index: int) -> list[str]:
+        """List the services that a rollback would change, if it would undo the deployment of the entry `index`. 0
+        stands for the last one."""
+        if self._tables.rules < Rules.RELEASES_ARE_RECORDED:
+            return older_deployments.list_undoable(self._tables, stack, index)
+        history, newest = self._tables.releases.of_stack(stack), self.newest_release(stack)
+        if history is None or newest is None or newest.restores is not None:
+            return []
+        if index not in (0, newest.origin.index, history.last_change.index):
+            return []
+        # If automatic rollbacks have left nothing of it, a rollback would undo the release before.
+        if all(name in history.versions and history.versions[name][-1].is_fallback for name in newest.changes):
+            return []
+        try:
+            return [*choose_rollback(self._tables, RollbackRequest(stack)).changes]
+        except Refused:
+            return []
+
+    def list_rollback_builds(self, known_local: Collection[str]) -> list[str]:
+        """List the images without a registry that rollbacks can need. `known_local` are such, despite their digests."""
+        return list_rollback_builds(self._tables, known_local)

@@ -1,0 +1,5 @@
+"""Releases, and the rollbacks that users ask for.
+
+In the log, `recording.py` notes what each entry has changed, and `retention.py` forgets it again. Before the log,
+`choice.py` decides where a rollback goes, and `plans.py` makes a command of that, which `restoring.py` applies.
+"""

@@ -1,0 +1,55 @@
+"""Gives the versions that a rollback restores the guards of the releases that it passes, with their owners."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from msgspec.structs import replace
+
+from ..access.domain_guards import guards_of
+from ..domains.kept_guards import keep_stack_guards
+from ..specs.domains import find_route, wildcard_of
+from ..specs.service import Domain, ServiceSpec
+from ..values.releases import Version
+
+Versions = Mapping[str, Version]
+"""By service."""
+
+
+def keep_passed_guards(restored: Versions, passed: Iterable[Versions], running: Versions) -> dict[str, Version]:
+    """Apply the guards of the `passed` releases, oldest first."""
+    guarded = dict(restored)
+    for release in passed:
+        routes = [route for version in release.values() for route in version.spec.domains if route.is_guarded]
+        if not routes:
+            continue
+        merged = keep_stack_guards(_specs_of(guarded), _specs_of(release))
+        owners = find_owners([*guarded.values(), *release.values()])
+        for name, version in guarded.items():
+            if _could_expose(version.spec, routes, running.get(name)):
+                guarded[name] = with_owners(replace(version, spec=merged[name]), owners)
+    return guarded
+
+
+def _could_expose(restored: ServiceSpec, routes: list[Domain], running: Version | None) -> bool:
+    """Check whether these guarded routes concern a spec. A domain that has come and gone need not return if the
+    rollback opens nothing."""
+    if running is None or (running.spec.domains, running.spec.ports) != (restored.domains, restored.ports):
+        return True
+    names = {name for own in restored.domains for name in (own.name, wildcard_of(own.name))}
+    return any(route.name in names or find_route(restored.domains, route.name, route.path) for route in routes)
+
+
+def find_owners(versions: Iterable[Version]) -> dict[str, bool]:
+    """Say for the digest of each guard whether a token for the stack has set it. Later versions prevail."""
+    return {digest: digest in version.token_guards for version in versions for digest in guards_of(version.spec)}
+
+
+def with_owners(version: Version, owners: Mapping[str, bool]) -> Version:
+    """Record whose guards a version has. One that was merged from several is an administrator's if any of them is."""
+    own = [digest for digest in guards_of(version.spec) if owners.get(digest, all(owners.values()))]
+    return replace(version, token_guards=tuple(own))
+
+
+def _specs_of(versions: Versions) -> dict[str, ServiceSpec]:
+    return {name: version.spec for name, version in versions.items()}

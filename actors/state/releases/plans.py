@@ -1,0 +1,320 @@
+"""Makes a command of the versions that `choice.py` has selected, and adds what a rollback keeps: guards, the number of
+replicas, ties, copies and major upgrades."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ..domains.kept_guards import keep_guards_since
+from ..services.upgrade_specs import with_edition
+from ..services.volume_sharing import written_volumes
+from ..specs.kept_settings import keep_in_rollback, request_rollback
+from ..specs.service import ServiceSpec
+from ..specs.volumes import Owner, volumes_of
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service, with_count_of
+from ..tables.versions import capture_version, earlier_image, earlier_specs
+from ..values.commands import RestoreRelease
+from ..values.records import Refused
+from ..values.releases import ADDED, REMOVED, Release, Version
+from ..values.removals import Definition, RemovedService
+from .differences import list_differences
+from .guards import Versions, find_owners, keep_passed_guards, with_owners
+from .reading import Timeline, find_last_change, list_services
+
+
+class Target(NamedTuple):
+    """A release, and the versions with which it returns. Its other services stay as they are."""
+
+    release: Release
+    versions: dict[str, Version]
+
+
+class Rollback(NamedTuple):
+    """A command for the log, and what it will do."""
+
+    command: RestoreRelease
+    changes: dict[str, tuple[str, ...]]
+    """As in a `Release`."""
+    kept: tuple[str, ...] = ()
+    """The services that stay as they are, because no earlier version of them has worked."""
+    expired: tuple[str, ...] = ()
+    """The services that cannot return."""
+
+    def continuing(self, rollback: Release) -> Rollback:
+        """Mark a return to an unfinished rollback as the continuation of that."""
+        services = [
+            replace(definition, has_served=not rollback.restores_failure) for definition in self.command.services
+        ]
+        command = replace(self.command, release=rollback.restores or 0, services=tuple(services), continues=True)
+        return self._replace(command=command)
+
+
+def would_change_stack(timeline: Timeline, target: Target) -> bool:
+    """Check whether a target differs from what runs, apart from what a rollback keeps."""
+    return bool(_list_leaving(timeline, target)) or would_change_services(timeline, target.versions)
+
+
+def would_change_services(timeline: Timeline, versions: Versions) -> bool:
+    """Check the same for some services. Until an automatic rollback is complete, the failed version may still run."""
+    changes = _list_changes(timeline, _keep_present_settings(timeline, versions))
+    return bool(changes) or any(_is_falling_back(timeline.services[name]) for name in versions)
+
+
+def _is_falling_back(service: Service) -> bool:
+    update = service.update
+    return (
+        update is not None
+        and update.state in ("rollback_started", "rollback_paused")
+        and update.restored_version is None
+    )
+
+
+def plan_stack(timeline: Timeline, target: Target) -> Rollback:
+    """Plan the return of a whole stack."""
+    release, recorded, leaving = target.release, timeline.versions_in(target.release), _list_leaving(timeline, target)
+    versions = dict(target.versions)
+    for name, version in versions.items():
+        if version is not recorded.get(name):  # It is from another release, and passes the ones in between, too.
+            versions |= _pass_releases(timeline, {name: version}, after=version.release)
+    staying = {name: version for name, version in _running(timeline).items() if name not in (*versions, *leaving)}
+    versions = _keep_present_settings(timeline, _pass_releases(timeline, versions, after=release.number))
+    if not versions and not leaving:
+        raise Refused("invalid", f"no service of release {release.number} can return; choose another release")
+    changes = _list_changes(timeline, versions) | dict.fromkeys(leaving, REMOVED)
+    withdrawn = _find_withdrawn_volumes(timeline, release, versions, staying)
+    definitions, uncounted = [], []
+    for name, version in (versions or staying).items():
+        service = timeline.services.get(name)
+        spec = replace(version.spec, replicas=_count_replicas(timeline, name, release))
+        if service is not None:
+            spec = request_rollback(spec, service.spec)
+            uncounted += [name] if spec.replicas == service.spec.replicas else []
+        definitions.append(
+            replace(_define(timeline, name, version), spec=spec, withdrawn_volumes=withdrawn.get(name, ()))
+        )
+    # Whoever edits the old text would deploy the old guards, or what has failed.
+    is_as_written = versions.keys() == recorded.keys() and all(
+        versions[name].spec == recorded[name].spec for name in versions
+    )
+    command = RestoreRelease(
+        stack=timeline.stack,
+        chosen_at=find_last_change(timeline.tables, timeline.stack, ""),
+        release=release.number,
+        services=tuple(definitions),
+        keeps=tuple(staying) if versions else (),
+        keeps_replicas=tuple(uncounted),
+        document=release.document if is_as_written else "",
+        variables=release.variables if is_as_written else {},
+        continues=not changes and any(_is_falling_back(timeline.services[name]) for name in versions),
+    )
+    kept = [name for name in staying if name in recorded and not timeline.is_current(name, recorded[name])]
+    return Rollback(command, changes, tuple(kept), _list_expired(timeline, release))
+
+
+def plan_service(timeline: Timeline, service: Service, version: Version) -> Rollback:
+    """Plan the return of one service to a version."""
+    versions = {service.name: version}
+    if not timeline.is_current(service.name, version):
+        versions = _pass_releases(timeline, versions, after=version.release)
+    return _plan_update(timeline, service, _keep_present_settings(timeline, versions)[service.name])
+
+
+def plan_numbered_spec(timeline: Timeline, service: Service, number: int) -> Rollback:
+    """Plan the return of a service to the spec with this number, whether or not it has worked."""
+    specs, recorded = earlier_specs(service), timeline.find_version(service, number)
+    if number not in specs:
+        if recorded is not None and recorded.number == number < service.version:
+            return plan_service(timeline, service, recorded)  # Restarts have displaced it from the numbered specs.
+        kept = ", ".join(map(str, specs)) or "none"
+        raise Refused("no-earlier", f"{service.name} has no spec of version {number}; there is {kept}")
+    spec = keep_guards_since(specs[number], service, number, timeline.tables.rules)
+    version = replace(
+        recorded or capture_version(service, release=0),
+        number=number,
+        spec=_with_copies(spec, service.spec.copies),
+        image=earlier_image(service, number),
+    )
+    return _plan_update(timeline, service, with_owners(version, find_owners(timeline.versions.get(service.name, ()))))
+
+
+def _plan_update(timeline: Timeline, service: Service, version: Version) -> Rollback:
+    changes = _list_changes(timeline, {service.name: version})
+    spec = keep_in_rollback(with_count_of(version.spec, service), service.spec)
+    command = RestoreRelease(
+        stack=service.stack,
+        service=service.name,
+        chosen_at=find_last_change(timeline.tables, service.stack, service.name),
+        release=version.release,
+        services=(replace(_define(timeline, service.name, version), spec=spec),),
+        continues=not changes and _is_falling_back(service),
+    )
+    return Rollback(command, changes)
+
+
+def plan_return(tables: ClusterTables, removed: RemovedService) -> Rollback:
+    """Plan the return of a removed service."""
+    name, history = removed.definition.name, tables.releases.of_stack(removed.stack)
+    worked = [version.release for version in history.versions.get(name, ()) if version.has_worked] if history else []
+    command = RestoreRelease(
+        stack=removed.stack,
+        service=name,
+        chosen_at=find_last_change(tables, removed.stack, name),
+        release=worked[-1] if worked else 0,
+        services=(removed.definition,),
+        keeps=tuple([other.name for other in list_services(tables, removed.stack)]) if removed.stack else (),
+    )
+    return Rollback(command, {name: ADDED})
+
+
+def _define(timeline: Timeline, name: str, version: Version) -> Definition:
+    service = timeline.services.get(name)
+    # After `down` and `up`, the number means another version.
+    has_number = service is None or service.number == version.service_number
+    return Definition(
+        name=name,
+        spec=version.spec,
+        image=version.image,
+        has_volumes=version.has_volumes,
+        token_guards=version.token_guards,
+        like_compose=version.like_compose,
+        version=version.number if has_number else 0,
+        has_served=version.has_worked,
+    )
+
+
+# -- what changes
+
+
+def _list_changes(timeline: Timeline, versions: Versions) -> dict[str, tuple[str, ...]]:
+    changes: dict[str, tuple[str, ...]] = {}
+    running = _running(timeline)
+    for name, version in versions.items():
+        if name not in running:
+            changes[name] = ADDED
+            continue
+        present = running[name]
+        spec = keep_in_rollback(version.spec, present.spec)
+        if fields := list_differences(present.spec, spec, (present.image, version.image)):
+            changes[name] = fields
+    return changes
+
+
+def _running(timeline: Timeline) -> dict[str, Version]:
+    running = {}
+    for name, service in timeline.services.items():
+        recorded = timeline.last_version(name) or capture_version(service, release=0)
+        running[name] = replace(recorded, spec=service.spec, image=service.next_image or recorded.image)
+    return running
+
+
+def _list_leaving(timeline: Timeline, target: Target) -> list[str]:
+    """List the services that the target lacks. They stay if they may be the successors of expired ones."""
+    if _list_expired(timeline, target.release):
+        return []
+    return [name for name in timeline.services if name not in target.release.services]
+
+
+def _list_expired(timeline: Timeline, release: Release) -> tuple[str, ...]:
+    return tuple([name for name, id in release.services.items() if not id and name not in timeline.services])
+
+
+# -- what stays
+
+
+def _pass_releases(timeline: Timeline, versions: Versions, after: int) -> dict[str, Version]:
+    passed = [timeline.versions_in(release) for release in timeline.releases if release.number > after]
+    return keep_passed_guards(versions, passed, _running(timeline))
+
+
+def _keep_present_settings(timeline: Timeline, versions: Versions) -> dict[str, Version]:
+    running = _running(timeline)
+    kept = keep_passed_guards(versions, [running], running)
+    # The wrong file says nothing about the copies of services that it has removed.
+    latest = [running[name] for name in versions if name in running] or [
+        timeline.versions[name][-1] for name in versions
+    ]
+    copies = max([version.spec.copies for version in latest], default=1)
+    for name, version in kept.items():
+        version = _with_major_upgrade(timeline, name, version)
+        spec = _without_expired_dependencies(timeline, _with_copies(version.spec, copies))
+        if name in running and _has_current_build(timeline, name, version):
+            spec = replace(spec, force_update=running[name].spec.force_update)
+        kept[name] = replace(version, spec=spec)
+    return kept
+
+
+def _has_current_build(timeline: Timeline, name: str, version: Version) -> bool:
+    """Check whether another `force_update` would only restart the service."""
+    current = timeline.versions[name][-1]
+    if version.image and current.image:
+        return version.image == current.image
+    return version.spec.force_update == current.spec.force_update
+
+
+def _with_copies(spec: ServiceSpec, copies: int) -> ServiceSpec:
+    return spec if spec.standbys else replace(spec, copies=copies)
+
+
+def _with_major_upgrade(timeline: Timeline, name: str, version: Version) -> Version:
+    """Keep a database with its upgraded data, and with the image that can read it."""
+    upgrade = timeline.tables.upgrades.get(name)
+    switch = None if upgrade is None else upgrade.switch
+    volumes = volumes_of(version.spec, Owner(name, timeline.stack)) if switch else ()
+    if switch is None or len(volumes) != 1 or volumes[0] not in switch.retired:
+        return version
+    return replace(version, spec=with_edition(version.spec, switch.current), image=switch.current.pinned)
+
+
+def _without_expired_dependencies(timeline: Timeline, spec: ServiceSpec) -> ServiceSpec:
+    """A service would wait forever for one that cannot return."""
+    expired = [
+        name
+        for name in spec.depends_on
+        if name not in timeline.versions and any(name in release.services for release in timeline.releases)
+    ]
+    if not expired:
+        return spec
+    depends_on = {name: condition for name, condition in spec.depends_on.items() if name not in expired}
+    return replace(
+        spec, depends_on=depends_on, restarts_with=tuple([name for name in spec.restarts_with if name in depends_on])
+    )
+
+
+def _count_replicas(timeline: Timeline, name: str, target: Release) -> int:
+    """Return the present number of replicas, unless a file that is being undone has set it."""
+    replicas = timeline.versions[name][-1].spec.replicas
+    for release in reversed(timeline.releases):
+        before, after = release.rescaled.get(name, (replicas, replicas))
+        if release.number > target.number and after == replicas:
+            replicas = before
+    return replicas
+
+
+def _find_withdrawn_volumes(
+    timeline: Timeline, release: Release, restored: Versions, staying: Versions
+) -> dict[str, tuple[str, ...]]:
+    """Find the volumes that restored services must not share: those that a mixture of releases gives to two services,
+    although the user never has."""
+    planned = _find_writers(timeline, {**staying, **restored})
+    recorded = _find_writers(timeline, timeline.versions_in(release))
+    present = _find_writers(timeline, _running(timeline))
+    withdrawn = dict(release.withdrawn_volumes)
+    for volume, writers in planned.items():
+        is_intended = any(set(writers) <= set(known.get(volume, ())) for known in (recorded, present))
+        if len(writers) > 1 and not is_intended:
+            owners = [name for name in writers if name in staying] or recorded.get(volume, writers[:1])
+            for name in writers:
+                if name not in owners:
+                    withdrawn[name] = (*withdrawn.get(name, ()), volume)
+    return withdrawn
+
+
+def _find_writers(timeline: Timeline, versions: Versions) -> dict[str, list[str]]:
+    writers: dict[str, list[str]] = {}
+    for name, version in versions.items():
+        for volume in written_volumes(version.spec, timeline.stack):
+            writers.setdefault(volume, []).append(name)
+    return writers

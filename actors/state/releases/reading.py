@@ -1,0 +1,72 @@
+"""Reads a history of releases together with the services that exist now."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from ..services.outcomes import observe_version
+from ..specs.service import is_temporary
+from ..tables.cluster_tables import ClusterTables
+from ..tables.releases import ReleaseHistory
+from ..tables.services import Service, version_of_stack
+from ..values.releases import Release, Version
+
+ReleaseOutcome = Literal["worked", "in-progress", "failed", "crashing", "overtaken"]
+
+
+class Timeline(ReleaseHistory):
+    """A copy of a history, in which the last versions of these `services` include what their replicas show now."""
+
+    def __init__(self, tables: ClusterTables, stack: str, history: ReleaseHistory, services: list[Service]) -> None:
+        self.tables = tables
+        self.stack = stack
+        self.services = {service.name: service for service in services}
+        self.releases = history.releases
+        self.last_change = history.last_change
+        self.versions = dict(history.versions)
+        for service in services:
+            if (version := self.last_version(service.name)) is not None:
+                self.update_version(service.name, observe_version(tables, service, version))
+
+    def is_current(self, name: str, version: Version) -> bool:
+        """Check whether a service exists, and has this version."""
+        return name in self.services and self.versions[name][-1].id == version.id
+
+    def judge_version(self, name: str, version: Version) -> ReleaseOutcome:
+        if version.progress == "failed":
+            return "failed"
+        if version.progress == "worked":
+            return "crashing" if version.runs.keeps_crashing else "worked"
+        return "in-progress" if self.is_current(name, version) else "overtaken"
+
+    def judge_release(self, release: Release) -> ReleaseOutcome:
+        """Return the worst outcome among the services that a release has changed."""
+        if release.lost_failure:
+            return "failed"
+        outcomes = [self.judge_version(*changed) for changed in self.changed_versions(release).items()]
+        worst_first: list[ReleaseOutcome] = ["failed", "crashing", "overtaken", "in-progress", "worked"]
+        return min(outcomes, key=worst_first.index) if outcomes else "worked"
+
+
+def read_stack(tables: ClusterTables, stack: str) -> Timeline:
+    return Timeline(tables, stack, tables.releases.of_stack(stack) or ReleaseHistory(), list_services(tables, stack))
+
+
+def read_service(tables: ClusterTables, service: Service) -> Timeline:
+    """Read what concerns one service. The others of its stack are left as they were recorded."""
+    return Timeline(tables, service.stack, tables.releases.of_service(service), [service])
+
+
+def list_services(tables: ClusterTables, stack: str) -> list[Service]:
+    """List the services of a stack, without those for a single command."""
+    return [service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)]
+
+
+def find_last_change(tables: ClusterTables, stack: str, name: str) -> int:
+    """Return the last log entry that has changed or removed a service of the stack or, without one, this service."""
+    if stack:
+        removals = [removed.index for removed in tables.removed.values() if removed.stack == stack]
+        return max([version_of_stack(tables.services.of_stack(stack)), *removals])
+    if (service := tables.services.find(name)) is not None:
+        return service.updated_index
+    return tables.removed[name].index if name in tables.removed else 0

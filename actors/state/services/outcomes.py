@@ -1,0 +1,133 @@
+"""Records whether the current version of a service works.
+
+A version has worked once its update is complete, a job once it has completed, and a new service once it runs. Later
+trouble does not count against it, unless its replicas have kept crashing since its start.
+"""
+
+from __future__ import annotations
+
+from statistics import median_low
+
+from msgspec.structs import replace
+
+from ..rules import Rules
+from ..specs.service import is_temporary
+from ..tables import restarts
+from ..tables.cluster_tables import ClusterTables
+from ..tables.releases import subject_of
+from ..tables.services import Service, has_finished
+from ..values.releases import Progress, Runs, Version
+from . import served
+
+CRASHES = 3
+"""After so many crashes of a replica, the status also says that it keeps crashing."""
+LASTING_FACTOR = 3
+"""A replica has lasted if it has run this many times as long as those that crashed, within the following bounds."""
+MIN_LASTING_MS = 10_000
+MAX_LASTING_MS = 300_000
+
+
+def observe_version(tables: ClusterTables, service: Service, version: Version) -> Version:
+    """Add to the current version of a service what its replicas show now."""
+    progress = version.progress
+    if progress != "worked" and not service.is_stopped:
+        observed = _observe_progress(tables, service)
+        # Trying again does not take a failure back before it has succeeded.
+        if progress != "failed" or observed == "worked":
+            progress = observed
+    return replace(version, progress=progress, runs=_observe_runs(tables, service, version.runs, tables.clock_ms))
+
+
+def _observe_progress(tables: ClusterTables, service: Service) -> Progress:
+    spec, update = service.spec, service.update
+    is_paused_by_failure = update is not None and update.state.endswith("paused") and update.failures > 0
+    if spec.is_job:
+        if spec.is_cron or not spec.replicas or has_finished(service):
+            return "worked"
+        return "failed" if is_paused_by_failure or restarts.has_failures(service.restarts) else "pending"
+    if update is not None:
+        continues_after_failure = update.state in ("updating", "completed") and update.message
+        if is_paused_by_failure or continues_after_failure:
+            return "failed"
+        return "pending" if update.completed_ms is None else "worked"
+    if served.is_up(tables, service) or not spec.replicas:
+        return "worked"
+    if service.history:
+        return "failed"
+    return "pending" if served.is_held_back(tables, service) else "starting"
+
+
+def _observe_runs(tables: ClusterTables, service: Service, runs: Runs, now_ms: int) -> Runs:
+    if runs.has_lasted or service.spec.is_job or (runs.started_ms is not None and not runs.crashes):
+        return runs
+    running = tables.replicas_of(service).of_version(service.template).running()
+    if not running:
+        return runs
+    if not runs.crashes:
+        return replace(runs, started_ms=running.first_change_ms())
+    return Runs(has_lasted=True) if _has_lasted(now_ms - running.first_change_ms(), runs) else runs
+
+
+def _has_lasted(duration_ms: int, runs: Runs) -> bool:
+    needed_ms = max(MIN_LASTING_MS, LASTING_FACTOR * median_low(runs.durations_ms))
+    return duration_ms >= min(needed_ms, MAX_LASTING_MS)
+
+
+def record_outcome(tables: ClusterTables, service: Service) -> None:
+    """Store what the replicas of a service show. Must be called before a change ends them."""
+    if (version := _find_current(tables, service)) is not None:
+        store_current(tables, service, observe_version(tables, service, version))
+
+
+def record_crashes(tables: ClusterTables, service: Service, count: int, duration_ms: int) -> None:
+    """Record that replicas of the current version have crashed, the oldest of them after this time."""
+    version = _find_current(tables, service)
+    if version is None or version.runs.has_lasted or service.spec.is_job:
+        return
+    runs = version.runs
+    if not runs.crashes and runs.started_ms is not None:
+        duration_ms = max(duration_ms, tables.clock_ms - runs.started_ms)
+    runs = replace(runs, crashes=runs.crashes + count, durations_ms=(*runs.durations_ms, duration_ms)[-CRASHES:])
+    is_given_up = service.done - service.completed >= service.replicas
+    is_repeated = runs.crashes > (CRASHES - 1) * service.replicas
+    if _has_lasted(max(runs.durations_ms), runs):
+        runs = Runs(has_lasted=True)
+    elif is_given_up or is_repeated:
+        runs = replace(runs, keeps_crashing=True)
+    # A new service has no update whose end would have been recorded.
+    has_run = service.update is None and duration_ms > 1_000 * service.spec.update.monitor_s
+    store_current(tables, service, replace(version, runs=runs, progress="worked" if has_run else version.progress))
+
+
+def list_recovered(tables: ClusterTables, now_ms: int) -> list[Service]:
+    """List the services that have stopped crashing by this time. An idle log would not learn that it has come."""
+    recovered = []
+    for name in sorted(tables.releases.crashing):
+        service = tables.services.find(name)
+        version = None if service is None else _find_current(tables, service)
+        if service is None or version is None or not version.runs.keeps_crashing:
+            continue
+        if _observe_runs(tables, service, version.runs, now_ms).has_lasted:
+            recovered.append(service)
+    return recovered
+
+
+def _find_current(tables: ClusterTables, service: Service) -> Version | None:
+    if tables.rules < Rules.RELEASES_ARE_RECORDED or service.is_removed or is_temporary(service.spec):
+        return None
+    version = tables.releases.of_service(service).last_version(service.name)
+    if version is None or version.service_number != service.number:
+        return None
+    # If the present entry has changed the service, its new version has yet to be recorded.
+    return version if version.template == service.next_template else None
+
+
+def store_current(tables: ClusterTables, service: Service, version: Version) -> None:
+    """Store what has been learned about the current version of a service."""
+    table = tables.releases
+    history = table.histories.setdefault(subject_of(service.stack, service.name), table.of_service(service))
+    history.update_version(service.name, version)
+    if version.runs.keeps_crashing:
+        table.crashing[service.name] = None
+    else:
+        table.crashing.pop(service.name, None)

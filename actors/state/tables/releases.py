@@ -1,0 +1,146 @@
+"""The releases of all stacks. A service outside of a stack has its own, which have the numbers of its versions."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+import msgspec
+from msgspec.structs import replace
+
+from ..specs.service import ServiceSpec
+from ..values.releases import ADDED, Origin, Release, SavedReleases, Version
+from .services import Service
+from .versions import capture_version, find_origin
+
+Subject = tuple[str, str]
+"""(stack, ""), or ("", service)."""
+
+
+def subject_of(stack: str, service: str = "") -> Subject:
+    return (stack, "") if stack else ("", service)
+
+
+class ReleaseHistory:
+    """The releases of one subject, and the versions of its services. Both are oldest first. The last version of a
+    service is the one that it has, or had when it was removed."""
+
+    def __init__(self) -> None:
+        self.releases: list[Release] = []
+        self.versions: dict[str, tuple[Version, ...]] = {}
+        self.last_change = Origin()
+        """An image that a host finds later belongs to this change, even if it made no release at first."""
+
+    def find_release(self, number: int) -> Release | None:
+        return next((release for release in self.releases if release.number == number), None)
+
+    def last_version(self, service: str) -> Version | None:
+        return self.versions[service][-1] if service in self.versions else None
+
+    def versions_in(self, release: Release) -> dict[str, Version]:
+        """Return the versions of a release by service, without the services that have expired."""
+        return {name: self.versions[name][id - 1] for name, id in release.services.items() if id}
+
+    def changed_versions(self, release: Release) -> dict[str, Version]:
+        """Return the versions that a release has brought, by service."""
+        return {name: version for name, version in self.versions_in(release).items() if name in release.changes}
+
+    def add_version(self, service: str, version: Version) -> None:
+        """Make a version the last one of its service, and give it the next ID."""
+        known = self.versions.get(service, ())
+        self.versions[service] = (*known, replace(version, id=len(known) + 1))
+
+    def update_version(self, service: str, version: Version) -> None:
+        """Store what has been learned about the last version of a service."""
+        self.versions[service] = (*self.versions[service][:-1], version)
+
+    def drop_versions(self, ids: dict[str, list[int]]) -> None:
+        """Forget these versions of each service, and close the gaps in the IDs."""
+        new_ids: dict[tuple[str, int], int] = {}
+        for name, dropped in ids.items():
+            for version in self.versions.pop(name):
+                if version.id in dropped:
+                    new_ids[name, version.id] = 0
+                else:
+                    self.add_version(name, version)
+                    new_ids[name, version.id] = len(self.versions[name])
+        self.releases = [
+            replace(release, services={name: new_ids.get((name, id), id) for name, id in release.services.items()})
+            for release in self.releases
+        ]
+
+    def find_version(self, service: Service, number: int) -> Version | None:
+        """Find the version to which an earlier `Service.version` belongs."""
+        for version in reversed(self.versions.get(service.name, ())):
+            if version.service_number == service.number and version.number <= number:
+                return version
+        return None
+
+
+class ReleaseTable:
+    """A service outside of a stack only gets an entry when it changes or crashes, so service calls pay nothing."""
+
+    def __init__(self, saved: Iterable[SavedReleases] = ()) -> None:
+        self.histories = {entry.subject: _load_history(entry) for entry in saved}
+        self.crashing = {
+            name: None
+            for history in self.histories.values()
+            for name, versions in history.versions.items()
+            if versions[-1].runs.keeps_crashing
+        }
+        """At least the services whose current version keeps crashing."""
+
+    def of_stack(self, stack: str) -> ReleaseHistory | None:
+        return self.histories.get(subject_of(stack))
+
+    def of_service(self, service: Service) -> ReleaseHistory:
+        """Return the stored history of a service or its stack, or else one that begins with the service as it is."""
+        if history := self.histories.get(subject_of(service.stack, service.name)):
+            return history
+        history = ReleaseHistory()
+        if not service.stack:
+            name, origin = service.name, find_origin(service, service.version)
+            history.add_version(name, capture_version(service, release=service.version))
+            history.releases = [
+                Release(number=service.version, origin=origin, services={name: 1}, changes={name: ADDED})
+            ]
+        return history
+
+    def rewrite_specs(self, rewrite: Callable[[ServiceSpec], ServiceSpec]) -> None:
+        """Adapt all versions to a cluster that has been restored elsewhere."""
+        for history in self.histories.values():
+            for name, versions in history.versions.items():
+                history.versions[name] = tuple([replace(version, spec=rewrite(version.spec)) for version in versions])
+
+    def dump(self) -> tuple[SavedReleases, ...]:
+        return tuple([_dump_history(subject, history) for subject, history in self.histories.items()])
+
+
+def _dump_history(subject: Subject, history: ReleaseHistory) -> SavedReleases:
+    specs: list[ServiceSpec] = []
+    positions: dict[bytes, int] = {}
+
+    def without_spec(version: Version) -> tuple[int, Version]:
+        position = positions.setdefault(msgspec.msgpack.encode(version.spec), len(specs))
+        if position == len(specs):
+            specs.append(version.spec)
+        return position, replace(version, spec=ServiceSpec())
+
+    versions = {name: [*map(without_spec, known)] for name, known in history.versions.items()}
+    documents = tuple(dict.fromkeys([release.document for release in history.releases]))
+    return SavedReleases(
+        subject=subject,
+        last_change=history.last_change,
+        specs=tuple(specs),
+        documents=documents,
+        versions=versions,
+        releases=[(documents.index(release.document), replace(release, document="")) for release in history.releases],
+    )
+
+
+def _load_history(saved: SavedReleases) -> ReleaseHistory:
+    history = ReleaseHistory()
+    history.last_change = saved.last_change
+    history.releases = [replace(release, document=saved.documents[position]) for position, release in saved.releases]
+    for name, versions in saved.versions.items():
+        history.versions[name] = tuple([replace(version, spec=saved.specs[position]) for position, version in versions])
+    return history

@@ -1,0 +1,104 @@
+"""What the state records of releases, and of the versions of services that they consist of."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+from ..specs.service import ServiceSpec
+
+ADDED, REMOVED = ("added",), ("removed",)
+"""The changes of a service that a release has added or removed."""
+
+Progress = Literal["starting", "pending", "worked", "failed"]
+"""How far a version has come. starting: it has replaced nothing, and nothing holds its first replicas back."""
+
+
+class Origin(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """The log entry of a user's change, with its time since 1970, its author and its Git commit, if they are known."""
+
+    index: int = 0
+    at_ms: int = 0
+    author: str = ""
+    commit: str = ""
+
+
+class Runs(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """How the replicas of a version have run since its start. Once one of them `has_lasted`, nothing else matters."""
+
+    started_ms: int | None = None
+    """On the cluster clock. Recorded before a restart hides it."""
+    crashes: int = 0
+    durations_ms: tuple[int, ...] = ()
+    """The time until each of the last crashes."""
+    keeps_crashing: bool = False
+    has_lasted: bool = False
+
+
+class Version(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """A spec and an exact image that a service has had. Restarts, scaling and `down` followed by `up` continue it.
+    Its `progress` and `runs` are final once another version has replaced it."""
+
+    id: int
+    """Its position among the versions of its service, from 1."""
+    release: int
+    """The one that has brought it. 0 if it is older than all releases."""
+    spec: ServiceSpec
+    image: str = ""
+    """As it was pinned. Empty until a host has resolved it."""
+    progress: Progress = "pending"
+    runs: Runs = Runs()
+    is_fallback: bool = False
+    """Whether an automatic rollback has returned to it, which is no release."""
+    service_number: int = -1
+    number: int = 0
+    """The first `Service.version` that it had in the service with that number. A service that returns counts anew."""
+    template: int = 0
+    has_volumes: bool = False
+    token_guards: tuple[str, ...] = ()
+    like_compose: bool = False
+
+    @property
+    def has_worked(self) -> bool:
+        return self.progress == "worked" and not self.runs.keeps_crashing
+
+    @property
+    def has_failed(self) -> bool:
+        return self.progress == "failed" or self.runs.keeps_crashing
+
+
+class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """A stack as a user's change has left it. Its outcome follows from the versions of the services in `changes`."""
+
+    number: int
+    origin: Origin
+    services: dict[str, int]
+    """The ID of each service's version, or 0 if the service has expired."""
+    changes: dict[str, tuple[str, ...]] = {}
+    """By service: ADDED, REMOVED, or the names of fields such as `image` and `env.LOG_LEVEL`."""
+    restores: int | None = None
+    """For a rollback: the release to which it returns, or 0 if that is unknown."""
+    restores_one_service: bool = False
+    restores_failure: bool = False
+    """Whether its user has selected something that had not worked."""
+    lost_failure: bool = False
+    """Whether it has failed because of a service that has expired since."""
+    rescaled: dict[str, tuple[int, int]] = {}
+    """The numbers of replicas before and after it, where its file has changed them along with something else."""
+    withdrawn_volumes: dict[str, tuple[str, ...]] = {}
+    """See `Definition`."""
+    document: str = ""
+    variables: dict[str, str] = {}
+
+
+class SavedReleases(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """The releases of a stack, or of a service without one, in a snapshot. Equal specs and documents are stored once:
+    instead of them, versions and releases are preceded by a position in `specs` and `documents`."""
+
+    subject: tuple[str, str]
+    last_change: Origin
+    specs: tuple[ServiceSpec, ...]
+    documents: tuple[str, ...]
+    versions: dict[str, list[tuple[int, Version]]]
+    releases: list[tuple[int, Release]]

@@ -1,0 +1,39 @@
+"""Where a rollback has to go, as a user would work it out on paper."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import NamedTuple
+
+
+class Build(NamedTuple):
+    """What a service runs: the tag of its image, and a variable."""
+
+    tag: int
+    setting: int = 0
+
+
+Stack = dict[str, Build]
+
+
+class ReleaseModel:
+    """Knows nothing of restarts, scaling, stops, hosts or guards, because they make no difference."""
+
+    def __init__(self) -> None:
+        self.running: Stack = {}
+        self.releases: list[tuple[Stack, Collection[str]]] = []
+        """Each with the services that have not worked."""
+
+    def release(self, changed: Stack, failed: Collection[str] = ()) -> None:
+        """Record a deployment, an edit or a rollback. Failed services keep running what they had."""
+        self.releases.append((self.running | changed, failed))
+        self.running = self.running | {name: build for name, build in changed.items() if name not in failed}
+
+    def find_target(self, *, is_clean: bool = True) -> Stack | None:
+        """The newest release that worked and differs from what runs. All differ from a stack that is down or stuck."""
+        worked = [stack for stack, failed in reversed(self.releases) if not failed]
+        return next((stack for stack in worked if stack != self.running or not is_clean), None)
+
+    def find_service_target(self, name: str) -> Stack | None:
+        worked = [stack[name] for stack, failed in reversed(self.releases) if name not in failed]
+        return next(({name: build} for build in worked if build != self.running[name]), None)
