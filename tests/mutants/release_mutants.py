@@ -22,11 +22,26 @@ RELEASES: dict[str, Mutant] = {
     "rolls back the visited host last": ("_in_order", "if visits:", "if False:", STORIES),
     # check_outcomes
     "does not say that a service is broken": ("describe_outcome", "if has_failed and (", "if False and (", STORIES),
-    # check_only_served_return
-    "returns to a release that has failed": ("choose_target", " and not known.on_trial", "", STORIES),
-    # check_rollback
-    "lets an old migration hold up a rollback": ("has_finished", " or job.has_failed_in_rollback", "", STORIES),
-    "undoes a rollback that is still pending": (
-        "_await_rollback", "deployments.begin_trial(", "(", STORIES,
+    # check_list
+    "takes a restart for a release": (
+        "_record_service", "if not fields:", "if not fields and last.template == now.template:", STORIES,
     ),
+    "takes `down` and `up` for a release": ("_record_service", "is_rollback and last", "last", STORIES),
+    # check_targets
+    "chooses a release that has failed": ("_list_candidates", '== "worked"', '!= ""', STORIES),
+    "chooses the release that runs": ("_find_target", "would_change_stack(timeline, target)", "True", STORIES),
+    "returns a service to a version that has failed": (
+        "_choose_for_service", "_may_return(version) and ", "", STORIES,
+    ),
+    # check_guard
+    "loses the guard of a release that it passes": ("_pass_releases", "release.number > after", "False", STORIES),
+    "applies a choice after the guard has changed": (
+        "restore_release", "_check_unchanged(tables, command)", "pass", STORIES,
+    ),
+    # check_only_served_return
+    "undoes a rollback that is still pending": (
+        "_is_unfinished_rollback", "release.restores is None", "True", STORIES,
+    ),
+    # check_result
+    "lets an old migration hold up a rollback": ("has_finished", " or job.has_failed_in_rollback", "", STORIES),
 }  # fmt: skip

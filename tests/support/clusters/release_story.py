@@ -1,4 +1,5 @@
-"""Random sequences of good, bad, overtaken and interrupted releases and rollbacks, judged by what visitors get."""
+"""Random sequences of good, bad, overtaken and interrupted releases, of rollbacks, and of what people do in between.
+They are judged by what visitors get, and by `release_model.py`."""
 
 from __future__ import annotations
 
@@ -6,22 +7,37 @@ from collections import Counter
 from random import Random
 from typing import Any
 
+import pytest
+from release_model import Build, ReleaseModel, Stack
 from released_shop import FLAWS, HABITS, STEP_S, ReleasedShop, released_shop
 
+from raftyard.actors import requests as r
+from raftyard.actors.scenarios.stage import StepFailed
+from raftyard.actors.state.forks import fork
+from raftyard.actors.state.releases.choice import RollbackRequest
+from raftyard.actors.state.values.records import Refused
+
 STEPS = 7
+SERVICES = ("migrate", "web", "worker")
+FAILING = {"": (), "migration": ("migrate", "web"), "worker": ("worker",), "crashes": ("web", "worker")}
+"""The services that do not get a release with this flaw. With the other flaws, that is web."""
 
 
 class ReleaseStory:
-    """Remembers what its user knows: which releases have succeeded, and to which one a rollback has to return."""
+    """Besides its three services, the shop has a guarded domain, whose allowed address changes with each release."""
 
     shop: ReleasedShop
 
     def __init__(self, seed: int) -> None:
         self.seed, self.chance = seed, Random(seed)
-        self.last = self.serving = 1
-        self.succeeded = {1}
-        self.undoes_to: int | None = None
-        """The release before the one that serves, if the last change has succeeded."""
+        self.model = ReleaseModel()
+        self.last = self.guard = 1
+        self.is_clean = True
+        """Whether all services exist, and none is stuck in a release."""
+
+    @property
+    def serving(self) -> int:
+        return self.model.running["web"].tag
 
     def tell(self) -> None:
         hosts, replicas = self.chance.choice([(1, 1), (1, 2), (3, 1), (3, 3)])
@@ -32,57 +48,152 @@ class ReleaseStory:
             shop.habit = self.chance.choice(HABITS)
             visitors = f"{len(shop.visited)} visited {shop.habit}"
             print(f"RAFTYARD_SEED={self.seed}: {hosts} hosts, {replicas} replicas, {visitors}")
-            assert shop.release(1)["state"] == "succeeded"
+            assert shop.follow(shop.deploy(shop.services(1) | self._admin()))["state"] == "succeeded"
+            self.model.release(dict.fromkeys(SERVICES, Build(1)))
             shop.wait(7)
             self.release()
+            changes = [self.release, self.release, self.overtake, self.roll_back, self.roll_back]
+            habits = [self.restart, self.scale, self.stop_and_start, self.down_and_up, self.drain]
+            habits += [self.edit, self.release_worker, self.roll_back_web, self.guard_during_rollback]
             for _ in range(STEPS):
-                self.chance.choice([self.release, self.release, self.overtake, self.roll_back, self.roll_back])()
+                if self.is_clean:
+                    habit = self.chance.choice(habits)
+                    print(habit.__name__)
+                    habit()
+                self.check_targets()
+                self.chance.choice(changes)()
+                self.check_list()
 
-    # -- what the user does
+    # -- releases and rollbacks
 
     def release(self) -> None:
         flaw = self.chance.choice(["", "", "", *FLAWS])
-        first_task, changed = self.shop.next_task(), self._deploy(flaw)
+        first_task, changed = self.shop.next_task(), self._deploy(flaw, FAILING.get(flaw, ("web",)))
         is_interrupted = self._may_interrupt()
         verdict = self.shop.follow(changed)
         self.check_verdict(verdict, flaw)
-        if verdict["state"] == "succeeded":
-            self.undoes_to, self.serving = self.serving, self.last
-            self.succeeded.add(self.last)
-        else:
-            self.undoes_to = self.serving
-            if not is_interrupted:
-                self.check_only_canary_started(self.shop.started_since(first_task), flaw)
-                self.check_outcomes(verdict)
+        # If an update begins while the worker is down, there is nothing to return to.
+        self.is_clean = not any(record.update and not record.update.completed_ms for record in self._state().services())
+        if flaw and not is_interrupted:
+            self.check_only_canary_started(self.shop.started_since(first_task), flaw)
+            self.check_outcomes(verdict)
 
     def overtake(self) -> None:
-        """Begin a release, and replace it before it can have succeeded."""
-        self._deploy(self.chance.choice([*FLAWS]))
-        self.shop.wait(self.chance.choice([0.25, 1, 2.5]))
-        self.undoes_to = self.serving
-        self.chance.choice([self.release, self.roll_back])()
+        """Begin a release, and replace or remove it before it can have succeeded."""
+        self._deploy(self.chance.choice([*FLAWS]), SERVICES)
+        self.is_clean = False
+        self.shop.wait(self.chance.choice([0.25, 1, 2]))
+        self.chance.choice([self.release, self.roll_back, self.undo_down])()
+
+    def undo_down(self) -> None:
+        print("down")
+        self.shop.sim.undeploy("shop", within="1m")
+        self.roll_back()
+        self.shop.wait(7)
 
     def roll_back(self) -> None:
-        shop, expected = self.shop, self.undoes_to
-        assert expected is not None
-        has_failed = self.undoes_to == self.serving
-        print(f"roll back to {expected}")
+        shop, target = self.shop, self.model.find_target(is_clean=self.is_clean)
+        print(f"roll back to {target}")
+        if target is None:
+            with pytest.raises(StepFailed, match="differs from what runs"):
+                shop.begin_rollback()
+            return
+        replaces_web = self.is_clean and target["web"] != self.model.running["web"]
         first_task, changed = shop.next_task(), shop.begin_rollback()
         shop.wait(0.75)
-        if not has_failed and self.chance.random() < 0.4:
+        if replaces_web and self.chance.random() < 0.4:
             print("again, while it is pending")
             changed = shop.begin_rollback()
-        if not self._may_interrupt() and not has_failed and shop.replicas > 1:
+        if not self._may_interrupt() and replaces_web and shop.replicas > 1:
             self.check_visitors_are_relieved_first()
         verdict = shop.follow(changed)
-        self.check_only_served_return(shop.started_since(first_task), expected)
-        self.check_rollback(verdict, expected)
-        self.undoes_to, self.serving = self.serving, expected
+        self.check_only_served_return(shop.started_since(first_task), target)
+        self._expect(target, verdict)
+        self.is_clean = True
 
-    def _deploy(self, flaw: str) -> dict[str, Any]:
+    def roll_back_web(self) -> None:
+        if target := self.model.find_service_target("web"):
+            self._expect(target, self.shop.roll_back("web"))
+
+    def release_worker(self) -> None:
         self.last += 1
+        spec = {"image": self.shop.services(self.last)["worker"]["image"]}
+        self._change_worker(spec, self.model.running["worker"]._replace(tag=self.last))
+
+    def edit(self) -> None:
+        setting = len(self.model.releases)
+        self._change_worker({"env": {"SETTING": str(setting)}}, self.model.running["worker"]._replace(setting=setting))
+
+    def _change_worker(self, patch: dict[str, Any], build: Build) -> None:
+        self._expect({"worker": build}, self._patch("worker", patch))
+
+    def guard_during_rollback(self) -> None:
+        """Change the guard between the choice of a rollback and its log entry."""
+        if self.model.find_target() is None:
+            return
+        chosen = self._state().choose_rollback(RollbackRequest("shop")).command
+        self.guard += 1
+        self._expect({}, self._patch("admin", self._admin()["admin"]["x-raftyard"]))
+        state = fork(self._state())
+        state.apply(state.applied_index + 1, 1, chosen)
+        self.check_guard(state)
+
+    # -- what is no release
+
+    def restart(self) -> None:
+        self._ask(r.RestartService(service=self.chance.choice(["shop_web", "shop_worker"])))
+
+    def scale(self) -> None:
+        for replicas in (self.shop.replicas + 1, self.shop.replicas):
+            self._patch("web", {"replicas": replicas})
+
+    def stop_and_start(self) -> None:
+        self._ask(r.StopService(service="shop_worker"))
+        self._ask(r.StartService(service="shop_worker"))
+
+    def down_and_up(self) -> None:
+        shop, (newest, failed) = self.shop, self.model.releases[-1]
+        if failed or (shop.refuses_newer_schema and newest["migrate"].tag < max(shop.migrations)):
+            return  # The same file would fail.
+        services = {name: shop.services(build.tag, shop.flaws[build.tag])[name] for name, build in newest.items()}
+        if newest["worker"].setting:
+            services["worker"]["environment"] = {"SETTING": newest["worker"].setting}
+        shop.sim.undeploy("shop", within="1m")
+        assert shop.follow(shop.deploy(services | self._admin()))["state"] == "succeeded"
+        shop.wait(7)
+
+    def drain(self) -> None:
+        """Move the replicas of a host to the others."""
+        if len(self.shop.hosts) > 1:
+            self.shop.sim.drain(f"node_{self.chance.randrange(3)}", for_="8s")
+            self.shop.wait(15)
+
+    def _admin(self) -> dict[str, Any]:
+        domain = {"name": "admin.shop.localhost", "allow": f"10.0.0.{self.guard}"}
+        return {"admin": {"image": "admin:1", "restart": "always", "x-raftyard": {"domains": [domain]}}}
+
+    def _deploy(self, flaw: str, failing: tuple[str, ...]) -> dict[str, Any]:
+        self.last += 1
+        self.guard += 1
         print(f"release {self.last} {flaw}")
-        return self.shop.deploy(self.shop.services(self.last, flaw))
+        self.model.release(dict.fromkeys(SERVICES, Build(self.last)), failing)
+        return self.shop.deploy(self.shop.services(self.last, flaw) | self._admin())
+
+    def _patch(self, service: str, patch: dict[str, Any]) -> dict[str, Any]:
+        return self._ask(r.ChangeService(service=f"shop_{service}", body=patch, is_patch=True))
+
+    def _ask(self, request: Any) -> dict[str, Any]:
+        verdict = self.shop.follow(self.shop.sim.ask(request, "change"))
+        assert verdict["state"] == "succeeded", verdict
+        return verdict
+
+    def _expect(self, changed: Stack, verdict: dict[str, Any]) -> None:
+        self.model.release(changed)
+        self.check_result(verdict)
+        self.check_guard(self._state())
+
+    def _state(self) -> Any:
+        return self.shop.sim.inside.state()
 
     def _may_interrupt(self) -> bool:
         """Sometimes kill the leader's server for a moment, while the replicas continue."""
@@ -131,12 +242,45 @@ class ReleaseStory:
         assert "is broken" not in told["shop_worker"] and not restarts["worker", self.last], told
         assert verdict["command"] == "raftyard rollback -p shop"
 
-    def check_only_served_return(self, started: list[tuple[str, int]], expected: int) -> None:
-        """A rollback starts no replica and no job of a release that has not succeeded."""
-        others = [(service, release) for service, release in started if release not in self.succeeded]
-        assert not others, f"the rollback to {expected} has started {others}"
+    def check_list(self) -> None:
+        """The stack has the releases of the model, with their outcomes."""
+        listed = {release["number"]: release["outcome"] == "worked" for release in self.shop.sim.releases("shop")}
+        expected = {position + 1: not self.model.releases[position][1] for position in self.model.kept}
+        assert listed == expected, (listed, expected)
 
-    def check_rollback(self, verdict: dict[str, Any], expected: int) -> None:
-        """A rollback succeeds, and everybody gets the release that served before."""
+    def check_targets(self) -> None:
+        """The rollbacks of the stack and of web would go where the model says."""
+        targets = {RollbackRequest("shop"): self.model.find_target(is_clean=self.is_clean)}
+        if self.is_clean:
+            targets[RollbackRequest(service="shop_web")] = self.model.find_service_target("web")
+        for request, target in targets.items():
+            try:
+                chosen = _read_builds(self._state().choose_rollback(request).command.services)
+            except Refused:
+                chosen = None
+            assert chosen == target, f"{request} goes to {chosen}, not to {target}"
+
+    def check_guard(self, state: Any) -> None:
+        """Whatever has been rolled back, the domain has the guard that was deployed last."""
+        [domain] = state.service("shop_admin").spec.domains
+        assert domain.allow == (f"10.0.0.{self.guard}",), domain
+
+    def check_only_served_return(self, started: list[tuple[str, int]], target: Stack) -> None:
+        """A rollback starts no replica and no job of another release."""
+        others = [(service, tag) for service, tag in started if service in target and tag != target[service].tag]
+        assert not others, f"the rollback to {target} has started {others}"
+
+    def check_result(self, verdict: dict[str, Any]) -> None:
+        """A rollback or an edit succeeds, and everybody gets what the model says."""
+        expected = self.model.running
         assert verdict["state"] == "succeeded", verdict
-        assert (self.shop.visit(), self.shop.running("worker")) == ({expected}, {expected})
+        assert _read_builds(self._state().services()) == expected
+        assert (self.shop.visit(), self.shop.running("worker")) == ({self.serving}, {expected["worker"].tag})
+
+
+def _read_builds(services: Any) -> Stack:
+    return {
+        service.name.removeprefix("shop_"): Build(int(service.spec.image[5:]), int(service.spec.env.get("SETTING", 0)))
+        for service in services
+        if service.spec.image.startswith("shop:")
+    }

@@ -111,7 +111,7 @@ class ReleasedShop:
         """Send requests to the visited hosts, and return the releases that answer. Hosts prefer their own replicas."""
         reached = set()
         for entrance in self.visited:
-            gates = [gate.host for gates in entrance.proxy.elsewhere.values() for gate in gates]
+            gates = [gate.host for gates in _of_web(entrance.proxy.elsewhere).values() for gate in gates]
             hosts = [entrance, *[host for host in self.hosts if host.address in gates]]
             host = next((host for host in hosts if self._list_backends(host)), entrance)
             for backend, release in self._list_backends(host):
@@ -127,13 +127,13 @@ class ReleasedShop:
         releases = {replica.id: release for there, replica, _, release in self._list_replicas() if there is host}
         running = [replica for replica in host.engine.seen() if replica.state == "running"]
         ports = {port: releases[replica.id] for replica in running for _, port in replica.ports}
-        backends = [backend for backends in host.proxy.served.values() for backend in backends]
+        backends = [backend for backends in _of_web(host.proxy.served).values() for backend in backends]
         return [(backend, ports[backend.port]) for backend in backends if backend.port in ports]
 
     def _take_traffic(self, host: Any) -> dict[Any, dict[str, Any]]:
         running = [replica for replica in host.engine.seen() if replica.state == "running"]
         addresses = [(replica.address, port) for replica in running for _, port in replica.ports]
-        return {key: self._requests[host.id].take_counts(self.sim.now, addresses) for key in host.proxy.served}
+        return {key: self._requests[host.id].take_counts(self.sim.now, addresses) for key in _of_web(host.proxy.served)}
 
     def _note_starts(self) -> None:
         for host, replica, service, release in self._list_replicas():
@@ -176,6 +176,11 @@ class ReleasedShop:
 
     def problems(self) -> list[dict[str, Any]]:
         return self.sim.ask(DescribeHealth(), "the status")["problems"]
+
+
+def _of_web(by_port: dict[Any, Any]) -> dict[Any, Any]:
+    """Leave out the ports of other services, which get no visitors."""
+    return {port: value for port, value in by_port.items() if port[1] == "shop_web"}
 
 
 @contextmanager
