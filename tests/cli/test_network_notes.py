@@ -9,7 +9,7 @@ from raftyard.actors.problems.deployments import notes_on
 from raftyard.actors.projects.services import read_specs
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.specs.service import ServiceSpec
-from raftyard.cli.stacks.failing_containers import is_crashing, stays_unhealthy
+from raftyard.cli.stacks.failing_containers import is_crashing, is_starting_with_data, stays_unhealthy
 from raftyard.cli.stacks.firewall_rules import is_blocked_by_ufw, is_guarded_in_docker
 from raftyard.cli.stacks.host_firewall import HostFirewall
 from raftyard.cli.stacks.network_notes import describe_differences, describe_trusted_ranges
@@ -144,3 +144,11 @@ def test_an_unhealthy_container_passes_once_the_file_changes_its_check(check, fa
     state = {"Running": True, "Health": {"Status": "unhealthy"}}
     container = {"State": state, "Config": {"Healthcheck": {"Test": ["CMD-SHELL", "false"]}}}
     assert stays_unhealthy(container, read(healthcheck=check)["web"]) == fails
+
+
+@pytest.mark.parametrize(
+    ("health", "is_writable", "waits"), [("starting", True, True), ("starting", False, False), ("healthy", True, False)]
+)
+def test_a_takeover_waits_for_a_container_that_may_be_importing(health, is_writable, waits):
+    container = {"State": {"Status": "running", "Health": {"Status": health}}, "Mounts": [{"RW": is_writable}]}
+    assert is_starting_with_data(container) == waits

@@ -256,7 +256,7 @@ def test_a_proxy_that_resolves_a_name_once_keeps_finding_its_backend(notes: Movi
 @pytest.mark.release("takeovers")
 def test_a_restart_keeps_the_files_of_containers_and_brings_edited_ones(notes: MovingProject) -> None:
     notes.write("""
-x-base: &base {image: "busybox:1", stop_signal: SIGKILL, restart: always, deploy: {update_config: {monitor: 0s}}}
+x-base: &base {image: "busybox:1", stop_signal: SIGKILL, restart: always, deploy: {update_config: {monitor: 1s}}}
 services:
   app: {<<: *base, command: httpd -f -h /etc, volumes: ["./settings:/etc/settings:ro"]}
   sidecar: {<<: *base, command: sleep 600, network_mode: "service:app"}

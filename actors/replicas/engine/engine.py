@@ -471,6 +471,8 @@ class Engine(Actor):
         wanted = self.table.wanted[call.key]
         if self.table.tracked[call.key].refusal is not None:
             return False  # The engine has refused it, and would do so again.
+        if call.kind == "create" and self._kept.is_ending(wanted):
+            return False  # It gets the previous container of its slot.
         if self._kept.is_storing(call.id):
             return False  # The output of the container's previous task is being stored.
         if call.kind == "create" and not self._images.keeper.has(wanted):

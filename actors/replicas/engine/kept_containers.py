@@ -39,6 +39,8 @@ class KeptContainers:
         self._dismissed: set[str] = set()
         """The containers that are being stopped or removed."""
         self._resuming: dict[str, DesiredReplica] = {}
+        self._rejoining: set[_Slot] = set()
+        """The slots whose containers still run in a network that has ended."""
         self._first_versions: dict[tuple[str, str, int], int] = {}
         """For the versions of services that are restarting in place, the one that stands for all of them."""
         self._is_stored: dict[tuple[str, ReplicaKey], bool] = {}
@@ -52,6 +54,7 @@ class KeptContainers:
         wanted, kept_slots = self._table.wanted, self._list_kept_slots()
         if not (kept_slots or self._kept or self._resuming or has_compose_stacks):
             self._dismissed.clear()
+            self._rejoining.clear()
             return list(replicas)
         self._forget_others(replicas, busy)
         self._first_versions = {
@@ -63,6 +66,7 @@ class KeptContainers:
         kept_slots = set(map(self._with_first_version, kept_slots))
         listed = {container.key for container in replicas}
         successors = {self._slot_of(task): task for task in wanted.values() if task.is_kept}
+        self._rejoining = {self._slot_of(container) for container in replicas if container.has_lost_network}
         self._kept = {}
         shown = []
         for container in replicas:
@@ -135,6 +139,11 @@ class KeptContainers:
     def find(self, id: str) -> ObservedReplica | None:
         """Return a kept container as the engine has listed it. None for all others."""
         return self._kept.get(id)
+
+    def is_ending(self, wanted: DesiredReplica) -> bool:
+        """Check whether the container that a task will get has yet to stop. The leader does not wait for that if the
+        previous task has ended with its network."""
+        return wanted.is_kept and self._slot_of(wanted) in self._rejoining
 
     def is_storing(self, id: str) -> bool:
         """Check whether a kept container must not run yet, because its output is being stored."""

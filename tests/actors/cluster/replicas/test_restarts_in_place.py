@@ -1,10 +1,13 @@
 """In a stack that is like Compose's, a restart keeps the containers of services that stop first."""
 
+import msgspec
 import pytest
 from engine_yard import TwoEngines
 from kept_shop import DB, LIKE
 
 from raftyard.actors.requests import ChangeStack, DescribeService, RestartService
+from raftyard.actors.runtimes.containers.later_tasks import LaterTasks
+from raftyard.actors.state.values import commands
 
 pytestmark = pytest.mark.slow
 
@@ -64,3 +67,15 @@ def test_other_restarts_replace_the_container(top, keys, recreate):
     with Shop() as shop:
         before = shop.deploy(top, app=WORKER | keys)
         assert before.keys().isdisjoint(shop.restart("app", recreate=recreate))
+
+
+@pytest.mark.parametrize(("end", "in_place"), [([], False), ([True], True)])
+def test_stored_restarts_keep_their_meaning(end, in_place):
+    assert msgspec.convert(["restart-service", "db", None, 0, *end], commands.RestartService).in_place == in_place
+
+
+@pytest.mark.parametrize(("end", "version"), [("", "1"), (',"version":3', "3")])
+def test_the_file_of_later_tasks_has_the_version_of_a_restarted_container(tmp_path, end, version):
+    (tmp_path / "tasks.json").write_text('{"c1":{"task":9,"node":"node_0","since_ns":5' + end + "}}")
+    row = {"Id": "c1", "Labels": {"raftyard.task": "2", "raftyard.version": "1"}}
+    assert LaterTasks(tmp_path / "tasks.json").relabelled(row)["Labels"]["raftyard.version"] == version

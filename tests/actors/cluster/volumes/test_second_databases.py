@@ -3,8 +3,10 @@
 import pytest
 from engine_yard import EngineYard, TwoEngines
 
+from raftyard.actors.errors import NotPermitted
+from raftyard.actors.messages import Author
 from raftyard.actors.parsing.specs import read_spec
-from raftyard.actors.requests import ChangeService, ChangeStack, DescribeHealth
+from raftyard.actors.requests import ChangeService, ChangeStack, DescribeHealth, DescribePlan
 from raftyard.actors.state.specs.database_files import find_database_files
 
 PGDATA = "/var/lib/postgresql/data"
@@ -109,3 +111,17 @@ def test_a_container_that_docker_has_started_is_not_its_own_rival():
             command(yard.system.now_ns, id)
             yard.run(4)
         assert (yard.running_ids(), problems(yard)) == ([id], [])
+
+
+@pytest.mark.slow
+def test_plans_name_the_danger_for_service_calls_and_for_the_token_of_the_stack():
+    def plan(body, **options):
+        return [danger["kind"] for danger in yard.ask(DescribePlan(body=body, **options))["dangers"]]
+
+    with EngineYard(nodes=1) as yard:
+        deploy(yard, db=DB)
+        scaling = {"service": {"name": "shop_db", "patch": {"replicas": 2}}}
+        assert plan({"call": {"container": {"name": "shop_db"}, "replicas": 2}}) == ["second-writer"]
+        assert plan(scaling, by=Author(name="ci", stacks=("shop",), reads_all=False)) == ["second-writer"]
+        with pytest.raises(NotPermitted):
+            plan(scaling, by=Author(name="ci", stacks=("blog",), reads_all=False))
