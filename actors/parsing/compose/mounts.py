@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ...state.specs.containers import BIND_OPTIONS
+from ...state.specs.credentials import HIDDEN
 from ..errors import InvalidCall
 from ..expansion import SizeLimit
 from .copies import refuse_copies_in
@@ -286,6 +287,8 @@ def _owner_and_mode(wanted: Mapping[str, Any], path: str) -> dict[str, int]:
 
 def _content(kind: str, name: str, path: str, given: Mapping[str, Any]) -> dict[str, Any]:
     one = kind.removesuffix("s")
+    if kind == "secrets" and given.get("content") == HIDDEN:
+        return {"is_redacted": True}
     if isinstance(given.get("content"), str):
         ours = given.get("x-raftyard")
         is_base64 = isinstance(ours, Mapping) and ours.get("is_base64") is True

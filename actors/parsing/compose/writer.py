@@ -12,12 +12,13 @@ from typing import Any
 
 import msgspec
 
-from ...state.specs.containers import Mount
+from ...state.specs.domains import list_own_ports
 from ...state.specs.service import HostPort, ServiceSpec
 from ..errors import InvalidCall
 from ..yaml_document import dump
 from .document import read_stack
 from .extensions import OURS
+from .written_resources import WrittenResources
 
 MOST_SERVICES = 100
 """Writing that many takes a tenth of a second, during which the cluster does nothing else."""
@@ -25,7 +26,7 @@ _HEAD = "# Written by Raftyard from the settings of the services.\n"
 _SAME = (
     *("image", "entrypoint", "user", "working_dir", "hostname", "container_name", "stop_signal"),
     *("init", "read_only", "tty", "stdin_open", "privileged", "pull_policy"),
-    *("cap_add", "cap_drop", "group_add", "security_opt", "sysctls", "dns", "expose"),
+    *("cap_add", "cap_drop", "group_add", "security_opt", "sysctls", "dns", "expose", "devices", "ulimits"),
 )
 """Fields with the same name and value in Compose."""
 _CONDITIONS = {
@@ -43,8 +44,9 @@ def compose_file(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
     copies = max([spec.copies for spec in specs.values()], default=1)
     head = _HEAD + (dump({OURS: {"copies": copies}}) if copies > 1 else "")
     specs = {name: msgspec.structs.replace(spec, copies=1) for name, spec in specs.items()}
-    services = {name.removeprefix(f"{stack}_"): _service(stack, spec, specs) for name, spec in specs.items()}
-    document = {"services": services} | _declared(specs)
+    resources = WrittenResources()
+    services = {name.removeprefix(f"{stack}_"): _service(stack, name, specs, resources) for name in specs}
+    document = {"services": services} | resources.top
     for _ in range(2):
         text = dump(_with_dollars(document))
         try:
@@ -60,8 +62,12 @@ def compose_file(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
     return ""
 
 
-def _service(stack: str, spec: ServiceSpec, specs: Mapping[str, ServiceSpec]) -> dict[str, Any]:
+def _service(stack: str, service: str, specs: Mapping[str, ServiceSpec], resources: WrittenResources) -> dict[str, Any]:
     """The keys of Compose for common settings."""
+    spec = specs[service]
+    # The reader makes a job of a service that another one waits for, and gives it an end for simulations.
+    is_awaited = any(other.depends_on.get(service) == "completed" for other in specs.values())
+    is_implied_job = is_awaited and spec.mode == "replicated-job" and spec.simulate.run_s is not None
     said = msgspec.to_builtins(spec)  # without default values
     others = {other: how for other, how in spec.depends_on.items() if other in specs}
     keys = {
@@ -69,9 +75,8 @@ def _service(stack: str, spec: ServiceSpec, specs: Mapping[str, ServiceSpec]) ->
         "command": _command(spec.command),
         "environment": spec.env,
         "labels": spec.container_labels,
-        "ports": [_port(port) for port in spec.ports],
-        "volumes": [text for mount in spec.volumes if (text := _volume(mount))],
-        "networks": [] if "default" in spec.networks and len(spec.networks) == 1 else [*spec.networks],
+        "ports": [_port(port) for port in list_own_ports(spec)],
+        **resources.write_keys(spec),
         "network_mode": spec.network_mode.replace(f"service:{stack}_", "service:"),
         "depends_on": {
             other.removeprefix(f"{stack}_"): {"condition": _CONDITIONS[how]}
@@ -79,8 +84,11 @@ def _service(stack: str, spec: ServiceSpec, specs: Mapping[str, ServiceSpec]) ->
             for other, how in others.items()
         },
         "healthcheck": _timed(said.get("healthcheck", {})) if spec.healthcheck and spec.healthcheck.test else {},
-        "restart": "" if spec.is_job else _restart(spec),
-        "deploy": _deploy(spec, said),
+        "restart": "" if spec.is_job and not is_implied_job else _restart(spec),
+        **_timed({name: said[name] for name in ("stop_grace_period_s",) if name in said}),
+        "shm_size": f"{spec.shm_size_mib}m" if "shm_size_mib" in said else "",
+        "logging": {name: value for name, value in said.get("logging", {}).items() if name in ("driver", "options")},
+        "deploy": _deploy(spec, said, is_implied_job=is_implied_job),
     }
     return {key: value for key, value in keys.items() if value or key == "entrypoint"}
 
@@ -94,10 +102,10 @@ def _command(words: tuple[str, ...]) -> str | list[str]:
     return list(words) if "\n" in "".join(words) else shlex.join(words)
 
 
-def _deploy(spec: ServiceSpec, said: Mapping[str, Any]) -> dict[str, Any]:
+def _deploy(spec: ServiceSpec, said: Mapping[str, Any], *, is_implied_job: bool) -> dict[str, Any]:
     placement = {key: said["placement"][key] for key in ("constraints",) if key in said.get("placement", {})}
     keys = {
-        "mode": "" if spec.mode in ("replicated", "cron") else spec.mode,
+        "mode": "" if is_implied_job or spec.mode in ("replicated", "cron") else spec.mode,
         "replicas": None if spec.is_global or spec.replicas == 1 else spec.replicas,
         "labels": spec.labels,
         "resources": {
@@ -129,29 +137,12 @@ def _port(port: HostPort) -> str | dict[str, Any]:
     published = str(port.published) if port.published else ""
     target, udp = port.target or port.published, "/udp" if port.protocol == "udp" else ""
     if port.mode == "host":
-        return {"target": target, "published": published, "protocol": port.protocol, "mode": "host"}
+        long_form = {"target": target, "published": published, "protocol": port.protocol, "mode": "host"}
+        return long_form | {"host_ip": port.host_ip} if port.host_ip else long_form
     if port.host_ip:
         address = f"[{port.host_ip}]" if ":" in port.host_ip else port.host_ip
         return f"{address}:{published}:{target}{udp}"
     return f"{published}:{target}{udp}" if published else f"{target}{udp}"
-
-
-def _volume(mount: Mount) -> str:
-    """The short form, which is empty if it needs more."""
-    short = Mount(target=mount.target, source=mount.source, read_only=mount.read_only, type=mount.type)
-    if mount != short or mount.type == "tmpfs":
-        return ""
-    return ":".join(filter(None, (mount.source, mount.target, "ro" if mount.read_only and mount.source else "")))
-
-
-def _declared(specs: Mapping[str, ServiceSpec]) -> dict[str, Any]:
-    """The volumes and networks, which Compose wants to know at the top level."""
-    mounts = [mount for spec in specs.values() for mount in spec.volumes if _volume(mount)]
-    names = {
-        "volumes": [mount.source for mount in mounts if mount.type == "volume" and mount.source],
-        "networks": [name for spec in specs.values() for name in spec.networks if name != "default"],
-    }
-    return {kind: {name: {} for name in found} for kind, found in names.items() if found}
 
 
 def _settings(value: Any) -> Any:

@@ -71,3 +71,32 @@ def test_deploying_the_file_changes_nothing_whatever_the_spec_contains(spec):
 def test_very_many_services_have_no_file():
     spec = read_spec({"image": "a"})
     assert compose_file("shop", {f"shop_{i}": spec for i in range(MOST_SERVICES + 1)}) == ""
+
+
+USUAL = """
+services:
+  migrate: {image: shop, secrets: [{source: key, target: /etc/key, mode: "0400"}]}
+  web:
+    image: shop
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    volumes: ["uploads:/uploads", "nas:/nas:ro", "/srv/www:/www:z"]
+    tmpfs: ["/run:size=8m"]
+    networks: {proxy: {aliases: [shop]}, back: {}}
+    secrets: [key]
+    configs: [site]
+    stop_grace_period: 1m
+    logging: {driver: local, options: {max-size: 5m}}
+volumes: {uploads: {name: files}, nas: {external: true}}
+networks: {proxy: {external: true}, back: {internal: true, ipam: {config: [{subnet: 10.9.0.0/24}]}}}
+secrets: {key: {content: geheim}}
+configs: {site: {content: "listen 80;"}}
+"""
+
+
+def test_a_usual_project_needs_none_of_our_fields():
+    shown = {name: redacted(spec) for name, spec in read_stack("shop", USUAL).services}
+
+    text = compose_file("shop", shown)
+
+    assert "x-raftyard" not in text and "geheim" not in text
+    assert dict(read_stack("shop", text).services) == shown

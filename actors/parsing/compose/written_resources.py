@@ -1,0 +1,88 @@
+"""Writes the volumes, networks, secrets and configs of services with Compose's keys, for `writer.py`."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+
+from ...state.specs.containers import Mount, MountedFile, Network
+from ...state.specs.credentials import HIDDEN
+from ...state.specs.service import ServiceSpec
+from .extensions import OURS
+from .values import FILE_DIRECTORIES
+
+
+class WrittenResources:
+    """Collects in `top` what the keys of services need at the top level of the file."""
+
+    def __init__(self) -> None:
+        self.top: dict[str, dict[str, Any]] = {}
+
+    def write_keys(self, spec: ServiceSpec) -> dict[str, Any]:
+        """Return the keys of a service. Those that it does not need are empty."""
+        return {
+            "volumes": [self._write_mount(mount) for mount in spec.volumes if mount.type != "tmpfs"],
+            "tmpfs": [_write_tmpfs(mount) for mount in spec.volumes if mount.type == "tmpfs"],
+            "networks": self._write_networks(spec.networks),
+            "secrets": [self._write_file("secrets", file) for file in spec.secrets],
+            "configs": [self._write_file("configs", file) for file in spec.configs],
+        }
+
+    def _declare(self, kind: str, name: str, resource: Mount | Network, more: Mapping[str, Any]) -> None:
+        definition = {"name": name} if resource.exact_name else {}
+        definition |= _select(resource, "external", "driver", "driver_opts") | dict(more)
+        if definition or (kind, name) != ("networks", "default"):
+            self.top.setdefault(kind, {}).setdefault(name, definition)
+
+    def _write_mount(self, mount: Mount) -> str | dict[str, Any]:
+        if not mount.source:
+            return mount.target
+        if mount.type == "volume":
+            self._declare("volumes", mount.source, mount, {})
+        ours = _select(mount, "anywhere", "shared", "owner")
+        if ours or ":" in mount.source + mount.target:
+            long_form = {"type": mount.type} | _select(mount, "source", "target", "read_only")
+            return long_form | {OURS: ours} if ours else long_form
+        options = ",".join(filter(None, ("ro" if mount.read_only else "", mount.options)))
+        return ":".join(filter(None, (mount.source, mount.target, options)))
+
+    def _write_networks(self, networks: Mapping[str, Network]) -> list[str] | dict[str, Any]:
+        joined = {}
+        for name, network in networks.items():
+            more = _select(network, "internal", "enable_ipv6")
+            if network.subnets:
+                more["ipam"] = {"config": msgspec.to_builtins(network.subnets)}
+            self._declare("networks", name, network, more)
+            joined[name] = _select(network, "aliases", "ipv4_address", "ipv6_address")
+        if any(joined.values()):
+            return joined
+        return [] if [*joined] == ["default"] else [*joined]
+
+    def _write_file(self, kind: str, file: MountedFile) -> str | dict[str, Any]:
+        definition: dict[str, Any] = {"content": HIDDEN if file.is_redacted else file.content}
+        if file.is_base64:
+            definition[OURS] = {"is_base64": True}
+        # A spec does not have the name, and other files may have the same.
+        declared, name = self.top.setdefault(kind, {}), posixpath.basename(file.target)
+        while declared.setdefault(name, definition) != definition:
+            name = f"{name}-{len(declared)}"
+        details = _select(file, "uid", "gid", "mode")
+        if "mode" in details:
+            details["mode"] = f"0{file.mode:o}"
+        if not details and file.target == posixpath.join(FILE_DIRECTORIES[kind], name):
+            return name
+        return {"source": name, "target": file.target} | details
+
+
+def _write_tmpfs(mount: Mount) -> str:
+    options = ",".join(filter(None, (f"size={mount.size_mib}m" if mount.size_mib else "", mount.options)))
+    return f"{mount.target}:{options}" if options else mount.target
+
+
+def _select(part: msgspec.Struct, *fields: str) -> dict[str, Any]:
+    """Return those of the fields that do not have their default values."""
+    stated = msgspec.to_builtins(part)
+    return {field: stated[field] for field in fields if field in stated}
