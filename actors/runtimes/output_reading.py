@@ -20,7 +20,7 @@ from .output_store import OutputStore
 
 Block = Sequence[OutputLine]
 ReadBlocks = Callable[[str, int, int | None], Iterable[Block]]
-"""Reads the last lines of a replica after a time, or all of them. The arguments are those of `Runtime.logs`."""
+"""Reads at least the last lines of a replica after a time, or all. The arguments are those of `Runtime.logs`."""
 
 MAX_PAGE_LINES = 2_000
 MAX_PAGE_CHARACTERS = 256 << 10

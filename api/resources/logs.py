@@ -77,6 +77,8 @@ class _Reading:
         self._format = format
         self._has_tail = has_tail
         self.is_followed = is_followed
+        self._began_ns = time.time_ns()
+        self.has_caught_up = False
         self.is_over = False
         self._begin(query)
 
@@ -85,15 +87,19 @@ class _Reading:
 
     def take(self, page: LogLines) -> bytes:
         """Advance past a page, and encode it."""
+        is_missing_logs = not page.is_complete
         if page.has_earlier and not self._has_tail:
             omission = f"only the last {self.query.tail:,} lines of each replica are included; add tail=all"
             page = page._replace(is_complete=False, omitted=(*page.omitted, omission))
+        self.has_caught_up = not page.has_more
         if page.has_more:
             # A request that was deferred has asked under the name from its first pass.
             self.query = replace(self.query, reading=page.reading, step="continue")
         elif self.is_followed:
-            after = {**self.query.after, **page.after}
-            self._begin(replace(self.query, tail=ALL_LINES, after=after, with_ended=False))
+            after, since_ns = {**self.query.after, **page.after}, self.query.since_ns
+            if is_missing_logs and self.query.tail < ALL_LINES:
+                since_ns = max(since_ns, self._began_ns)  # Otherwise, a host that returns would send all that it has.
+            self._begin(replace(self.query, tail=ALL_LINES, since_ns=since_ns, after=after, with_ended=False))
         else:
             self.is_over = True
         return self._format.encode(page)
@@ -127,19 +133,21 @@ class LogStream(Watcher):
         self._found: LogLines | Problem | None = None
 
     def __iter__(self) -> Iterator[bytes]:
-        """Another web server does not say how much its client has read, so its own thread asks for the pages."""
+        """Another web server does not say how much its client has read, so its own thread asks for the pages of
+        the existing lines."""
         reading = self._reading
-        if reading.is_followed:
-            yield from super().__iter__()
-            return
+        first, self._unsent = self._unsent, b""
         try:
-            yield self._unsent
-            while not reading.is_over:
+            yield first
+            while not (reading.has_caught_up or self._is_stopping):
                 yield reading.take(self._clusters.logs(self._cluster, reading.query))
         except Problem as problem:
             yield reading.fail(problem)
-        finally:
+        except GeneratorExit:
             self.closed()
+            raise
+        if not reading.is_over:
+            yield from super().__iter__()
 
     def closed(self) -> None:
         """Also let the engines close the logs that nobody will read."""

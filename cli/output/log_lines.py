@@ -25,17 +25,18 @@ def for_terminal(text: str) -> str:
 
 
 class LogPrinter:
-    """Prints lines after the names of their replicas. uses_stderr: for what these wrote to their standard error."""
+    """Prints lines after the names of their replicas. like_compose: all go to standard output, with their colours."""
 
-    def __init__(self, names: Sequence[str], *, has_times: bool, uses_stderr: bool) -> None:
+    def __init__(self, names: Sequence[str], *, has_times: bool, like_compose: bool) -> None:
         self._width = max(map(len, names), default=0)
         self._has_times = has_times
-        self._uses_stderr = uses_stderr
+        self._like_compose = like_compose
 
     def echo(self, lines: Iterable[Answer]) -> None:
-        for is_error, group in groupby(lines, lambda line: self._uses_stderr and line["stream"] == "stderr"):
+        for is_error, group in groupby(lines, lambda line: not self._like_compose and line["stream"] == "stderr"):
             is_terminal = (sys.stderr if is_error else sys.stdout).isatty()
-            click.echo("\n".join([self._format(line, is_terminal) for line in group]), err=is_error)
+            text = "\n".join([self._format(line, is_terminal) for line in group])
+            click.echo(text, err=is_error, color=self._like_compose or None)
 
     def _format(self, line: Answer, is_terminal: bool) -> str:
         name, text = line["name"], line["text"]

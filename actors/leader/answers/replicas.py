@@ -87,12 +87,12 @@ class _ServiceReplicas:
             return row | {"state": "unknown", "age_s": None, "reason": "its host does not respond"}
         if task.desired != TaskState.RUNNING:
             return row | {"state": "stopping", "age_s": None}
-        if task.slot in self._record.stopped_slots and task.state < TaskState.STARTING:
-            return row | {"state": "stopped"}
         if task.state < TaskState.RUNNING and (notice := self._state.notice_about_task(task)):
             row["reason"] = str(notice)
             if task.state < TaskState.STARTING:
                 return row | {"state": "waiting"}
+        elif task.slot in self._record.stopped_slots and task.state < TaskState.STARTING:
+            return row | {"state": "stopped"}
         elif end is not None and _is_still_failing(task, view["age_s"], end):
             return row | {"state": end["state"], "age_s": end["age_s"]}
         if self._record.spec.ports:

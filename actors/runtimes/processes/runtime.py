@@ -473,11 +473,12 @@ class ProcessRuntime:
         return self._log(id, replica).lines(since_ns, tail, has_ended=has_ended)
 
     def _read_blocks(self, id: str, since_ns: int, tail: int | None) -> Iterator[Block]:
-        if tail is None:
+        # If lines are long, the end of the log that `logs` reads has too few of them.
+        if tail is not None and len(last := self.logs(id, since_ns, tail)) == tail:
+            yield last
+        else:
             log = self._log(id, self._known(id))
             yield from log.read_blocks(since_ns, has_ended=_state(self._folder / id)[0] == "ended")
-        else:
-            yield self.logs(id, since_ns, tail)
 
     def keep_output(self, seen: ObservedReplica) -> tuple[OutputLine, ...]:
         return self._output.keep(seen, self.logs(seen.id, 0, LINES + 1), self._readings.engine)

@@ -93,7 +93,7 @@ def logs(
         for service, slot, _ in matches
     ]
     names = [f"{match.service['name']}.1" for match in matches]
-    printer = LogPrinter(names, has_times=timestamps, uses_stderr=not is_project)
+    printer = LogPrinter(names, has_times=timestamps, like_compose=is_project)
     if follow:
         if not (since or grep):  # The stream of an unknown service would end without a word.
             for unknown in [match.service for match in matches if match.service.keys() == {"name"}]:
