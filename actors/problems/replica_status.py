@@ -27,8 +27,8 @@ def with_status(replica: ReplicaView, seen: Mapping[str, Any]) -> ReplicaView:
         if field in seen:
             row[field] = seen[field]
     if "engine_problem" in seen:
-        return row | {"state": "unknown", "status": "unknown", "age_s": None, "reason": seen["engine_problem"]}
-    if end is not None and row["state"] == end["state"]:
+        row |= {"state": "unknown", "status": "unknown", "age_s": None, "reason": seen["engine_problem"]}
+    elif end is not None and row["state"] == end["state"]:
         row["status"] = _describe_end(end)
         if end["state"] != "completed" and (cause := _find_cause(end)):
             row["reason"] = cause
