@@ -181,6 +181,8 @@ class _Comparison:
 
     def list_effects(self, service: ServiceRecord) -> Iterator[Effect]:
         """List what a current service loses. If it is removed, a new service with its image counts as its successor."""
+        if service.spec.pre_start_of:
+            return  # It has nothing of its own to lose.
         successor = service.name
         if service.name not in self._specs:
             yield "service-removed", f"The service {service.name} is removed."
@@ -236,10 +238,14 @@ class _Comparison:
             new = mounts.get(target.rstrip("/"))
             if new is None or not _is_anonymous(new):
                 yield self._describe_start(name, target, "its anonymous volume", new)
-        # The log knows that an image declares volumes, but not where.
         known = {mount.target.rstrip("/") for mount in service.spec.volumes}
         for new in written_mounts(self._specs[name]) if service.has_volumes else ():
-            if new.target.rstrip("/") not in known:
+            target = new.target.rstrip("/")
+            if target in known:
+                continue
+            if target in service.volume_paths:
+                yield self._describe_start(name, target, "its anonymous volume", new)
+            elif not service.volume_paths:  # Hosts with older versions do not report them.
                 hides = f"if its image declares a volume there, {self._describe(new)} hides that data"
                 yield "starts-empty", f"{name} may start empty at {new.target}: {hides}."
 

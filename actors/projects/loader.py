@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 
+from ..parsing.compose.pre_start import omit_inherited
 from ..parsing.compose.profiles import INACTIVE, NONE_ENABLED, record_choice
 from ..storage.text_files import decoded
 from .binds import binds_in, relative_sources
@@ -109,6 +110,7 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     if "x-raftyard" not in document:
         check_included_settings(sources)
     warnings += tuple(notes_on_included_extensions(sources))
+    omit_inherited(document)
     record_choice(document, _services_of_all_profiles(command, sources, stack))
     values = _values(command, sources, stack, variables_in(document))
     if missing := tuple([name for name, value in values.items() if value is None]):

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ..parsing.compose.pre_start import list_steps
 from ..parsing.compose.values import FILE_DIRECTORIES, NOT_FOR_FILES
 from .file import WrongFile
 
@@ -54,6 +55,7 @@ def add_contents(document: dict[str, Any], variables: Mapping[str, str | None]) 
     """Add the `content` of every secret and config that a service uses. `variables` are those of the environment and
     `.env`. Raises WrongFile."""
     services = [service for service in document["services"].values() if isinstance(service, dict)]
+    services += [step for service in services for step in list_steps(service)]
     for kind in ("secrets", "configs"):
         defined = document.get(kind)
         if not isinstance(defined, dict):

@@ -10,13 +10,15 @@ from ..state.specs.service import ServiceSpec
 from .sources import project_name
 
 
-def read_specs(stack: str, document: dict[str, Any]) -> dict[str, ServiceSpec]:
-    """Parse the services, by their names in the file. Empty if the file is invalid, which the server will explain."""
+def read_specs(stack: str, document: dict[str, Any], *, with_steps: bool = False) -> dict[str, ServiceSpec]:
+    """Parse the services, by their names in the file. Empty if the file is invalid, which the server will explain.
+    `with_steps` adds the jobs for `pre_start`."""
     name_images(document, stack)
     try:
-        return {name.removeprefix(f"{stack}_"): spec for name, spec in read_stack(stack, document).services}
+        specs = {name.removeprefix(f"{stack}_"): spec for name, spec in read_stack(stack, document).services}
     except InvalidCall:
         return {}
+    return {name: spec for name, spec in specs.items() if with_steps or name in document["services"]}
 
 
 def name_images(document: dict[str, Any], stack: str) -> tuple[str, ...]:

@@ -107,6 +107,9 @@ def prepare_project(
 ) -> Project:
     """Reduce a document as the server would receive it. Without `released`, the services of a release are guessed.
     Raises InvalidCall."""
+    document = deepcopy(document)
+    for keys in filter(None, document["services"].values()):
+        keys.pop("pre_start", None)  # The steps count as a part of its start time.
     given = read_stack(stack, document)
     specs, solver = dict(given.services), ConstraintSolver(surroundings.hosts, may_assume=not surroundings.is_copied)
     services: dict[str, Document] = {}

@@ -310,10 +310,12 @@ class Breakage(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omi
 
 
 class VolumeRestore(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
-    """Replace the data of a volume by its newest backup, where the data is or `on` another node."""
+    """Replace the data of a volume by its newest backup, where the data is or `on` another node. With `accept_loss`,
+    the present data is not backed up first."""
 
     volume: str
     on: OneNode | None = None
+    accept_loss: bool = False
 
 
 class VolumeUse(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):

@@ -301,7 +301,7 @@ def _carry_out(sim: Simulation, step: Step) -> None:
         case "deploy", _ if step.project is not None:
             sim.deploy_project(step.project, **words)
         case "restore", VolumeRestore():
-            sim.restore_volume(argument.volume, on=argument.on, **words)
+            sim.restore_volume(argument.volume, on=argument.on, accept_loss=argument.accept_loss, **words)
         case "use_volume", VolumeUse():
             sim.use_volume(argument.volume, argument.node, accept_loss=argument.accept_loss)
         case "break", Breakage():

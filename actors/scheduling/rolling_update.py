@@ -58,7 +58,7 @@ def next_step(
     if update is None:
         return UpdateStep(extra=_count_held_canaries(record, alive))
     if state.unmet_for_update(record.name):
-        return UpdateStep()
+        return UpdateStep(leaves=alive if state.is_in_way_of_step(record.name) else NO_TASKS)
     old = _in_order(state, record, outdated(state, record, alive), visits)
     if not old:
         return UpdateStep()

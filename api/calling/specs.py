@@ -79,6 +79,7 @@ class Spec(TypedDict, total=False):
     cluster: NestedCluster | None
     copies: int | None
     direct_ports: bool | None
+    pre_start_of: str | None
 
 
 class Reservations(TypedDict, total=False):

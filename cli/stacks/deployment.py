@@ -135,6 +135,7 @@ def _apply_deployment(
             deployed |= _restart_unchanged(client, before, deployed, names)
     if deployment.choice.names:
         chosen = {f"{name}_{service}" for service in active_services(document)}
+        chosen |= {step["name"] for step in deployed["services"] if step["spec"].get("pre_start_of") in chosen}
         deployed["services"] = [service for service in deployed["services"] if service["name"] in chosen]
     return deployed
 
@@ -166,10 +167,13 @@ def _pass_logins_on(client: Client, deployment: Deployment, deployed: StackDetai
 def _restart_unchanged(client: Client, before: StackDetail, deployed: StackDetail, names: list[str]) -> StackDetail:
     """Restart those of these services whose replicas the deployment does not replace, and return the stack."""
     had_replicas = {service["name"] for service in before["services"] if can_restart(service)}.intersection(names)
+    # Restarting one pre_start step repeats all of them, and then replaces their service.
+    steps = {step["spec"].get("pre_start_of"): step["name"] for step in deployed["services"]}
     for service in deployed["services"]:
         is_updating = _update_state(service) == "updating"
         if service["name"] in had_replicas and can_restart(service) and not is_updating:
-            client.ask("POST", f"services/{service['name']}/restart", {"recreate": True})
+            name = steps.get(service["name"], service["name"])
+            client.ask("POST", f"services/{name}/restart", {"recreate": True})
     restarted = read_stack(client, deployed["name"])
     return restarted | {"log_index": restarted["version"]}
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.parsing.compose.extensions import describe_wrong_extensions, is_wrong_extension
+from raftyard.actors.parsing.compose.jobs import JOBS
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.lines import located
 from raftyard.actors.projects.sources import Sources
@@ -44,11 +45,15 @@ def echo_warnings(warnings: list[StackWarning], label: str, tell: Callable[[str]
     for line in describe_wrong_extensions(messages)[:_MAX_SHOWN]:
         echo_note(f"{label}: {printable(line)}")
     for path, why in messages:
-        if path.endswith(_EXPLAINED):
+        if _is_explained(path):
             tell(printable(f"{label}: {path.removeprefix('$.')} is {why}"))
-    unexplained = [warning for warning in warnings if not warning["path"].endswith(_EXPLAINED)]
+    unexplained = [warning for warning in warnings if not _is_explained(warning["path"])]
     if others := [warning for warning in unexplained if not is_wrong_extension(warning["path"])]:
         tell(_describe_warnings(others, label))
+
+
+def _is_explained(path: str) -> bool:
+    return path.endswith(_EXPLAINED) or path.startswith(JOBS)
 
 
 def _describe_warnings(warnings: list[StackWarning], label: str) -> str:

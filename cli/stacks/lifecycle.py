@@ -73,7 +73,8 @@ def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: f
     matches = selection.resolve_services(client)
     changed = _start_services(client, [match.service for match in matches if match.service.get("is_stopped")])
     for service, _, is_named in matches:
-        if not service.get("is_stopped") and (is_named or can_restart(service)):
+        is_step = "pre_start_of" in service["spec"]  # As in Compose, a restart does not repeat these.
+        if not service.get("is_stopped") and (is_named or (can_restart(service) and not is_step)):
             changed += map(dict, client.restart_service(service["name"]))
             click.echo(f"{service['name']} restarts, version {changed[-1]['version']}")
     for line in selection.list_changed_files(client, [match.service for match in matches]):

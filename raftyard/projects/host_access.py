@@ -29,7 +29,8 @@ def prepare_access(
 ) -> Mapping[str, str]:
     """Change the loaded document, and return the directories to import, by volume. Raises RaftyardError."""
     document, folder = loaded.document, project_folder(sources)
-    if not (options.send or loaded.relative or find_needs(ServerHost(), stack, read_specs(stack, document), {})):
+    read_all = partial(read_specs, stack, document, with_steps=True)
+    if not (options.send or loaded.relative or find_needs(ServerHost(), stack, read_all(), {})):
         return {}  # Even a host that allows nothing can run it.
     host = describe_host(client) if options.is_up or loaded.relative else ServerHost()
     deployed, is_on_server = deployed_services(client, stack), options.is_up and host.is_here
@@ -54,7 +55,7 @@ def prepare_access(
     if replaced.note:
         options.tell(f"{sources.label}: {replaced.note}")
     if is_on_server:
-        ties = _settle_on_host(host, stack, read_specs(stack, document), loaded.relative, paths, options)
+        ties = _settle_on_host(host, stack, read_all(), loaded.relative, paths, options)
         for name, nodes in ties.items():
             if nodes or (name in deployed and tied_nodes(deployed[name])):
                 tie_service(document["services"][name], nodes)
@@ -71,10 +72,12 @@ def _settle_on_host(
 ) -> dict[str, list[str]]:
     """Grant what the stack needs on this machine, and return the nodes of the services that have to stay here. Those
     that need permissions, but choose their nodes with constraints, get none."""
+    # A pre_start step has the placement of its service.
+    in_file = {name: spec.pre_start_of.removeprefix(f"{stack}_") or name for name, spec in specs.items()}
     specs = {
         name: spec
         for name, spec in specs.items()
-        if spec.is_global or spec.standbys or name not in paths.elsewhere
+        if spec.is_global or spec.standbys or in_file[name] not in paths.elsewhere
     }
     needs = find_needs(host, stack, specs, relative)
     missing = missing_needs(host, stack, needs)
@@ -85,7 +88,7 @@ def _settle_on_host(
         options.terminal.allow_needs(stack, questions)
     if missing and not options.is_preview:
         host.grant_permissions([need.permission for need in missing])
-    tied = find_tied_services(specs, needs, relative)
+    tied = [*dict.fromkeys([in_file[name] for name in find_tied_services(specs, needs, relative)])]
     if tied and not host.is_alone:
         text = (
             "is tied to this host, because it uses"
@@ -93,7 +96,7 @@ def _settle_on_host(
             else "are tied to this host, because they use"
         )
         options.tell(f"{', '.join(tied)} {text} the host's files or permissions")
-    placements = {name: specs[name].placement for need in needs for name in need.services}
+    placements = {in_file[name]: specs[name].placement for need in needs for name in need.services}
     untied = [name for name, placement in placements.items() if placement.constraints and placement.tied_to is None]
     return {name: [] for name in untied} | {name: [*host.nodes] for name in tied}
 

@@ -14,6 +14,7 @@ from ...state.machine import ClusterState
 from ...state.rules import Rules
 from ...state.specs.service import runtime_of
 from ...state.specs.update_defaults import has_canary
+from ...state.tables.pre_start import steps_of
 from ...state.values.commands import FailUpdate, Plan, ServicePlan
 from ...state.values.number_runs import PLAN, as_lists
 from ...state.values.records import Template
@@ -59,15 +60,19 @@ class ImagePreparation:
             for node, template in missing.items():
                 version = template.service, template.version
                 asked = self._asked.setdefault(node, {})
+                if template.service != part.service:  # The node keeps the images that it has prepared before this one.
+                    asked.update(dict.fromkeys(asked, now_ns + NEEDED_NS))
                 if version not in asked:
                     new[node] = None
                 asked[version] = now_ns + NEEDED_NS
-                self._note_problem(state, node, template)
+                self._note_problem(state, node, template, part.service)
         return msgspec.structs.replace(plan, services=tuple(kept)), tuple(new)
 
     def _missing_images(self, state: ClusterState, part: ServicePlan) -> dict[str, Template]:
         """The nodes on which new containers of this part would have to wait for their image, although they replace
         running ones."""
+        if part.retires and not part.preempted_by and state.is_in_way_of_step(part.service):
+            return self._missing_for_steps(state, part.service)
         if not part.starts or part.preempted_by or not (part.retires or _starts_canary(state, part.service)):
             return {}
         template = state.template_to_start(part.service)
@@ -80,6 +85,18 @@ class ImagePreparation:
             node = records[number]
             if not self._has_image(node.name, template) and runtime_of(template.spec, node.runtimes) == "container":
                 missing[node.name] = template
+        return missing
+
+    def _missing_for_steps(self, state: ClusterState, name: str) -> dict[str, Template]:
+        """Find the next image that each node lacks, of a service that is about to stop and of its `pre_start` steps."""
+        services, table = state.service_table(), state.node_table()
+        names = [name, *[step.name for step in steps_of(services.known(name), services)]]
+        nodes = [table.records[number] for number in state.desired_tasks(name).on(table.ready).node_numbers()]
+        missing: dict[str, Template] = {}
+        for template in filter(None, map(state.template_to_start, names)):
+            for node in nodes:
+                if not self._has_image(node.name, template) and runtime_of(template.spec, node.runtimes) == "container":
+                    missing.setdefault(node.name, template)
         return missing
 
     def _has_image(self, node: str, template: Template) -> bool:
@@ -106,16 +123,15 @@ class ImagePreparation:
         told = self._told.get(node, {}).get((template.service, template.version))
         return told.problem if told is not None and told.attempt == template.attempt else ""
 
-    def _note_problem(self, state: ClusterState, node: str, template: Template) -> None:
-        problem, record = self._find_problem(node, template), state.service(template.service)
+    def _note_problem(self, state: ClusterState, node: str, template: Template, service: str) -> None:
+        """Fail the update of a service if a node cannot get its image, or that of one of its steps."""
+        problem, record = self._find_problem(node, template), state.service(service)
         if not problem or record is None or record.update is None:
             return
-        if record.update.is_active and record.template == template.version:
+        if record.update.is_active and (service != template.service or record.template == template.version):
             reason = f"{node} cannot get the new image: {problem}"
             blamed = node if state.rules >= Rules.HOST_FAULTS_ARE_EXCUSED else ""
-            self._failed[template.service] = FailUpdate(
-                name=template.service, template=template.version, reason=reason, node=blamed
-            )
+            self._failed[service] = FailUpdate(name=service, template=record.template, reason=reason, node=blamed)
 
     def take_failed(self) -> list[FailUpdate]:
         """Return the updates that cannot continue, each once."""

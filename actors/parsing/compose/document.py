@@ -35,12 +35,14 @@ from . import (
 from .copies import read_copies
 from .exposed_port import use_exposed_port
 from .extensions import OURS
+from .jobs import leave_out_jobs
 from .like_compose import read_compose_labels, read_likeness
 from .logs import read_logging
 from .mounts import Shared
 from .networking import Destination, NetworkingReader, StatedNetworking
 from .notes import Draft, Notes
 from .places import check_places
+from .pre_start import Step, chain_steps, check_step, read_steps
 from .profiles import INACTIVE
 from .relations import Relations, replace_container_names
 from .restarts import restart_servers
@@ -64,7 +66,7 @@ from .values import (
 EXAMPLE = '{"services": {"web": {"image": "nginx:1.27", "deploy": {"replicas": 3}}}}'
 MOST_SERVICES = 1_000
 
-_TOP = ("services", "volumes", "networks", "secrets", "configs", "name", OURS)
+_TOP = ("services", "volumes", "networks", "secrets", "configs", "jobs", "name", OURS)
 _TOP_IGNORED = {"version": "", "include": "only Docker Compose reads other files", "models": "services cannot use them"}
 _PLATFORMS = {"x86_64": "amd64", "aarch64": "arm64"}
 
@@ -122,12 +124,16 @@ def _read(stack: str, document: object, leaves_labels: bool, destination: Destin
     services = restart_servers(specs, reader.given())
     reader.refuse_circles(services)
     inactive = _inactive_services(stack, document)
+    inactive += tuple([name for name, spec in services.items() if spec.pre_start_of in inactive])
+    built = [name for name, keys in reader.given().items() if keys.get("build")]
+    steps = {name: spec for name, spec in services.items() if spec.pre_start_of in built}
+    built += [name for name, spec in steps.items() if spec.image == services[spec.pre_start_of].image]
     assert isinstance(document, Mapping), "the reader has checked it"
     return StackSpec(
         services=tuple([(name, spec) for name, spec in services.items() if name not in inactive]),
         ignored=tuple(dict.fromkeys(reader.notes.ignored)),
         without_replicas=tuple([name for name, draft in drafts.items() if draft.get("replicas") is None]),
-        built=tuple([name for name, keys in reader.given().items() if keys.get("build")]),
+        built=tuple(built),
         inactive=inactive,
         is_partial=not drafts.keys().isdisjoint(inactive),
         like_compose=read_likeness(document, by_default=reader.networking.starts_with_docker),
@@ -156,6 +162,7 @@ class _Reader:
         self._top = self.notes.keys(document, "$", _TOP, _TOP_IGNORED)
         self._document = cast(Mapping[str, object], document)
         self._shared = Shared(self._top)
+        self._steps: dict[str, Step] = {}
         self._services = self._top.get("services") or {}
         if not isinstance(self._services, Mapping) or not self._services:
             raise InvalidCall("$.services", "a stack has at least one service", f"send for example {EXAMPLE}")
@@ -169,6 +176,8 @@ class _Reader:
         for name, given in self._services.items():
             path = f"$.services.{name}"
             known[str(name)] = self.notes.keys(given, path, _KNOWN, _IGNORED)
+        leave_out_jobs(self._top.get("jobs") or {}, known, self.notes)
+        self._add_steps(known)
         replace_container_names(known, str(self._top.get("name") or self.stack))
         relations = Relations(self.stack, known, self.notes)
         aliases = relations.aliases()
@@ -181,7 +190,9 @@ class _Reader:
             if restarts := relations.restarts_with(name):
                 draft.put("restarts_with", "depends_on", restarts)
         relations.share_volumes(drafts)
-        compose_backups.read_backups(drafts, self._shared, self.notes)
+        without_steps = {name: draft for name, draft in drafts.items() if name not in self._steps}
+        compose_backups.read_backups(without_steps, self._shared, self.notes)
+        chain_steps(self._steps, drafts)
         relations.make_jobs(drafts)
         for name, service in known.items():
             _add_ours(service.get(OURS), drafts[name])
@@ -191,12 +202,27 @@ class _Reader:
             compose_domains.read_labels(drafts, self.notes, self.networking)
         for name, service in known.items():
             use_exposed_port(service.get("expose"), drafts[name])
+        for name, step in self._steps.items():
+            check_step(drafts[name], drafts[step.service])
         compose_domains.check_passwords(drafts)
         return ((draft.name, draft) for draft in drafts.values())
 
+    def _add_steps(self, known: dict[str, dict[str, Any]]) -> None:
+        """Add the `pre_start` steps of these services to them."""
+        size = SizeLimit()
+        for service in [name for name, keys in known.items() if keys.get("pre_start")]:
+            for name, step in read_steps(service, known[service], self.notes, _KNOWN, _IGNORED).items():
+                if name in known:
+                    raise InvalidCall(step.path, f"this step needs the name {name}", "rename that service")
+                if len(known) >= MOST_SERVICES:
+                    raise InvalidCall(step.path, "too many services and steps", f"use at most {MOST_SERVICES} together")
+                size.add(step.keys, step.path)
+                known[name], self._steps[name] = step.keys, step
+
     def given(self) -> dict[str, Mapping[str, Any]]:
         """Return the keys of each service in the document, by its full name."""
-        return {f"{self.stack}_{name}": keys or {} for name, keys in self._services.items()}
+        services = {**self._services, **{name: step.keys for name, step in self._steps.items()}}
+        return {f"{self.stack}_{name}": keys or {} for name, keys in services.items()}
 
     def refuse_circles(self, services: Mapping[str, ServiceSpec]) -> None:
         """Services that wait for each other would never start."""
@@ -207,7 +233,7 @@ class _Reader:
             raise InvalidCall(f"$.services.{circle[0]}.depends_on", in_words(circle), CIRCLE_HINT) from None
 
     def _draft(self, name: str, service: dict[str, Any], aliases: tuple[str, ...]) -> Draft:
-        path = f"$.services.{name}"
+        path = self._steps[name].path if name in self._steps else f"$.services.{name}"
         draft = Draft(self.stack, service_name(f"{self.stack}_{name}", path), path)
         for key, reason in _REFUSED.items():
             if service.get(key) not in (None, "", False, [], {}):
@@ -417,7 +443,7 @@ _REFUSED = {
     "credential_spec": "Windows credentials are not supported",
 }
 _KNOWN = (
-    *("build", OURS, *_PLAIN, *_SPECIAL, *_REFUSED, *compose_relations.KEYS),
+    *("build", "pre_start", OURS, *_PLAIN, *_SPECIAL, *_REFUSED, *compose_relations.KEYS),
     *(*compose_deploy.KEYS, *compose_mounts.KEYS, *compose_network.KEYS),
 )
 _NO_TUNING = "the engine's default applies"
@@ -428,6 +454,7 @@ _IGNORED = dict.fromkeys(
     _NO_TUNING,
 ) | dict.fromkeys(("attach", "develop"), "")
 _IGNORED |= {"profiles": 'the service starts anyway; to apply profiles, send {"document": …, "profiles": […]}'}
+_IGNORED |= {"pull_refresh_after": "images are pulled when a service is deployed, not on a schedule"}
 _IGNORED |= {"annotations": "containers have no annotations here"}
 _IGNORED |= dict.fromkeys(("env_file", "extends", "label_file"), "only Docker Compose reads other files")
 """Keys without effect. An empty reason means that nobody expects an effect."""

@@ -6,11 +6,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from .merging import as_mapping
+from .pre_start import list_steps
 
 
 def resolve_environments(document: dict[str, Any], variables: Mapping[str, str]) -> None:
     """Pass variables on to the services that list them without a value, and write numbers as Compose does."""
-    for service in document["services"].values():
+    services = document["services"].values()
+    steps = [step for service in services for step in list_steps(service)]
+    for service in (*services, *steps):
         if isinstance(service, dict) and isinstance(given := as_mapping(service.get("environment")), dict):
             service["environment"] = {
                 name: variables.get(name) if value is None else _as_go_writes(value) for name, value in given.items()

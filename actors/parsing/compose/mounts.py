@@ -30,9 +30,12 @@ from .values import (
 )
 
 KEYS = ("volumes", "tmpfs", "secrets", "configs")
-_LONG_FORM = ("type", "source", "target", "read_only", "volume", "bind", "tmpfs", OURS)
+_LONG_FORM = ("type", "source", "target", "read_only", "volume", "bind", "tmpfs", "image", OURS)
 _VOLUME = ("name", "external", "driver", "driver_opts", OURS)
-_VOLUME_IGNORED = {"nocopy": "a new volume gets the files that the image has in its place"}
+_VOLUME_IGNORED = {
+    "nocopy": "a new volume gets the files that the image has in its place",
+    "labels": "volumes have no labels here",
+}
 _SHORT_OPTIONS = ("ro", "rw", "nocopy", "cached", "delegated", "consistent", *BIND_OPTIONS)
 _OURS = ("anywhere", "shared")
 _OF_BACKUPS = {"backup": "", "on_loss": ""}

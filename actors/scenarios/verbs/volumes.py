@@ -21,11 +21,13 @@ class VolumeVerbs(Stage):
         for volume in [volumes] if isinstance(volumes, str) else volumes:
             self._run_job("backup", BackUpVolume(volume=volume), within)
 
-    def restore_volume(self, volume: str, *, on: str | None = None, within: str | float | None = None) -> None:
+    def restore_volume(
+        self, volume: str, *, on: str | None = None, accept_loss: bool = False, within: str | float | None = None
+    ) -> None:
         """Replace the data of a volume by its newest backup, where the data is or `on` another node. With `within`,
-        wait until that is done, or raise StepFailed."""
+        wait until that is done, or raise StepFailed. With `accept_loss`, the present data is not backed up first."""
         node = None if on is None else self.node_of(on, "restore: the data goes to")
-        self._run_job("restore", RestoreVolume(volume=volume, node=node), within)
+        self._run_job("restore", RestoreVolume(volume=volume, node=node, accept_loss=accept_loss), within)
 
     def use_volume(self, volume: str, node: str, *, accept_loss: bool = False) -> None:
         """Continue with the data that a node has of a volume. If that is not the newest, or the node has none, this

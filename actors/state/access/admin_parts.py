@@ -215,6 +215,7 @@ FREE = frozenset(
         *("reservations", "limits", "ulimits", "shm_size_mib", "pull_policy", "runtime"),
         *("secrets", "configs", "extra_hosts", "dns", "healthcheck", "stop_signal", "stop_grace_period_s"),
         *("init", "read_only", "tty", "stdin_open", "cap_drop", "expose"),
+        "pre_start_of",  # It only counts within the stack.
         # Only those that no other stack has (ownership.py), with the guards of administrators (domain_guards.py).
         "domains",
     }

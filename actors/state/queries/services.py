@@ -11,7 +11,7 @@ import msgspec
 from ...causes.delays import Delay, Noticed
 from ...causes.kinds import Cause
 from ..services import like_compose, nested
-from ..services.dependencies import is_waiting, unmet, unmet_for_update
+from ..services.dependencies import is_in_way_of_step, is_waiting, unmet, unmet_for_update
 from ..services.retries import waits_for_newer_image
 from ..services.updates import policy_of
 from ..specs.networking import KnownStack, StackNetworking
@@ -228,6 +228,11 @@ class ServiceQueries:
         """What replicas of the service's new version wait for, in words."""
         found = self._tables.services.find(service)
         return () if found is None else unmet_for_update(found, self._tables)
+
+    def is_in_way_of_step(self, service: str) -> bool:
+        """Whether its replicas have to end now, so that its `pre_start` steps can run."""
+        found = self._tables.services.find(service)
+        return found is not None and is_in_way_of_step(found, self._tables)
 
     def can_start(self, service: str, met: dict[tuple[str, str], bool]) -> bool:
         """Whether replicas of this service can start regardless of other services. `met` is empty at first, and shared

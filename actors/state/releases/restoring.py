@@ -71,9 +71,9 @@ def _deploy_definitions(tables: ClusterTables, change: Change, command: c.Restor
     templates = {service.name: service.template for service in tables.services.of_stack(command.stack)}
     put_stack(tables, change, deployment)
     for definition in command.services:
-        service = tables.services.known(definition.name)
-        _restore_details(tables, change, service, definition)
-        mark_restored(service, definition, templates.get(service.name))
+        _restore_details(tables, change, tables.services.known(definition.name), definition)
+    for definition in command.services:  # Another image also renews the pre_start steps of its service.
+        mark_restored(tables.services.known(definition.name), definition, templates.get(definition.name))
 
 
 def mark_restored(service: Service, definition: Definition, template_before: int | None) -> None:

@@ -35,6 +35,7 @@ from . import (
     host_faults,
     image_lookups,
     nested,
+    pre_start,
     removals,
     served,
     updates,
@@ -65,10 +66,14 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
     check_standbys(tables, "" if service is None else service.stack, named)
     check_keeps_copies(command.name, service, command.spec)
     if service is not None:
+        pre_start.check_keeps_image(tables, service, command.spec)
         check_copied_once(tables, service.stack, named)
         owners.check_free(tables, service.stack, (command.spec,))
         owners.record(tables, service.stack, (command.spec,))
+    template = None if service is None else service.template
     outcome = put_accepted(tables, change, command)
+    if service is not None and service.spec.pre_start_of and service.template != template:
+        pre_start.renew_together(tables, change, [service])
     update_removed_guards(tables.removed, tables.services.known(command.name))
     return outcome
 
@@ -227,6 +232,8 @@ def restart(tables: ClusterTables, change: Change, service: Service, *, in_place
         if in_place:
             keep_containers(service, template)
     finish_change(tables, change, service)
+    if service.spec.pre_start_of:
+        pre_start.renew_together(tables, change, [service])
 
 
 def stop_or_start_service(tables: ClusterTables, change: Change, command: c.StopService | c.StartService) -> Outcome:

@@ -9,6 +9,7 @@ from ..rules import Rules
 from ..specs.circles import find_circle
 from ..specs.service import has_docker_networks, wanted_runtime
 from ..tables.cluster_tables import ClusterTables
+from ..tables.pre_start import find_owner, steps_of, stops_for_steps, takes_turns
 from ..tables.services import Service, has_finished, jobs_under_way
 from ..values.task_states import TaskState
 
@@ -19,16 +20,50 @@ LONGEST_CIRCLE = 50
 def unmet(service: Service, tables: ClusterTables, most: int | None = None) -> tuple[str, ...]:
     """What the service still waits for, in words. Conditions that can never be met are
     reported as such, with a suggestion. `most` is the maximum number of conditions, None = all."""
-    return _not_so(_list_conditions(service, tables), tables, most)
+    return _not_so(_list_conditions(service, tables), tables, most) or _unmet_for_step(service, tables)
 
 
 def _list_conditions(service: Service, tables: ClusterTables) -> Iterable[tuple[str, str]]:
-    """Once a service has started, it only waits for jobs that run again because their data has gone back."""
+    """Once a service has started, it only waits for jobs that run again because their data has gone back, and for
+    its turn among `pre_start` steps."""
     conditions = service.spec.depends_on.items()
     if not (service.has_begun and conditions):
         return conditions
     jobs = [tables.services.find(name) for name, condition in conditions if condition == "completed"]
-    return [(job.name, "completed") for job in jobs if job is not None and job.rerun == "begun" and job.replicas]
+    awaited = [job.name for job in jobs if job is not None and job.rerun == "begun" and job.replicas]
+    if jobs and takes_turns(service, tables.services):
+        awaited += jobs_under_way(service, tables.services)
+        awaited += [step.name for step in steps_of(service, tables.services) if step.placed]
+    return [(name, "completed") for name in dict.fromkeys(awaited)]
+
+
+def _unmet_for_step(step: Service, tables: ClusterTables) -> tuple[str, ...]:
+    """Say what else a `pre_start` step waits for. Empty for other services."""
+    owner = find_owner(step, tables.services)
+    if owner is None or step.done or step.placed:
+        return ()
+    if changing := _list_changing(owner, tables):
+        return tuple([f"{name} to be updated" for name in changing])
+    if not stops_for_steps(owner, tables.services):
+        return ()
+    # A service that does not wait for the step could start a replica at any time.
+    is_awaited = (step.name, "completed") in _list_conditions(owner, tables) or not owner.replicas
+    has_replicas = bool(tables.tasks.of_service(owner.number).on(tables.nodes.ready))
+    return () if is_awaited and not has_replicas else (f"{owner.name} to be stopped",)
+
+
+def _list_changing(owner: Service, tables: ClusterTables) -> list[str]:
+    """List what would interrupt the steps of a service: a newer image, or the replacement of a dependency."""
+    looking = [member.name for member in (owner, *steps_of(owner, tables.services)) if member.is_looking]
+    return looking + [name for name in owner.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
+
+
+def is_in_way_of_step(service: Service, tables: ClusterTables) -> bool:
+    """Check whether a `pre_start` step only waits for the replicas of its service to end."""
+    if not stops_for_steps(service, tables.services) or _list_changing(service, tables):
+        return False
+    due = [step for step in steps_of(service, tables.services) if step.done < step.replicas]
+    return any(not _not_so(_list_conditions(step, tables), tables) for step in due)
 
 
 def is_waiting(service: Service, tables: ClusterTables, met: dict[tuple[str, str], bool]) -> bool:
@@ -39,7 +74,7 @@ def is_waiting(service: Service, tables: ClusterTables, met: dict[tuple[str, str
             met[name, condition] = _is_met(tables.services.find(name), condition, tables)
         if not met[name, condition]:
             return True
-    return False
+    return bool(service.spec.pre_start_of and _unmet_for_step(service, tables))
 
 
 def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]:

@@ -22,6 +22,7 @@ from ..values.records import ImageLookup, Lookup, Template
 from . import updates
 from .kept_images import list_brought, list_rejected, record_brought
 from .like_compose import tell_hosts
+from .pre_start import renew_together
 
 MOST_ASKED = 3
 """How many nodes are asked if the service runs on none, for example because it is a job that has finished."""
@@ -108,6 +109,7 @@ def replace_image(tables: ClusterTables, change: Change, service: Service, image
     change.emit("image-pinned", service=service.name, version=service.version, image=image)
     tables.suspect((service.number,))
     tables.services.settle(service)
+    renew_together(tables, change, [service])
 
 
 def _without(service: Service, change: Change, node: int, problem: str) -> None:

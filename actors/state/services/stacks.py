@@ -22,6 +22,7 @@ from .copy_checks import check_copied_once
 from .docker_networks import leave_docker_networks
 from .like_compose import tell_hosts
 from .port_swaps import free_swapped_ports
+from .pre_start import list_kept_steps, renew_together
 from .standby_checks import check_standbys
 
 
@@ -29,7 +30,9 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     """Create or update the services of a stack, and remove those that are omitted."""
     requested = command
     before, command = tables.services.of_stack(command.name), complete_stack(tables, command)
+    command = replace(command, keeps=command.keeps + list_kept_steps(before, command.keeps))
     _check(tables, before, command)
+    templates = {service.name: service.template for service in before}
     store_networking(tables, requested)
     named = [name for name, _ in command.services]
     staying = {*named, *command.keeps}
@@ -65,6 +68,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     if (pool := tables.volumes.pools.get(command.name)) is not None:
         store_pool(tables, change, replace(pool, failure=""))
     after = tables.services.of_stack(command.name)
+    renew_together(tables, change, [service for service in after if service.template != templates.get(service.name)])
     for service in after:
         update_removed_guards(tables.removed, service)
     _set_likeness(tables, change, command, was_like_compose=any(service.like_compose for service in before))

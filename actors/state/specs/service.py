@@ -399,6 +399,8 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     direct_ports: bool | None = None
     """Whether its public ports get `mode: host`, to keep the addresses of clients. A request without it keeps the
     present choice (`port_publishers.py`)."""
+    pre_start_of: str = ""
+    """The service that depends on this job as one of its `pre_start` steps (`state/services/pre_start.py`)."""
 
     @property
     def is_cron(self) -> bool:
@@ -463,6 +465,7 @@ NEWER_IN_SPECS = {
     "EngineOptions.endpoint_mode": 9,
     "ServiceSpec.standbys": 10,
     "ServiceSpec.copies": 15,
+    "ServiceSpec.pre_start_of": 18,
     **dict.fromkeys(("Placement.tied_to", "ServiceSpec.direct_ports"), 16),
     **dict.fromkeys(("ServiceSpec.expose", "RestartPolicy.unless_stopped"), 16),
     **dict.fromkeys(("Limits.memory_swap_mib", "Logging.driver", "Logging.options"), 17),

@@ -34,6 +34,7 @@ from .databases import DatabaseTable, UpgradeTable
 from .history import HistoryTable
 from .known_stacks import adopt_takeovers
 from .nodes import NodeTable
+from .pre_start import takes_turns
 from .rebalance import Rebalance
 from .releases import ReleaseTable
 from .reserved_room import Returning
@@ -246,7 +247,7 @@ class ClusterTables:
         previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused else None
         if previous is not None and previous[0] not in service.unproven and needs_of(previous[1]) == service.needs:
             return previous[0]
-        if not self.rules or not jobs_under_way(service, self.services):
+        if not self.rules or not jobs_under_way(service, self.services) or takes_turns(service, self.services):
             return service.template
         return max(self.replicas_of(service).not_of_version(service.template).version_numbers(), default=None)
 

@@ -1,0 +1,58 @@
+"""Compose's `pre_start`: steps that run once, in order, before each new version of a service.
+
+Each step is a job that the service depends on. Two things set it apart from other jobs. A service and its steps are
+renewed together, whichever of them has changed. And if they share data, the old replicas end before the first step
+starts (`dependencies.py`), as soon as their hosts have all new images (`leader/services/image_preparation.py`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ..specs.service import ServiceSpec
+from ..tables.cluster_tables import ClusterTables
+from ..tables.pre_start import find_owner, steps_of, stops_for_steps
+from ..tables.services import Service
+from ..values.changes import Change
+from ..values.records import Refused
+from ..volumes.undone_jobs import wait_for_dependencies
+from . import updates
+
+
+def renew_together(tables: ClusterTables, change: Change, renewed: Iterable[Service]) -> None:
+    """These services or steps have a new template. Run all their steps again, and then replace their replicas."""
+    owners = [find_owner(service, tables.services) or service for service in renewed]
+    for owner in {owner.name: owner for owner in owners}.values():
+        steps = steps_of(owner, tables.services)
+        for step in steps:
+            if step.done or _has_current_replicas(tables, step):
+                _renew(tables, change, step)
+            wait_for_dependencies(tables.services, step)
+        if not (steps and owner.has_begun and owner.replicas):
+            continue
+        is_updating = owner.update is not None and owner.update.state == "updating"
+        if not is_updating or (stops_for_steps(owner, tables.services) and _has_current_replicas(tables, owner)):
+            _renew(tables, change, owner)
+
+
+def _has_current_replicas(tables: ClusterTables, service: Service) -> bool:
+    return bool(tables.replicas_of(service).of_version(service.template))
+
+
+def _renew(tables: ClusterTables, change: Change, service: Service) -> None:
+    updates.renew(service, change, tables)
+    service.date(change.at_ms, change.author)
+    tables.suspect((service.number,))
+    tables.services.settle(service)
+
+
+def list_kept_steps(services: Iterable[Service], kept: tuple[str, ...]) -> tuple[str, ...]:
+    """List the steps of the services that a deployment leaves as they are. Its document may not describe them."""
+    return tuple([step.name for step in services if step.spec.pre_start_of in kept and step.name not in kept])
+
+
+def check_keeps_image(tables: ClusterTables, service: Service, spec: ServiceSpec) -> None:
+    """Refuse another image for a service alone, because it would start without its migration."""
+    if spec.image != service.spec.image and steps_of(service, tables.services):
+        why = f"{service.name} has pre_start steps, which have to run before its new image"
+        raise Refused("invalid", f"{why}; change the image in its Compose file, and deploy the stack")

@@ -1,0 +1,30 @@
+"""Finds the `pre_start` steps of services (`state/services/pre_start.py`)."""
+
+from __future__ import annotations
+
+from ..specs.volumes import is_written_alone
+from .services import Service, ServiceTable
+
+
+def find_owner(step: Service, services: ServiceTable) -> Service | None:
+    """Find the service of which a job is a step. Both have to say so, and be in the same stack."""
+    owner = services.find(step.spec.pre_start_of) if step.spec.pre_start_of else None
+    if owner is None or owner.stack != step.stack or step.spec.mode != "replicated-job":
+        return None
+    return owner if owner.spec.depends_on.get(step.name) == "completed" else None
+
+
+def steps_of(service: Service, services: ServiceTable) -> list[Service]:
+    jobs = [services.find(name) for name, condition in service.spec.depends_on.items() if condition == "completed"]
+    return [job for job in jobs if job is not None and find_owner(job, services) is service]
+
+
+def stops_for_steps(service: Service, services: ServiceTable) -> bool:
+    """Check whether the steps of a service write to its data, so that they must not run beside its replicas."""
+    return any(is_written_alone(mount) for step in steps_of(service, services) for mount in step.spec.volumes)
+
+
+def takes_turns(service: Service, services: ServiceTable) -> bool:
+    """Check for a step, or a service that stops for its steps. Unlike other services, these start no replica of their
+    previous version while an update waits for a job."""
+    return bool(service.spec.pre_start_of) or stops_for_steps(service, services)
