@@ -59,7 +59,6 @@ if TYPE_CHECKING:
     from .calling.specs import SettingsChanges, Spec
 
 ALL = "*"
-POLL_S = 0.05
 Changed = Mapping[str, Any] | Sequence[Mapping[str, Any]]
 """What a verb has returned."""
 _Change = TypeVar("_Change", bound=Mapping[str, Any])

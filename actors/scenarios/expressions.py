@@ -81,6 +81,8 @@ class Expression:
             used = {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
             self.uses = tuple(name for name in (*_VALUES, *_QUESTIONS) if name in used)
             """The values and questions of the view that it needs."""
+            loops = [ast.unparse(node.iter) for node in ast.walk(tree) if isinstance(node, ast.comprehension)]
+            self.loops_over = tuple(name for name in ("nodes", "services", "links") if name in loops)
             self._evaluate = _compiled(tree, self.uses)
         except SyntaxError as error:
             raise WrongExpression(f"not a condition: {error.msg}", max(0, (error.offset or 1) - 1)) from None

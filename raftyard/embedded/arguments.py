@@ -63,9 +63,9 @@ def _as_text(name: str, value: object) -> str:
 def _explain_data(error: StorageBroken) -> str:
     if isinstance(error, FolderInUse):
         return (
-            f"{error.reason}; close that one, or pass another directory as data. Workers of a web server cannot each "
-            "open it: run one worker with threads, or let them use Yard.connect(url). Nor can a reloader, which "
-            "loads the program twice: start Flask with --no-reload or use_reloader=False"
+            f"{error.reason}; close that one, or pass another directory as data. A reloader opens it twice: start "
+            "Flask with --no-reload. Workers of a web server cannot each open it: run one worker with threads, or let "
+            "them use Yard.connect(url)"
         )
     return f"{error.reason}; pass another directory as data, or None to store nothing"
 

@@ -170,7 +170,7 @@ class ConditionVerbs(Stage):
     def _warn_if_empty(self, verb: str, check: _Check) -> None:
         """Point out a loop over nothing, of which everything is true."""
         had_services = self.environment.recorder.subjects.get((self.cluster, "service"))
-        for name in re.findall(r"\bin (services|links)\b", str(check)):
+        for name in check.test.loops_over if isinstance(check.test, Expression) else ():
             if not (name == "services" and had_services) and not getattr(self.view, name):
                 self.warn(f"{verb}: {check} passed, but the cluster has had no {name}, so {NOTHING_CHECKED}")
 

@@ -17,7 +17,7 @@ from .notices import Notices
 if TYPE_CHECKING:
     from ..virtual import Virtual
 
-FREE_ROUNDS, FREE_ROUNDS_ON_ONE_CLOCK = 100_000, 5_000
+FREE_ROUNDS, FREE_ROUNDS_ON_ONE_CLOCK = 50_000, 5_000
 MIN_PAUSE_NS, MAX_PAUSE_NS = 10_000, 100_000_000
 MAX_ACTORS_IN_LOOP = 1_000
 Visits = dict[str, int]
