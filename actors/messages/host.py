@@ -58,6 +58,8 @@ class Gate(Message, frozen=True, kw_only=True, order=True, gc=False):
     key: str
     certificate: str = ""
     """That of its proxy, in PEM. Empty if the proxy has an earlier version, which cannot encrypt."""
+    reads_siv: bool = False
+    """Whether the running proxy has loaded AES-SIV for datagrams."""
 
 
 class OfferedPort(Message, frozen=True, kw_only=True, gc=False):

@@ -47,7 +47,7 @@ from .runtimes import open_runtimes
 from .settings import Settings, own_ports, page_mode, published_at
 from .shutdown import hand_over_stacks, has_pools, is_machine_stopping
 from .simulated_time import SimulatedTime
-from .tokens import TokenNotStored, findable_token, stored_token
+from .tokens import MIN_SAFE_LENGTH, SHORT_TOKEN, TokenNotStored, findable_token, stored_token
 
 if TYPE_CHECKING:
     from raftyard.api.listening.encrypted_connection import ServerCertificate
@@ -123,6 +123,8 @@ class Assembly:
 
     def _start(self, order: Found | Join | None) -> None:
         self._data = self._lock_data()
+        if self.settings.token is not None and len(self.settings.token) < MIN_SAFE_LENGTH:
+            self._tell(SHORT_TOKEN)
         if self.settings.token is None and self.settings.runtime:
             token, self.token_file = stored_token(self.settings.data_dir, self.settings.port)
             self.settings = replace(self.settings, token=token)

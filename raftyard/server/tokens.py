@@ -16,6 +16,11 @@ from urllib.parse import urlsplit
 from raftyard.actors.storage.text_files import decoded
 
 FILE = ".token"
+MIN_SAFE_LENGTH = 16
+SHORT_TOKEN = (
+    f"TOKEN has fewer than {MIN_SAFE_LENGTH} characters, so it can be guessed; "
+    "use a random one, such as the output of `openssl rand -hex 32`"
+)
 _LOCAL = ("localhost", "127.0.0.1", "::1")
 
 

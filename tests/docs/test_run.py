@@ -396,7 +396,7 @@ def test_without_a_leader_its_questions_are_503_and_stats_still_answer(yard: Yar
             422,
             "$.container.replicas",
         ),
-        ("POST", "/clusters/0/service?wait=5", {"container": {"id": 5, "replicas": 2}}, 400, "wait=executed"),
+        ("POST", "/clusters/0/service?wait=5", {"container": {"id": 5, "replicas": 2}}, 400, "wait=5s"),
         ("POST", "/clusters/0/nodes", {"hots": "localhost"}, 422, "did you mean host?"),
         ("PUT", "/clusters/0/connections", {"localhost:1": {}}, 422, "$.localhost:1"),
         ("DELETE", "/clusters/0", None, 409, "cluster 0"),
@@ -548,7 +548,8 @@ def test_settings_come_from_a_file_and_the_environment_overrides_them(tmp_path: 
     try:
         yard.wait_for_line("leads cluster 0")
         where = f"cluster 0: 1 node on port {base + 1}"
-        assert yard.lines[0] == f"Raftyard listens on http://localhost:{base} ({where})"
+        assert "TOKEN has fewer than 16 characters" in yard.lines[0]
+        assert yard.lines[1] == f"Raftyard listens on http://localhost:{base} ({where})"
         refused = yard.get("/clusters/0/stats")
         assert refused.status == 401
         assert "Bearer" in refused.body["hint"]

@@ -237,3 +237,10 @@ def test_an_orchestrator_locks_and_releases_a_directory_given_as_text(tmp_path: 
             start_orchestrator(other, settings)
     with Yard(data=tmp_path) as yard:
         assert yard.service("web")["replicas"] == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("token", "is_short"), [("hunter2", True), ("4f1c9a7be2d05863" * 2, False)])
+def test_a_token_that_can_be_guessed_causes_a_warning(caplog, token: str, is_short: bool) -> None:
+    Yard(1, token=token).close()
+    assert ("can be guessed" in caplog.text) == is_short and token not in caplog.text

@@ -12,6 +12,7 @@ DATA/.proxy/      no cluster's folder begins with a dot
 from __future__ import annotations
 
 import json
+import logging
 import os
 import secrets
 import select
@@ -22,6 +23,7 @@ import sys
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -83,6 +85,7 @@ class ProxyProcess:
         self._gate: Gate | None = None
         """Where the proxy accepts clients from other hosts, in fact."""
         self._pulse = 0
+        self._siv_problem: str | None = None
         self._admitted: tuple[str, ...] = ()
         self._notes = ""
         self._owners: dict[_Address, PortKey] = {}
@@ -177,21 +180,25 @@ class ProxyProcess:
             gate=gate, private_key=self._private_key, admitted=self._admitted, notes=self._notes, routes=self.routes
         )
         own_gate = gate and msgspec.to_builtins(gate) | {"host": self._ip_of(gate), "private_key": self._private_key}
+        forwards_datagrams = bool(self._admitted) and any(port.port.protocol == "udp" for port in ports)
         answer = self._ask(
             {
                 "ask": "serve",
                 "is_complete": is_complete,
                 "ports": [*[self._question(port) for port in asked.values()], *self._for_containers(asked.values())],
                 "gate": own_gate,
+                "packages": _find_packages() if forwards_datagrams else [],
                 "known_as": {used: known for known, used in self.routes.items()},
                 "memo": msgspec.json.encode(memo).decode(),
             }
         )
         self._gate, self._pulse = None, answer.get("pulse", 0)
+        self._note_siv_problem(answer.get("siv_problem"))
         if answer["gate"] and gate is not None:
             _, number = answer["gate"]
             certificate = gate.certificate if self._encrypts() else ""
-            self._gate = Gate(host=gate.host, port=number, key=gate.key, certificate=certificate)
+            reads_siv = self._siv_problem == ""
+            self._gate = Gate(host=gate.host, port=number, key=gate.key, certificate=certificate, reads_siv=reads_siv)
         # What follows are the same ports for containers, which may lack without harm.
         opened = dict(zip(asked, answer["ports"][: len(asked)], strict=True))
         self._statuses = tuple(
@@ -200,6 +207,16 @@ class ProxyProcess:
         )
         self._numbers.remember(self._statuses)
         return answer
+
+    def _note_siv_problem(self, problem: str | None) -> None:
+        """This is no fault of the proxy, which would count against all its ports."""
+        if problem and problem != self._siv_problem:
+            logging.getLogger("raftyard").warning(
+                "the proxy cannot load AES-SIV, so datagrams between hosts keep the earlier cipher; "
+                "reinstall the package cryptography, and restart the server reason=%s",
+                problem,
+            )
+        self._siv_problem = problem
 
     def _divided(self, ports: tuple[PublishedPort, ...]) -> dict[_Address, PortKey]:
         """The service that gets an address which several request: the one that already has it, otherwise the first.
@@ -262,6 +279,7 @@ class ProxyProcess:
             "replicas": [(backend.host, backend.port, backend.proxy_protocol) for backend in port.backends],
             "name": _full_name(port),
             "rank": port.rank,
+            "siv_gates": [gate.key for gate in port.elsewhere if gate.reads_siv and port.port.protocol == "udp"],
             "elsewhere": [
                 (self._ip_of(gate), gate.port, gate.key, *([gate.certificate] if self._encrypts() else []))
                 for gate in port.elsewhere
@@ -481,6 +499,13 @@ class _Numbers:
 
 def _command(code: str) -> list[str]:
     return [sys.executable, "-I", "-S", "-c", code, str(Path(__file__).parents[2] / "programs")]
+
+
+def _find_packages() -> list[str]:
+    """List the directories with `cryptography` and the module that it needs, without loading them here."""
+    specs = [find_spec(name) for name in ("cryptography", "_cffi_backend")]
+    files = [Path(spec.origin) for spec in specs if spec is not None and spec.origin]
+    return [str(file.parents[1] if file.stem == "__init__" else file.parent) for file in files]
 
 
 def _name(port: PublishedPort | PortStatus) -> str:

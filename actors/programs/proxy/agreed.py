@@ -6,9 +6,9 @@ UNDERSTOOD = (3, 4, VERSION)
 meanwhile. Since version 4, web programs learn the client's address."""
 ENCRYPTS = 5
 """The first version that encrypts what it forwards to other hosts."""
-REVISION = 1
+REVISION = 2
 """Rises when the proxy learns something that the server relies on. An earlier one is replaced while its ports stay
-open. Since revision 1, it counts requests by path."""
+open. Since revision 1, it counts requests by path, and since revision 2, it can use AES-SIV."""
 SOURCES = "127.82.89."
 """What the addresses of the groups in `sticky.py` begin with. On Linux, every program can use them."""
 GROUPS = 128

@@ -19,6 +19,9 @@ versions are listed without a certificate. When the `rank` of a port rises, its 
 clients of all other replicas are reset; older versions ignore or omit it. `known_as` maps the IP
 addresses of gates to those by which all hosts know them, where these differ. Answers also have the port of
 `pulse.py` as `pulse`, except in older versions.
+
+With `packages`, the proxy loads AES-SIV from these directories. `siv_problem` answers why it could not; it is empty
+after a success, and null before the attempt. A port's `siv_gates` are the keys of the hosts that have loaded it.
 """
 
 from __future__ import annotations
@@ -39,6 +42,7 @@ from .loop import IN
 from .next_replica import Address, Pass
 from .probes import ROUND_S
 from .pulse import open_pulse
+from .siv_cipher import load_siv
 from .succession import PortKey, Predecessor, pass_client
 from .traffic import Traffic
 
@@ -67,6 +71,7 @@ class OpenPorts:
         self._gate: HostGate | None = None
         self._memo = ""
         self._pulse = 0
+        self._siv_problem: str | None = None
         shared.loop.every(_SWEEP_S, self._sweep, self._is_idle)
         shared.loop.every(ROUND_S, self.probe, self._is_idle)
 
@@ -78,6 +83,8 @@ class OpenPorts:
             return {"memo": self._memo}
         if asked["ask"] == "serve":
             self._memo = asked.get("memo", "")
+            if asked.get("packages") and self._siv_problem != "":
+                self._siv_problem = load_siv(asked["packages"])
             ports = self._serve(asked["ports"], asked["is_complete"])
             self._shared.known_as = asked.get("known_as", {})
             if asked["gate"] is not None:
@@ -92,7 +99,13 @@ class OpenPorts:
             self._serve([], True)
             self._make_room()
         leaving = [address for port in self._all() for address in port.replicas.busy()]
-        return {"ports": ports, "leaving": leaving, "gate": self._gate and self._gate.address, "pulse": self._pulse}
+        return {
+            "ports": ports,
+            "leaving": leaving,
+            "gate": self._gate and self._gate.address,
+            "pulse": self._pulse,
+            "siv_problem": self._siv_problem,
+        }
 
     def retire(self, program: socket.socket) -> None:
         """Send the program the sockets for a successor. New clients wait in their queues until it runs. Raises OSError
@@ -169,7 +182,7 @@ class OpenPorts:
             gate = self._gate = None
         if wanted is None:
             return
-        keys = Keys(wanted["key"], wanted["certificate"], wanted["private_key"])
+        keys = Keys(wanted["key"], wanted["certificate"], wanted["private_key"], has_siv=self._siv_problem == "")
         if gate is not None:
             gate.keys = keys
             return
@@ -202,8 +215,9 @@ class OpenPorts:
             number = sockets[0].getsockname()[1]
             port = self._open[protocol, number, hosts] = self._port(protocol, sockets)
         port.replicas.belong_to(wanted["name"])
+        siv_gates = wanted.get("siv_gates", ()) if self._siv_problem == "" else ()
         elsewhere: list[Address] = [
-            (host, at, Pass(key, wanted["name"], "".join(certificate)))
+            (host, at, Pass(key, wanted["name"], "".join(certificate), key in siv_gates))
             for host, at, key, *certificate in wanted["elsewhere"]
         ]
         port.serve(_replicas(wanted) + elsewhere)

@@ -11,7 +11,7 @@ from . import tls
 from .asked_address import Origin
 from .connections import Shared
 from .datagrams import DatagramPort, receiver_for
-from .envelopes import QUESTION, Channel
+from .envelopes import QUESTION, WITH_SIV, Channel
 from .forwarding import NONCE, ForwardedSocket, ForwardedTunnel, authentication, verified
 from .listeners import Acceptor, StreamPort
 from .loop import IN
@@ -35,6 +35,7 @@ class Keys(NamedTuple):
     key: str
     certificate: str
     private_key: str
+    has_siv: bool = False
 
 
 class HostGate:
@@ -82,7 +83,8 @@ class HostGate:
 
     def received(self, listener: socket.socket, client: Any, datagram: bytes, origin: Origin = ()) -> None:
         """A datagram from another host, which has a socket for each of its clients."""
-        channel = Channel.of(self.keys.key, datagram) if datagram.startswith(QUESTION) else None
+        is_sealed = datagram.startswith((QUESTION, WITH_SIV[QUESTION]) if self.keys.has_siv else QUESTION)
+        channel = Channel.of(self.keys.key, datagram) if is_sealed else None
         request = verified(self.keys.key, datagram) if channel is None else channel.open(QUESTION, datagram)
         if request is None:
             self.loop.say("refused a datagram that does not come from another host of the cluster")

@@ -21,6 +21,8 @@ class Pass(NamedTuple):
     """Of the published port."""
     certificate: str
     """Empty if the host has an earlier version, which cannot encrypt."""
+    uses_siv: bool = False
+    """For datagrams: whether both proxies have AES-SIV."""
 
 
 Address = tuple[str, int, bool | Pass]

@@ -185,24 +185,57 @@ def test_datagrams_and_their_answers_can_only_be_read_with_an_earlier_version(
     assert [SECRET not in one for one in (question, answer)] == [is_encrypted] * 2
 
 
-def test_an_envelope_only_opens_unchanged_and_where_it_belongs() -> None:
-    channel = Channel.new("key")
+@pytest.mark.parametrize(("without_siv", "first_bytes"), [("", b"\3\4"), ("a", b"\1\2"), ("b", b"\1\2")])
+def test_datagrams_use_aes_siv_if_both_proxies_could_load_it(
+    hosts: ProxyPair, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, caplog, without_siv: str, first_bytes: bytes
+) -> None:
+    def serve(name: str, *replicas: socket.socket, **options) -> Gate:
+        with monkeypatch.context() as patch:
+            if name == without_siv:
+                patch.setattr(proxy_process, "_find_packages", lambda: [str(tmp_path)])
+            return hosts.serve_datagrams(getattr(hosts, name), *replicas, **options)
+
+    replica, wire, asking = datagram_socket(), datagram_socket(), datagram_socket()
+    gate = serve("b", replica)
+    serve("a", to=(replace(gate, host="127.0.0.1", port=wire.getsockname()[1]),))
+    asking.sendto(SECRET, ("127.0.0.1", hosts.port))
+    question, near = wire.recvfrom(1000)
+    for datagram in (b"\3" + bytes(60), question):
+        wire.sendto(datagram, (gate.host, gate.port))
+    replica.sendto(*replica.recvfrom(1000))
+    wire.sendto(answer := wire.recv(1000), near)
+    assert asking.recv(1000) == SECRET and question[:1] + answer[:1] == first_bytes
+    assert ("cannot load AES-SIV" in caplog.text) == bool(without_siv)
+
+
+def test_a_proxy_without_udp_ports_does_not_load_aes_siv(hosts: ProxyPair) -> None:
+    assert not hosts.serve(hosts.b, Replica()).reads_siv
+
+
+@pytest.mark.parametrize("uses_siv", [True, False])
+def test_an_envelope_only_opens_unchanged_and_where_it_belongs(uses_siv: bool) -> None:
+    channel = Channel.new("key", uses_siv=uses_siv)
     envelope = channel.seal(QUESTION, SECRET)
     assert channel.open(QUESTION, envelope) == SECRET
     assert channel.open(QUESTION, channel.seal(QUESTION, b"")) == b""
     assert envelope[-30:-16] != channel.seal(QUESTION, SECRET)[-30:-16]
     assert channel.open(ANSWER, envelope) is None
-    assert Channel.new("key").open(QUESTION, envelope) is None
+    assert Channel.new("key", uses_siv=uses_siv).open(QUESTION, envelope) is None
     assert Channel.of("other key", envelope).open(QUESTION, envelope) is None
     for at in range(len(envelope)):
         assert channel.open(QUESTION, envelope[:at]) is None
         assert channel.open(QUESTION, envelope[:at] + bytes([envelope[at] ^ 1]) + envelope[at + 1 :]) is None
 
 
-def test_the_format_of_envelopes_stays_the_same() -> None:
-    envelope = bytes.fromhex(
-        "0185b253fa41102cab358f394dd7f25ffc0e26847120bcf81acf8705799ef58de82f333fac727e05635317dc85e52be1d31b"
-    )
+@pytest.mark.parametrize(
+    "sample",
+    [
+        "0185b253fa41102cab358f394dd7f25ffc0e26847120bcf81acf8705799ef58de82f333fac727e05635317dc85e52be1d31b",
+        "0327407f8f951208eb7f6aaf0be3a28b6248a9aca7f534d801deb05e522365a794811afbe52383701248825024329dc154dd",
+    ],
+)
+def test_the_format_of_envelopes_stays_the_same(sample: str) -> None:
+    envelope = bytes.fromhex(sample)
     assert Channel.of("key", envelope).open(QUESTION, envelope) == b"web hello"
 
 
