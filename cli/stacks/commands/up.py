@@ -62,6 +62,9 @@ def up(
     Files, variables, profiles and the project's name are found as by `docker compose up -d`. If Compose is running
     the project, its containers are replaced, and their data is kept. With SERVICE, other services stay as they are.
     """
+    from raftyard.actors.projects.compose_versions import ask_in_background
+
+    ask_in_background()
     from raftyard.projects.service_choice import ServiceChoice
 
     from ..deployment import UP_MONITOR_S, deploy_stack
