@@ -8,12 +8,14 @@ import os
 import sys
 import warnings
 from collections.abc import Callable
+from importlib import import_module
 from typing import Any, cast
 
 from raftyard.actors.portable.machine import IS_LINUX
 
 RELEASE_S = 10.0
 _M_ARENA_MAX = -8
+_BLAS_THREADS = "OPENBLAS_NUM_THREADS"
 
 
 def prepare() -> None:
@@ -26,6 +28,16 @@ def prepare() -> None:
         sys.modules.setdefault(name, cast("Any", None))
     warnings.filterwarnings("ignore", "Unable to find acceptable character detection")
     mimetypes.knownfiles.clear()  # Falcon would read the system's tables, for static routes that are not used.
+    _load_numpy_without_threads()
+
+
+def _load_numpy_without_threads() -> None:
+    """NumPy's OpenBLAS would start a thread per processor, each of which spins for a tenth of a second. Our matrices
+    are too small for them. Programs that the server starts must not inherit the setting."""
+    if _BLAS_THREADS not in os.environ:
+        os.environ[_BLAS_THREADS] = "1"
+        import_module("numpy")
+        del os.environ[_BLAS_THREADS]
 
 
 def release() -> None:
