@@ -58,6 +58,7 @@ from .state.machine import ClusterState
 from .state.specs.domains import without_hashes
 from .state.values import commands
 from .storage.base import Storage
+from .system import Timer
 from .transport.host_table import HostTable, ReplicaSign
 
 
@@ -226,6 +227,10 @@ class Node(Member):
         if not self._reconcile_sent:
             self._reconcile_sent = True
             self.to_self(_Reconcile())
+
+    def look_later(self, delay_ns: int) -> Timer:
+        """Request a round of the control loop after a delay."""
+        return self.context.after_ns(delay_ns, _Reconcile())
 
     def _reconcile(self, _: _Reconcile) -> None:
         self._reconcile_sent = False

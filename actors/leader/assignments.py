@@ -64,6 +64,7 @@ class Assigner(Controller):
                 return
             assign = self._build_assignment(table.records[number].name)
             self._sent.sent(number, assign.assignments.version, now_ns)
+            self._reports.awaited.expect_report(assign.assignments.node)
             leader.send_to_node(assign.assignments.node, assign)
             size += RUNS_PER_NODE + len(assign.assignments.runs)
         self._assigns_all = False

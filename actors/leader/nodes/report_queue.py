@@ -13,6 +13,7 @@ from ...messages import (
 from ...state.values import commands
 from ..controller import Controller
 from ..term import Term
+from .awaited_reports import AwaitedReports
 from .reports import is_awaited, news_in, updates_of
 
 MAX_PROPOSAL_BYTES = 48_000
@@ -28,6 +29,7 @@ class ReportQueue(Controller):
         super().__init__(term)
         self.settled: dict[str, int] = {}
         """By node: the version of its assignments whose report is in the log."""
+        self.awaited = AwaitedReports(self.leader)
         self._waiting: dict[str, Report] = {}
         self._proposed: list[Report] = []
         self._greeted: dict[str, int] = {}
@@ -39,10 +41,12 @@ class ReportQueue(Controller):
         observed = news_in(report, self.leader.state, self.term.first_index)
         if updates or observed is not None or is_awaited(report, self.leader.state):
             self._waiting[report.node] = msgspec.structs.replace(report, updates=updates, observed=observed)
-            self.leader.look_again()
         else:
             # All of it is already known, and therefore in the log.
             self._acknowledge_report(report)
+        self.awaited.note_report(report.node)
+        if self._waiting:
+            self.awaited.request_round()
 
     def _acknowledge_report(self, report: Report) -> None:
         """Tell an agent that the log contains its report, so that it stops repeating the changes."""
@@ -68,6 +72,7 @@ class ReportQueue(Controller):
 
     def begin_round(self) -> None:
         """Ask for new reports when the rules change. They may contain what the earlier rules did not allow."""
+        self.awaited.note_round()
         state = self.leader.state
         if self._rules != state.rules:
             self._rules = state.rules
