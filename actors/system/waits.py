@@ -40,6 +40,8 @@ _logger = logging.getLogger("raftyard")
 MAX_IGNORED_INTERRUPTIONS = 100
 MAX_STEPS_OF_WAIT = 300_000
 """Timers and polling never end, so a wait without a timeout fails after so many steps, and a virtual hour."""
+TIMER_LATENESS_NS = 1_000
+"""Real timers are never exactly on time, and programs rely on `now > deadline`. So each advances their clocks."""
 _HOUR_NS = 3600 * 10**9
 
 
@@ -90,7 +92,7 @@ class Waits:
         self._driver: int | None = None  # the thread that is running the system
         self._driving = Lock()
         self._releasing = RLock()  # A thread must not begin a wait while it is being released.
-        self._started_threads = 0
+        self._started_threads = self._lateness_ns = 0
         self.test = get_ident()
         self.runs = 0
         """How often anybody has run the system."""
@@ -219,7 +221,7 @@ class Waits:
         self.polling.count_round(self._sleep_ns)
         runner = self._by_stack.get(current_stack())
         clock = None if runner is None else self.system._wrong_clocks.get(runner.cell.name)
-        return self.system.clock_ns if clock is None else clock.at(self.system.clock_ns)
+        return self._lateness_ns + (self.system.clock_ns if clock is None else clock.at(self.system.clock_ns))
 
     def _sleep_ns(self, time_ns: int) -> None:
         self._wait(Promise(), time_ns, Awaited.SLEEP)
@@ -265,6 +267,8 @@ class Waits:
             system.schedule(system.clock_ns + (timeout_ns if clock is None else clock.really(timeout_ns)), expire)
         wait.promise.on_settled(wake)
         stack.suspend()
+        if wait.has_expired and isinstance(current_thread(), Timer):
+            self._lateness_ns += TIMER_LATENESS_NS
         if wait.has_timeout and not wait.has_expired:
             system.heap[:] = [entry for entry in system.heap if entry[2] is not expire]
             heapify(system.heap)

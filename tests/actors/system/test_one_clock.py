@@ -106,6 +106,13 @@ def test_a_timer_expires_in_virtual_time_unless_it_is_cancelled(system):
     assert fired == [(timers[0], 60 * SECOND_NS)] and not any(timer.is_alive() for timer in timers)
 
 
+def test_a_timer_finds_its_deadline_in_the_past(system):
+    deadline, is_late = time.time() + 60, []
+    threading.Timer(60, lambda: is_late.append(time.time() > deadline)).start()
+    system.run(60)
+    assert is_late == [True]
+
+
 def test_all_clocks_measure_a_sleep(system):
     def measure():
         clocks = (time.time, time.monotonic, time.perf_counter, read_clock)
