@@ -271,6 +271,8 @@ class ProblemView(TypedDict):
     """For `answers-here` and `answers-others`: where each service answers, as seen from the server."""
     denied_image: NotRequired[str]
     """An image that its registry refuses to send, perhaps for lack of a login."""
+    failure: NotRequired[str]
+    """For a failed update: only its cause, in words that follow the names of services: `exited with code 1`."""
 
 
 class PublishedPortView(TypedDict):
@@ -747,7 +749,17 @@ class ServiceRollout(TypedDict):
     monitor_left_s: NotRequired[float]
     """Once all replicas are new and running: the remaining seconds of their `monitor` time."""
     outcome: NotRequired[str]
-    """After a change of several services has failed: which version this one runs, and whether it is broken."""
+    """After a change of a stack or of several services has failed: which release this one runs, and whether it is broken."""
+    remark: NotRequired[str]
+    """After a success: what was unusual, such as a lack of memory."""
+
+
+class RolloutRelease(TypedDict):
+    """The release that a change of a stack has made."""
+
+    number: int
+    changes: dict[str, str]
+    """By service: `added`, `removed`, or what differs, without secret values."""
 
 
 class RolloutView(TypedDict):
@@ -764,6 +776,7 @@ class RolloutView(TypedDict):
     """The errors and warnings about these services, and about the cluster."""
     command: NotRequired[str]
     """After a deployment has failed: the command that returns all of its services to what has served."""
+    release: NotRequired[RolloutRelease]
 
 
 class StackSummary(TypedDict):

@@ -130,6 +130,7 @@ def _update(service: ServiceFacts) -> Found:
     reason = _explain_failure(service, _describe_versions(service))
     kind = "update-failed" if service.update == "paused" else "rollback-failed"
     found = problem(kind, service=service.name, version=service.version, reason=reason) | _output(service.exit)
+    found["failure"] = _summarize_failure(service)
     return found if service.previous_ran else found | {"command": INSPECT.format(service=quote(service.name))}
 
 
@@ -158,6 +159,19 @@ def _explain_failure(service: ServiceFacts, more: str = "") -> str:
     if last.code is not None:
         return explained(Quote(f"{failure} with {how}"), more)
     return explained(decode_any(last.reason.strip().partition("\n")[0]), more, before=f"{failure}: ")
+
+
+def _summarize_failure(service: ServiceFacts) -> str:
+    """See `ProblemView.failure`."""
+    failure, last = decode_failure(service.update_message), service.exit
+    if isinstance(failure, ReplicasFailed) and last is not None:
+        what = last.reason.strip().partition("\n")[0]
+        if kill := read_kill(what):
+            return f"got killed, because {kill}. {kill.advice}"
+        if last.code is not None and not decode(what, NotStarted):
+            return f"exited with code {last.code}."
+        failure = decode_any(what) if what else failure
+    return f"could not be updated. {explained(failure)}"
 
 
 def _blocked(service: ServiceFacts) -> Found:
@@ -353,9 +367,12 @@ def _rolled_back(service: ServiceFacts) -> Found:
         return None
     reason = _explain_failure(service, f"{_describe_versions(service)} Migrations are not undone.")
     has_ended = isinstance(decode_failure(service.update_message), ReplicasFailed)
+    failure = _summarize_failure(service)
     if has_ended and service.overlaps_by_default and service.exit is not None and is_locked_out(service.exit.reason):
-        reason += " If it cannot run beside its predecessor, set the order of its update_config to stop-first."
-    return problem("rolled-back", service=service.name, reason=reason) | _output(service.exit if has_ended else None)
+        advice = " If it cannot run beside its predecessor, set the order of its update_config to stop-first."
+        reason, failure = reason + advice, failure + advice
+    found = problem("rolled-back", service=service.name, reason=reason) | _output(service.exit if has_ended else None)
+    return found | {"failure": failure}
 
 
 def _image(service: ServiceFacts) -> Found:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Literal, NotRequired, TypedDict
 
-from ..responses import ProblemView
+from ..responses import ProblemView, RolloutRelease
 from .removals import Ending
 
 Fate = Literal["current", "rolled-back", "overtaken"]
@@ -32,6 +32,8 @@ class Versions(TypedDict):
     running: list[int]
     new: list[int]
     """Those of all these that belong to the change."""
+    releases: NotRequired[list[tuple[int, int]]]
+    """In a stack: each version with the release that has brought it, or 0."""
 
 
 class RolloutFacts(TypedDict):
@@ -81,3 +83,7 @@ class RolloutFacts(TypedDict):
     """Whether it has errors, and the previous version had some, too."""
     memory_lack: NotRequired[str]
     """Why its update could not start first."""
+    update_age_s: NotRequired[float]
+    """The time since its last update or rollback began."""
+    release: NotRequired[RolloutRelease]
+    """The release that the change has made. Only one of its services has it."""

@@ -6,36 +6,45 @@ from ..responses import ServiceRollout
 from .facts import RolloutFacts, Versions
 from .progress import JOBS
 
-_NOT_BROKEN = ("paused", "overtaken", "unreachable")
-"""These causes say nothing about the replicas."""
+_NOT_BROKEN = ("paused", "overtaken", "unreachable", "image-unknown")
+"""These causes and kinds of problems say nothing about the replicas."""
 
 
 def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:
-    """Describe the state of a service in words that follow its name: `runs the new version 4`."""
+    """Describe the state of a service in words that follow its name: `still runs release 2`."""
     service, versions = facts["service"], facts["versions"]
-    current = _name_version(versions["current"], versions)
-    has_failed = verdict["state"] == "failed" and verdict["cause"] not in _NOT_BROKEN
+    current, is_new = _name_versions([versions["current"]], versions), versions["current"] in versions["new"]
+    has_failed = "problem" in verdict and {verdict["cause"], verdict["problem"]["kind"]}.isdisjoint(_NOT_BROKEN)
     if service["mode"] == "cron":
         return f"runs {current} on schedule"
     if service["mode"] in JOBS:
         if service["completed"] >= service["replicas"]:
-            return f"has completed with {current}"
+            return f"ran with {current}" + (", and is not undone" if is_new else "")
         has_failed |= facts.get("has_failed_in_rollback", False)
         return f"has {'failed' if has_failed else 'not completed'} with {current}"
     running = versions["running"]
-    is_intact = service["running"] >= service["replicas"] and set(running).isdisjoint(versions["new"])
+    is_old = set(running).isdisjoint(versions["new"])
+    is_intact = service["running"] >= service["replicas"] and is_old
     if has_failed and (not is_intact or verdict["cause"] == "stuck"):
         others = [version for version in running if version != versions["current"]]
-        return f"is broken with {current}" + (f", and also runs {_list_versions(others, versions)}" if others else "")
-    runs = f"runs {_list_versions(running, versions)}" if running else "is not running"
+        also = f", and also runs {_name_versions(others, versions)}" if others else ""
+        return f"is {'broken' if running else 'DOWN'} with {current}{also}"
+    runs = f"runs {_name_versions(running, versions)}" if running else "is not running"
     if verdict["state"] == "in-progress":
         return f"{runs}, and {'waits for another service' if facts.get('is_held') else 'is not ready yet'}"
-    return runs
+    if not (running and is_old):
+        return runs
+    was_replaced = verdict.get("cause") == "rolled-back" and facts["stable_s"] < facts.get("update_age_s", 0)
+    return f"{runs} again" if was_replaced else f"still {runs}"
 
 
-def _list_versions(running: list[int], versions: Versions) -> str:
-    return " and ".join([_name_version(version, versions) for version in running])
+def _name_versions(numbers: list[int], versions: Versions) -> str:
+    """Name versions by their releases, if they have any."""
+    releases = dict(versions.get("releases", ()))
 
+    def name(version: int) -> str:
+        if releases.get(version):
+            return f"release {releases[version]}"
+        return f"the new version {version}" if version in versions["new"] else f"version {version}"
 
-def _name_version(version: int, versions: Versions) -> str:
-    return f"the new version {version}" if version in versions["new"] else f"version {version}"
+    return " and ".join(dict.fromkeys(map(name, numbers)))

@@ -143,8 +143,6 @@ def describe_delays(facts: RolloutFacts) -> Iterator[str]:
 
 def describe_remarks(facts: RolloutFacts) -> Iterator[str]:
     """Say what is unusual about a service whose replicas are ready."""
-    if "memory_lack" in facts and facts.get("is_changed"):
-        yield facts["memory_lack"]
     reason, _ = _read_delays(facts)
     if reason and not _count_exited(facts["service"]):
         yield reason

@@ -77,6 +77,9 @@ class Rollout:
         age_s = max([now_s - self._began_s, *[facts["age_s"] for facts in services.values() if facts is not None]])
         warnings += [one for one in problems if one["kind"] == "out-of-memory" and one.get("age_s", 0.0) <= age_s]
         view = _sum_up(verdicts, [*warnings, *_warn_of_older_errors(services, warnings)])
+        for facts in services.values():
+            if facts is not None and "release" in facts:
+                view["release"] = facts["release"]
         return _with_outcomes(view, services) if view["state"] == "failed" else view
 
     def _judge_service(
@@ -96,7 +99,10 @@ class Rollout:
         parts = [describe_replicas(service)]
         if is_ready and not obstacles and failure is None:
             parts += () if own else describe_remarks(facts)
-            return {"name": name, "state": "succeeded", "progress": "; ".join(parts)}
+            verdict = ServiceRollout(name=name, state="succeeded", progress="; ".join(parts))
+            if "memory_lack" in facts and facts.get("is_changed"):
+                verdict["remark"] = facts["memory_lack"]
+            return verdict
         if obstacles and obstacles[0]["kind"] in _AWAITED:
             parts.append(_AWAITED[obstacles[0]["kind"]])
         progress = "; ".join((*parts, *describe_delays(facts)))
@@ -177,7 +183,7 @@ def _with_outcomes(view: RolloutView, services: Mapping[str, RolloutFacts | None
             view["is_final"] = False
         if "stack_rollback" in facts:
             view["command"] = facts["stack_rollback"]
-        if len(services) > 1:
+        if len(services) > 1 or facts["service"].get("stack"):
             verdict["outcome"] = describe_outcome(facts, verdict)
     if "command" in view:
         for verdict in view["services"]:

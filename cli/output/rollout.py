@@ -22,10 +22,12 @@ from raftyard.api.client import Client
 
 from .health import described
 from .printing import terminal_size
+from .release_summary import describe_failure
 from .screen import interruptible
+from .wrapping import echo_wrapped, shorten_words
 
 if TYPE_CHECKING:
-    from raftyard.actors.responses import ProblemView, ServiceRollout, StackDetail
+    from raftyard.actors.responses import ProblemView, RolloutView, ServiceRollout, StackDetail
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
@@ -81,14 +83,16 @@ def follow(
     is_quiet: bool = False,
     max_monitor_s: float | None = None,
     is_new: Callable[[str], bool] = lambda _: True,
+    on_success: Callable[[RolloutView], None] | None = None,
 ) -> int:
     """Print the progress of a stack until the server's verdict is final, or the time is up. Returns the exit code.
 
     `deployed` is the response to the deployment. With `is_quiet`, only problems are printed. `max_monitor_s` limits for
     how long new services must run without a crash. After a success, warnings are only counted unless they are new.
+    `on_success` receives the verdict, for a summary in place of the progress.
     """
     reader = RolloutReader(client, versions_in([deployed]))
-    return _follow(reader, f"{deployed['name']}_", timeout_s, is_quiet, max_monitor_s, is_new)
+    return _follow(reader, deployed["name"], timeout_s, is_quiet, max_monitor_s, is_new, on_success)
 
 
 def follow_services(client: Client, changed: Sequence[Mapping[str, Any]], timeout_s: float) -> int:
@@ -99,13 +103,15 @@ def follow_services(client: Client, changed: Sequence[Mapping[str, Any]], timeou
 @interruptible("no longer waiting; the deployment continues")
 def _follow(
     reader: RolloutReader,
-    prefix: str,
+    stack: str,
     timeout_s: float,
     is_quiet: bool = False,
     max_monitor_s: float | None = None,
     is_new: Callable[[str], bool] = lambda _: True,
+    on_success: Callable[[RolloutView], None] | None = None,
 ) -> int:
-    """Print the progress until the verdict is final, and return the exit code. `prefix` is omitted from names."""
+    """Print the progress until the verdict is final, and return the exit code. Names omit their `stack`."""
+    prefix = stack and f"{stack}_"
     screen, monitored_until_s = Screen(), math.inf
 
     def sleep(pause_s: float) -> None:
@@ -119,12 +125,19 @@ def _follow(
         services = {service["name"].removeprefix(prefix): service for service in rollout["services"]}
         if not is_quiet:
             screen.show(tuple([_standing_of(name, service) for name, service in services.items()]))
+    if rollout["state"] == "failed" and stack:
+        screen.clear()
+        echo_wrapped("\n".join(map(printable, describe_failure(stack, rollout))), err=True)
+        return FAILED
     if rollout["state"] == "failed":
         _report_problems([service["problem"] for service in services.values() if "problem" in service])
         _report_outcomes(services, rollout.get("command", ""))
         return FAILED
     if late := ", ".join([name for name, service in services.items() if service["state"] != "succeeded"]):
         click.echo(f"raftyard: not ready after {timeout_s:g} s: {late}; the deployment continues", err=True)
+    elif on_success is not None:
+        screen.clear()
+        on_success(rollout)
     known = [] if late else [problem for problem in rollout["problems"] if _is_known_warning(problem, is_new)]
     _report_problems([problem for problem in rollout["problems"] if problem not in known])
     if known:
@@ -135,7 +148,7 @@ def _follow(
 def _report_outcomes(services: Mapping[str, ServiceRollout], command: str) -> None:
     """Say which version each service has after a failure, and how to bring them all back."""
     outcomes = [f"  {name} {service['outcome']}" for name, service in services.items() if "outcome" in service]
-    if outcomes:
+    if len(outcomes) > 1:
         click.echo("\n".join(["raftyard: This is the state of the services now:", *outcomes]), err=True)
     if command:
         click.echo(f"raftyard: To return to the last release that worked, run:\n  {command}", err=True)
@@ -170,7 +183,7 @@ def follow_removal(client: Client, paths: Sequence[str], timeout_s: float) -> in
 def _report_problems(problems: Sequence[ProblemView]) -> None:
     """Describe each problem once, in the words of `raftyard status`."""
     for text in dict.fromkeys(["\n".join(described(problem)) for problem in problems]):
-        click.echo("raftyard: " + "\n".join(map(printable, text.split("\n"))), err=True)
+        echo_wrapped("raftyard: " + "\n".join(map(printable, text.split("\n"))), err=True)
 
 
 class Screen:
@@ -179,6 +192,12 @@ class Screen:
     def __init__(self) -> None:
         self._shown: tuple[Standing, ...] = ()
         self._is_terminal = sys.stdout.isatty()
+
+    def clear(self) -> None:
+        """Remove the progress from a terminal, because a summary takes its place."""
+        if self._is_terminal and self._shown:
+            click.echo(f"\x1b[{len(self._shown)}F\x1b[J", nl=False, color=True)
+        self._shown = ()
 
     def show(self, standings: tuple[Standing, ...]) -> None:
         """Print the current progress of the services."""
@@ -190,7 +209,7 @@ class Screen:
             columns = terminal_size().columns - 1
             # Move up to the first line, and rewrite each line.
             up = f"\x1b[{len(self._shown)}F" if self._shown else ""
-            click.echo(up + "\n".join(f"{line[:columns]}\x1b[K" for line in lines) + "\x1b[J", color=True)
+            click.echo(up + "\n".join(f"{shorten_words(line, columns)}\x1b[K" for line in lines) + "\x1b[J", color=True)
         else:
             before = {standing.service: standing.text for standing in self._shown}
             for standing, line in zip(standings, lines, strict=True):

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from raftyard.actors.errors import InvalidRequest, RaftyardError
 from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.actors.parsing.compose.profiles import active_services
+from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.copies import has_copies
 from raftyard.actors.projects.sources import project_folder
 from raftyard.actors.rollouts.waiting import versions_in
@@ -30,11 +31,13 @@ from ..client.volume_import import import_directories
 from ..errors import Invalid
 from ..output.deployment_notes import finish
 from ..output.printing import echo_json, terminal_width
+from ..output.release_summary import describe_success
 from ..output.rollout import FAILED, follow
 from ..output.tables import SERVICES
+from ..output.wrapping import echo_wrapped
 from .dangers import confirm_dangers, echo_dangers, is_attended
 from .deployment_request import Deployment
-from .file_messages import echo_warnings, naming
+from .file_messages import echo_note, echo_warnings, naming
 from .host_firewall import HostFirewall
 from .lifecycle import can_restart
 from .network_notes import describe_differences, describe_trusted_ranges, read_stored_specs
@@ -88,7 +91,8 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
         if failure.exit_code != FAILED or not _pass_logins_on(client, deployment, deployed):
             raise
         deployment = replace(deployment, version=None, force_recreate=False, has_shown_dangers=True)
-        _report_deployment(client, deployment, _apply_deployment(client, deployment, document, before), notes, engine)
+        deployed = _apply_deployment(client, deployment, document, before)
+        _report_deployment(client, deployment, deployed, notes, engine, before)
 
 
 def _read_with_labels(
@@ -243,7 +247,11 @@ def _report_deployment(
         return
     echo_warnings(deployed["warnings"], deployment.sources.label, notes.tell)
     is_unchanged = before is not None and _is_up_to_date(client, deployment, before, deployed)
-    click.echo(f"stack {name} {'is up to date' if is_unchanged else 'deployed'}, version {deployed['version']}")
+    verdicts: list[RolloutView] = []
+    if deployment.is_up and is_waiting and not is_unchanged:
+        wait = partial(wait, on_success=verdicts.append)
+    else:
+        click.echo(f"stack {name} {'is up to date' if is_unchanged else 'deployed'}, version {deployed['version']}")
     if not is_waiting:
         for line in SERVICES.lines(deployed["services"], width=terminal_width()):
             click.echo(line)
@@ -252,9 +260,21 @@ def _report_deployment(
     finish(client, deployed, partial(wait, is_quiet=is_unchanged) if is_waiting else None, notes.is_new)
     if deployment.is_up:
         # Only now is it known which images declare volumes.
-        for note in describe_differences(find_stack(client, name) or deployed, deployed.get("notes", ())):
+        after = find_stack(client, name) or deployed
+        for note in describe_differences(after, deployed.get("notes", ())):
             notes.tell(note)
         notes.store(client, deployed)
+        _warn_of_rejected_images(after)
+        for verdict in verdicts:
+            echo_wrapped("\n".join(map(printable, describe_success(before, after, verdict))))
+
+
+def _warn_of_rejected_images(stack: StackDetail) -> None:
+    """Say which services do not follow their tags. The next build replaces a rejected one anyway."""
+    for service in stack["services"]:
+        if service.get("has_rejected_image") and not service["spec"].get("force_update"):
+            why = f"{service['name']} keeps its image, because the newer {service['spec']['image']} was rolled back"
+            echo_note(f"{why}; to deploy that, use `raftyard up --pull always`")
 
 
 def _warn_about_network(deployed: StackDetail, notes: Notes, engine: LocalEngine | None) -> StackDetail:

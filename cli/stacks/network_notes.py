@@ -51,7 +51,7 @@ def describe_differences(stack: StackDetail, server_notes: Iterable[ProblemView]
     if any(map(has_docker_networks, specs.values())):
         yield (
             "the ports and networks stay Docker's, and services stop before they are replaced, as under Compose. For "
-            f"releases without downtime and with automatic rollbacks, give a service {_START_FIRST}, and if it "
+            f"releases without downtime, give a service {_START_FIRST}, and if it "
             f"publishes ports, also {RELEASE_PORTS}"
         )
     owners = {name: Owner(name, has_volumes=views[name].get("image_has_volumes", False)) for name in specs}

@@ -131,7 +131,29 @@ def test_a_failed_up_ends_with_the_state_of_each_service_and_a_command_that_rest
     shop.write(web=QUICK, worker=QUICK)
     shop.run("up")
     broken = {"x-raftyard": {"simulate": {"fails_to_start": True}}}
-    shop.write(web=QUICK | {"environment": ["A=1"]}, worker=QUICK | broken)
-    *_, web, worker, _, command = shop.run("up", 1).stderr.splitlines()
-    assert (web, worker) == ("  web runs the new version 2", "  worker is broken with the new version 2")
-    assert "stack shop returns to release 1" in shop.run(command.removeprefix("  raftyard ")).stdout
+    shop.write(web=QUICK | {"environment": ["A=1"]}, worker=QUICK | broken | {"volumes": ["/data"]})
+    *_, web, worker, command = shop.run("up", 1).stderr.splitlines()
+    assert (web, worker) == ("web     runs release 2", "worker  is DOWN with release 2")
+    assert "stack shop returns to release 1" in shop.run(command.removeprefix("Go back: raftyard ")).stdout
+
+
+def test_a_failed_up_gives_a_shared_cause_once_and_no_advice_that_does_not_fit(shop):
+    shop.write(web={"ports": ["8080:80"]} | QUICK, worker=QUICK)
+    shop.run("up")
+    crashes = {"x-raftyard": {"simulate": {"run_s": 0.01, "exit_code": 3}}}
+    shop.write(web={"ports": ["8080:80"]} | crashes, worker=crashes)
+    failed = shop.run("up", 1)
+    assert failed.stderr.startswith("Release 2 of shop failed: web and worker exited with code 3.\n")
+    assert "Migrations are not undone." in failed.stderr and failed.stderr.count("raftyard ") == 1
+    assert "deployed" not in failed.output and "stop-first" not in failed.output
+
+
+def test_a_good_up_ends_with_a_line_for_each_changed_service(shop):
+    shop.write(web=QUICK, db=QUICK, old=QUICK, worker=QUICK)
+    shop.run("up")
+    shop.write(web=QUICK | {"image": "app:2"}, db=QUICK, new=QUICK, worker=QUICK | {"scale": 2})
+    plan = shop.run("plan up").stdout
+    assert plan.count("gets another image") == 1 and "or tagged: shop_db, shop_worker" in plan
+    summary = shop.run("up").stdout.partition("stack shop deployed, release 2\n")[2].splitlines()
+    changes = dict(line.split(maxsplit=1) for line in summary)
+    assert changes == {"new": "created", "old": "removed", "web": "updated: image app:2", "worker": "scaled to 2"}

@@ -26,7 +26,7 @@ def test_only_requests_to_a_bad_canary_fail(site: ReleasedSite) -> None:
     before = site.list_containers()
 
     said, answers = site.release("crash", code=1, program="echo no database; exit 3")
-    assert "1 of 2 replicas failed with exit code 3" in said and "no database" in said
+    assert "exited with code 3" in said and "no database" in said
     assert (answers, site.list_containers()) == ({"one"}, before)
 
     said, answers = site.release("errors", code=1, status="500 Broken", monitor_s=60)

@@ -21,7 +21,7 @@ RELEASES: dict[str, Mutant] = {
     # check_visitors_are_relieved_first
     "rolls back the visited host last": ("_in_order", "if visits:", "if False:", STORIES),
     # check_outcomes
-    "does not say that a service is broken": ("describe_outcome", "if has_failed and (", "if False and (", STORIES),
+    "calls a service broken that is back": ("describe_outcome", "(not is_intact or", "(True or", STORIES),
     # check_list
     "takes a restart for a release": (
         "_record_service", "if not fields:", "if not fields and last.template == now.template:", STORIES,

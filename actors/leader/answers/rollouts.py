@@ -9,7 +9,7 @@ from typing import NotRequired, TypedDict, cast
 
 from msgspec.structs import replace
 
-from ...causes.delays import SlowStart
+from ...causes.delays import DataAway, Restarting, SlowStart, UpdateWaitsForJobs, WaitsForServices
 from ...errors import command_line
 from ...messages import Question
 from ...responses import ChangedService, ServiceDetail
@@ -20,8 +20,10 @@ from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
 from ...state.specs.update_defaults import has_canary
+from ...state.values import releases
 from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
+from ...state.volumes.problems import Away
 from .copies import describe_conversion
 from .kinds import QuestionKind, Source
 from .removals import count_ending
@@ -60,9 +62,18 @@ def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFa
 
     services = {name: _gather_facts(source, name, *change, list_undoable) for name, change in changes.items()}
     for name, facts in services.items():
-        if facts is not None:
-            facts["is_changed"] = source.state.service_table().known(name).updated_index >= changes[name][1]
+        if facts is not None and (release := _find_release(source, name, changes[name][1])) is not None:
+            stack = facts["service"]["stack"]
+            facts["release"] = {"number": release.number, "changes": source.state.describe_changes(stack)}
+            break
     return services
+
+
+def _find_release(source: Source, service: str, log_index: int) -> releases.Release | None:
+    """Return the newest release of a service's stack, if this entry has made it. 0 stands for the last change."""
+    stack = source.state.service_table().known(service).stack
+    release = source.state.newest_release(stack) if stack else None
+    return release if release is not None and log_index in (0, release.origin.index) else None
 
 
 def _gather_facts(
@@ -92,6 +103,10 @@ def _gather_facts(
         "member_ages_s": [(task.id, (now_ms - task.updated_ms) / 1_000) for task in members],
         "delays": _describe_delays(view, record, source),
     }
+    release = _find_release(source, name, log_index)
+    facts["is_changed"] = record.updated_index >= (log_index if release is None else release.origin.index)
+    if record.update is not None:
+        facts["update_age_s"] = (now_ms - record.update.started_ms) / 1_000
     undoable = list_undoable(record.stack, log_index)
     is_current_new = facts["fate"] == "current" and (name in undoable or record.updated_index == log_index)
     facts["versions"] = _list_versions(source, record, version, is_current_new=is_current_new)
@@ -128,7 +143,9 @@ def _list_versions(source: Source, record: ServiceRecord, changed_to: int, *, is
     running = source.state.desired_tasks(record.name).on(source.state.node_table().ready).running()
     versions, current = sorted(running.version_numbers()), record.version if record.spec.is_cron else record.template
     new = [current] if is_current_new else [version for version in versions if current < changed_to <= version]
-    return {"current": current, "running": versions, "new": new}
+    named = (current, *versions) if record.stack else ()
+    numbers = [(version, source.state.release_of(record.name, version)) for version in named]
+    return {"current": current, "running": versions, "new": new, "releases": numbers}
 
 
 def _time_to_completion_ms(source: Source, record: ServiceRecord) -> float:
@@ -150,6 +167,13 @@ def _describe_delays(view: ServiceDetail, record: ServiceRecord, source: Source)
     of_update = delay_of_update(record, source) if waiting else None
     if isinstance(own, SlowStart) and not record.spec.standbys:
         reason, own = own.last, None  # The progress counts the replicas that are starting.
+    away = own.data if isinstance(own, DataAway) else None
+    if isinstance(away, Away) and source.state.volume_table().is_awaited(away.volume):
+        reason, own = "preparing its volume", None
+    if isinstance(own, WaitsForServices) and not own.circle:
+        own = UpdateWaitsForJobs(own.others)
+    if isinstance(own, Restarting) and not own.was_rejected:
+        own = replace(own, last="")  # The verdict quotes the output.
     return {
         "service": str(own.without_times()) if own else reason,
         "update": str(of_update.without_times()) if of_update else waiting,

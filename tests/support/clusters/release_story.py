@@ -237,8 +237,9 @@ class ReleaseStory:
         starts_before = len(shop.started)
         shop.wait(5)
         restarts = Counter(shop.started[starts_before:])
-        assert ("new version" in told["shop_web"]) == (self.last in shop.running("web")), told
-        assert ("new version" in told["shop_worker"]) == (self.last in shop.running("worker")), told
+        new = f"runs release {verdict['release']['number']}"
+        assert (told["shop_web"] == new) == (self.last in shop.running("web")), told
+        assert (told["shop_worker"] == new) == (self.last in shop.running("worker")), told
         assert "is broken" not in told["shop_worker"] and not restarts["worker", self.last], told
         assert verdict["command"] == "raftyard rollback -p shop"
 

@@ -9,7 +9,7 @@ from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 
 pytestmark = pytest.mark.slow
 
-NEW = "the new version 2"
+RAN = "ran with release 2, and is not undone"
 
 
 @pytest.fixture
@@ -26,9 +26,9 @@ def outcomes(verdict):
 @pytest.mark.parametrize(
     ("flaw", "expected"),
     [
-        ("crashes", [f"has completed with {NEW}", "runs version 1", "runs version 1"]),
-        ("worker", [f"has completed with {NEW}", f"runs {NEW}", "runs version 1"]),
-        ("migration", [f"has failed with {NEW}", "runs version 1, and waits for another service", f"runs {NEW}"]),
+        ("crashes", [RAN, "still runs release 1", "runs release 1 again"]),
+        ("worker", [RAN, "runs release 2", "runs release 1 again"]),
+        ("migration", ["has failed with release 2", "runs release 1, and waits for another service", "runs release 2"]),
     ],
 )
 def test_the_verdict_waits_for_all_services_and_names_their_versions(shop, flaw, expected):
@@ -43,7 +43,7 @@ def test_the_verdict_waits_for_all_services_and_names_their_versions(shop, flaw,
 
 def test_no_rollback_is_advised_if_everything_is_as_before(shop):
     verdict = shop.follow(shop.deploy(shop.services(1) | {"web": shop.services(2, "web")["web"]}))
-    assert outcomes(verdict) == ["has completed with version 1", "runs version 1", "runs version 1"]
+    assert outcomes(verdict) == ["ran with release 1", "still runs release 1", "still runs release 1"]
     assert "command" not in verdict
 
 

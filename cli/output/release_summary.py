@@ -1,0 +1,83 @@
+"""The last lines of a deployment: what it has changed, or why it has failed, what runs now, and what to do."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING
+
+from raftyard.actors.problems.words import some
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ProblemView, RolloutView, ServiceSummary, StackDetail
+
+
+def describe_success(before: StackDetail | None, after: StackDetail, rollout: RolloutView) -> Iterator[str]:
+    """Yield a headline, and one line for each service that has changed."""
+    stack, release = after["name"], rollout.get("release")
+    yield f"stack {stack} deployed" + (f", release {release['number']}" if release else "")
+    former = {service["name"]: service for service in before["services"]} if before else {}
+    current = {service["name"]: service for service in after["services"]}
+    verdicts = {verdict["name"]: verdict for verdict in rollout["services"]}
+    changes = {name: "removed" for name in former if name not in current}
+    for name, verdict in verdicts.items():
+        fields = release["changes"].get(name, "") if release else ""
+        if name in current and (change := _describe_change(former.get(name), current[name], fields)):
+            changes[name] = change + (f"; it {verdict['remark']}" if "remark" in verdict else "")
+    yield from _align_services(stack, changes)
+
+
+def _describe_change(before: ServiceSummary | None, after: ServiceSummary, fields: str) -> str:
+    """Say what has happened to a service. `fields` is what the release has changed of it."""
+    if before is None:
+        return "created"
+    if fields:
+        return f"updated: {fields}"
+    if before["replicas"] != after["replicas"] and not before.get("is_stopped"):
+        return f"scaled to {after['replicas']}"
+    if before["version"] != after["version"]:
+        is_same = (before["spec"], before.get("pinned_image")) == (after["spec"], after.get("pinned_image"))
+        return "restarted" if is_same else "updated"
+    return "started" if before["running"] + before["completed"] < after["running"] + after["completed"] else ""
+
+
+def describe_failure(stack: str, rollout: RolloutView) -> Iterator[str]:
+    """Yield the causes with the last output, the state of each service, and one command."""
+    failed = {verdict["name"]: verdict["problem"] for verdict in rollout["services"] if "problem" in verdict}
+    subject = f"Release {rollout['release']['number']}" if "release" in rollout else "The deployment"
+    headline = f"{subject} of {stack} failed: "
+    for cause, output in _group_causes(stack, failed):
+        yield from (headline + cause).split("\n")
+        yield from [f"  | {line}" for line in output.split("\n") if line]
+        headline = ""
+    for problem in rollout["problems"]:
+        if problem["kind"] == "out-of-memory" and problem["service"] not in failed:
+            yield f"{problem['sentence']} {problem['reason']}"
+    yield from _align_services(stack, {one["name"]: one["outcome"] for one in rollout["services"] if "outcome" in one})
+    if any(verdict.get("cause") == "rolled-back" for verdict in rollout["services"]):
+        yield "The update was rolled back where it failed. Migrations are not undone."
+    commands = [problem["command"] for problem in failed.values() if problem["command"]]
+    needs_login = any("denied_image" in problem and problem["command"] for problem in failed.values())
+    if "command" in rollout and not needs_login:
+        yield f"Go back: {rollout['command']}"
+    elif commands:
+        yield f"Next: {commands[0]}"
+
+
+def _group_causes(stack: str, failed: Mapping[str, ProblemView]) -> list[tuple[str, str]]:
+    """List each cause with its output, once for all services that share both."""
+    names: dict[tuple[str, str], list[str]] = {}
+    others: dict[tuple[str, str], None] = {}
+    for name, problem in failed.items():
+        output = problem.get("output", "")
+        if "failure" in problem:
+            names.setdefault((problem["failure"], output), []).append(name.removeprefix(f"{stack}_"))
+        else:
+            others[f"{problem['sentence']} {problem['reason']}".strip(), output] = None
+    return [*[(f"{some(same, 'service')} {failure}", output) for (failure, output), same in names.items()], *others]
+
+
+def _align_services(stack: str, texts: Mapping[str, str]) -> Iterator[str]:
+    short = {name.removeprefix(f"{stack}_"): text for name, text in texts.items()}
+    width = max(map(len, short), default=0) + 2
+    for name, text in short.items():
+        yield name.ljust(width) + text
