@@ -749,7 +749,7 @@ class ServiceRollout(TypedDict):
     monitor_left_s: NotRequired[float]
     """Once all replicas are new and running: the remaining seconds of their `monitor` time."""
     outcome: NotRequired[str]
-    """After a change of a stack or of several services has failed: which release this one runs, and whether it is broken."""
+    """After a failed change of a stack or several services: which release this one runs, and whether it is broken."""
     remark: NotRequired[str]
     """After a success: what was unusual, such as a lack of memory."""
 

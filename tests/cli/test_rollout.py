@@ -133,7 +133,8 @@ def test_every_problem_is_reported_in_the_words_of_the_status(sentence, capsys):
     code = rollout.follow_services(answers, [service_view(name=name)], 900)
 
     assert code == ({"service", "fails_after_s"} <= found.keys())
-    assert (sentence in capsys.readouterr().err) == (found["severity"] != "notice" or code == 1)
+    is_shown = found["severity"] != "notice" or found["kind"] == "out-of-memory"
+    assert (sentence in capsys.readouterr().err) == (is_shown or code == 1)
 
 
 def test_what_happened_before_the_deployment_is_no_failure_of_it():

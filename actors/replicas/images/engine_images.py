@@ -50,7 +50,7 @@ class EngineImages:
         self.sources = ImageSources(context, kind, runtime, calls, self.pulls, refresh)
         # A bound `context.now_ns` would not follow a scenario that makes the clock wrong.
         self.keeper = ImageKeeper(self.sources.pull, self._refuse, lambda: context.now_ns())
-        self.newest = NewestImages(self.sources.look_up, calls, refresh)
+        self.newest = NewestImages(self.sources, calls, refresh)
         self._inventory = ImageInventory(context, table, calls, refresh, report, self.keeper)
         self._uploads = ImageUploads(context, runtime, calls, self.keeper)
 

@@ -8,24 +8,22 @@ from functools import partial
 from msgspec.structs import replace
 
 from ...runtimes.interface import ImageHere, RuntimeImages
-from ...state.specs.service import ServiceSpec
 from ...state.values.records import ImageLookup
 from ..engine_messages import CallResult, ImageAnswer
 from ..runtime_calls import RuntimeCalls
+from .sources import ImageSources
 
 _Done = Callable[[CallResult[str]], None]
-Ask = Callable[[ServiceSpec, str, str, _Done], None]
-"""(spec, pinned image, cluster, function that receives the result)"""
 _Key = tuple[str, str, int]
 
 
 class NewestImages:
     """The questions of all clusters, and the answers until nobody asks any more."""
 
-    def __init__(self, ask: Ask, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
+    def __init__(self, sources: ImageSources, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
         self._refresh = refresh
         self._calls = calls
-        self._ask = ask
+        self._sources = sources
         self._asked: dict[_Key, ImageLookup] = {}
         self._answers: dict[_Key, ImageAnswer | None] = {}
         """None while the engine is being asked."""
@@ -46,15 +44,16 @@ class NewestImages:
         """Answer with an image that the user has brought, or else with the one that the service has."""
         spec, pinned = lookup.template.spec, lookup.template.image
         if spec.pull_policy == "always" or not lookup.brought:
-            self._ask(spec, pinned, cluster, done)
+            self._sources.look_up(spec, pinned, cluster, done)
             return
 
         def ask_for_name(here: CallResult[ImageHere | None]) -> None:
-            # A machine that lacks the current image may have missed any number of releases.
-            outdated = lookup.brought if here.value is None else lookup.rejected
+            # If the service has run elsewhere, this machine may have missed any number of releases.
+            is_behind = here.value is None and self._sources.copies.has_other_engines
+            outdated = lookup.brought if is_behind else lookup.rejected
             # The name goes when an outdated image is pruned, which is no reason to pull.
             asked = replace(spec, pull_policy="never") if outdated else spec
-            self._ask(asked, pinned, cluster, partial(self._skip_outdated, lookup, outdated, done))
+            self._sources.look_up(asked, pinned, cluster, partial(self._skip_outdated, lookup, outdated, done))
 
         self._calls.run(RuntimeImages.find, pinned, "", lane="read", then=ask_for_name)
 

@@ -121,7 +121,7 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, s
     only_exposes = service.like_compose and spec.expose != service.spec.expose and is_same_template(service.spec, spec)
     template, is_scaling = service.template, command.scales or _only_scales(service.spec, spec)
     is_restored = bool(stack) and not command.looks_up  # A rollback comes with its images.
-    image = "" if is_restored else choose_kept_image(service, command, tables.rules)
+    image = "" if is_restored else choose_kept_image(tables, service, command)
     set_spec(tables, change, service, spec, scales=command.scales, kept_image=image)
     if service.template == template and not is_scaling:
         retry_failures(tables, change, service)

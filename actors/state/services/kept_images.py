@@ -23,13 +23,16 @@ def names_other_image(before: ServiceSpec, spec: ServiceSpec, *, is_deployment: 
     return is_deployment and spec.force_update not in (0, before.force_update)
 
 
-def choose_kept_image(service: Service, command: PutService, rules: int) -> str:
+def choose_kept_image(tables: ClusterTables, service: Service, command: PutService) -> str:
     """Return the image that a service keeps with this change. Empty if a host has to find out what its name means."""
     spec = command.spec
     asks_registry = command.looks_up and (command.pulls or spec.pull_policy == "always")
-    if rules < Rules.EDITS_KEEP_IMAGES or asks_registry or "sha256:" in spec.image:
+    if tables.rules < Rules.EDITS_KEEP_IMAGES or asks_registry or "sha256:" in spec.image:
         return ""
-    return "" if names_other_image(service.spec, spec, is_deployment=command.looks_up) else service.next_image
+    before, image, removed = service.spec, service.next_image, tables.removed.get(service.name)
+    if not service.version and command.looks_up and removed is not None and removed.brought_images:
+        before, image = removed.definition.spec, removed.definition.image  # As after `down`.
+    return "" if names_other_image(before, spec, is_deployment=command.looks_up) else image
 
 
 def record_brought(service: Service, name: str, image: str, rules: int) -> None:

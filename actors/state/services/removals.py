@@ -34,8 +34,10 @@ def keep_service(tables: ClusterTables, change: Change, service: Service) -> Non
         return
     earlier = tables.removed.pop(service.name, None)  # The records stay in the order of their expiry.
     keeps_data = not service.spec.is_job or (earlier is not None and earlier.data_number is not None)
+    definition = describe_service(tables, service)
     tables.removed[service.name] = RemovedService(
-        definition=describe_service(tables, service),
+        definition=definition,
+        brought_images=service.brought_images if definition.image == service.next_image else (),
         index=change.index,
         stack=service.stack,
         data_number=service.data_number if keeps_data else None,

@@ -133,6 +133,7 @@ class ClusterTables:
             service.inherited_number, service.has_volumes = removed.data_number, removed.definition.has_volumes
             service.declared_volumes = tuple([DeclaredVolume(name=volume) for volume in removed.shared_volumes])
             service.hostnames = removed.definition.hostnames
+            service.brought_images = removed.brought_images
             volume_places.forget_lost_slots(self, name)
         return service
 

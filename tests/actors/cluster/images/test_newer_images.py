@@ -12,6 +12,7 @@ from raftyard.actors.requests import (
     ChangeService,
     ChangeStack,
     DescribeService,
+    RemoveStack,
     RestartService,
     RollBackService,
     UpdateNodeRequest,
@@ -350,3 +351,25 @@ def test_an_edited_cron_service_keeps_its_image(yard: Machines) -> None:
     yard.rest()
     yard.until(lambda: yard.images(), 90)
     assert yard.images() == before
+
+
+def test_a_stack_that_returns_after_its_removal_has_its_image_unless_there_is_a_new_one(yard: Machines) -> None:
+    def deploy_anew(*, pulls: bool = False) -> list[str]:
+        yard.ask(RemoveStack(stack="shop"))
+        yard.rest()
+        if pulls:
+            bring_image(yard)
+        yard.stack(web=web)
+        yard.rest()
+        return yard.images("shop_web")
+
+    web = {"image": NAME, "deploy": {"placement": {"constraints": ["node.id==node_0"]}}}
+    yard.stack(web=web)
+    yard.rest()
+    good, rejected = yard.images("shop_web"), bring_image(yard)
+    yard.stack(web=web)
+    yard.until_all_have(rejected, "shop_web", many=1)
+    yard.ask(RollBackService(service="shop_web"))
+    yard.rest()
+    assert deploy_anew() == good
+    assert deploy_anew(pulls=True) == [yard.registry.newest(NAME)]
