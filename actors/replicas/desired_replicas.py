@@ -125,6 +125,7 @@ def _replicas(
             attempt=template.attempt,
             has_docker_networks=template.has_docker_networks,
             kept_image=template.kept_image,
+            is_name_rejected=template.is_name_rejected,
             awaits_lookup=template.awaits_lookup,
             must_reopen_ports=template.must_reopen_ports,
             port_aliases=template.port_aliases,

@@ -80,6 +80,7 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     attempt: int = 0
     has_docker_networks: bool = False
     kept_image: str = ""
+    is_name_rejected: bool = False
     awaits_lookup: bool = False
     must_reopen_ports: bool = False
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 import msgspec
 
@@ -11,6 +11,7 @@ from .nodes.hosts import Hosts
 from .rules import Rules
 from .services import major_upgrades, standbys
 from .specs.backups import VolumeBackup
+from .specs.service import ServiceSpec
 from .specs.volumes import LOST, Volume, is_anonymous
 from .tables.volume_backups import BackupRecord
 from .tables.volume_moves import MovingVolumes
@@ -132,12 +133,22 @@ def continue_backups(state: ClusterState, backups: ClusterBackups, key: SshKey |
 def move_repository(state: ClusterState, former: str, current: VolumeBackup) -> None:
     """Let volumes find their repository with the address and the credentials that it has now."""
     access = {"to": current.to, "password": current.password, "env": current.env}
-    for service in state._tables.services:
+
+    def move_backups(spec: ServiceSpec) -> ServiceSpec:
         backups = [
             msgspec.structs.replace(backup, **access) if backup.is_in(former) else backup
-            for backup in service.spec.backups
+            for backup in spec.backups
         ]
-        service.spec = msgspec.structs.replace(service.spec, backups=tuple(backups))
+        return msgspec.structs.replace(spec, backups=tuple(backups))
+
+    rewrite_specs(state, move_backups)
+
+
+def rewrite_specs(state: ClusterState, rewrite: Callable[[ServiceSpec], ServiceSpec]) -> None:
+    """Adapt all services to a restored cluster, and their releases, so that no rollback undoes that."""
+    for service in state._tables.services:
+        service.spec = rewrite(service.spec)
+    state._tables.releases.rewrite_specs(rewrite)
 
 
 def _to_be_listed(record: BackupRecord, rules: int) -> BackupRecord:

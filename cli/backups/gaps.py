@@ -11,6 +11,7 @@ from raftyard.actors.state.services.image_lookups import is_local_image
 from raftyard.actors.state.specs.directories import contains, is_directory
 from raftyard.actors.state.specs.volumes import has_anonymous_volumes, is_among, name_of
 from raftyard.actors.state.tables.services import Service
+from raftyard.actors.state.tables.versions import pinned_image
 
 _BUILD = "build or load it, and run `raftyard up`"
 _OF_EVERY_MACHINE = ("/dev", "/proc", "/sys", "/run", "/var/run", "/etc/localtime", "/etc/timezone")
@@ -28,7 +29,7 @@ def list_gaps(states: Mapping[str, ClusterState], local_images: Collection[str])
     gaps = []
     for cluster, state in states.items():
         for service in state.service_table():
-            image, pinned = service.spec.image, dict(service.images).get(service.next_template, "")
+            image, pinned = service.spec.image, pinned_image(service)
             if image and is_local_image(pinned, service.spec):
                 gaps.append(Gap(f"the image {image}, which no registry has", _BUILD))
             elif pinned in local_images:

@@ -13,9 +13,10 @@ from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.runtimes.containers.access.mount_rules import SOCKETS
 from raftyard.actors.runtimes.permissions import Permission, Policy
 from raftyard.actors.state import ClusterState
+from raftyard.actors.state.recovery import rewrite_specs
 from raftyard.actors.state.specs import constraints
 from raftyard.actors.state.specs.directories import contains
-from raftyard.actors.state.specs.service import on_nodes
+from raftyard.actors.state.specs.service import ServiceSpec, on_nodes
 from raftyard.actors.state.specs.taken_over import with_taken_over
 from raftyard.actors.state.specs.ties import tie_of, with_tie
 from raftyard.actors.state.tables import exit_history
@@ -32,14 +33,16 @@ def tie_to_new_host(state: ClusterState) -> None:
     stacks = state.networking_table()
     for stack, networking in stacks.items():
         stacks[stack] = replace(networking, nodes=names)
-    for service in state.service_table():
-        spec = service.spec
+
+    def move_here(spec: ServiceSpec) -> ServiceSpec:
         if tie_of(spec):
             spec = with_tie(spec, names, as_label=spec.placement.tied_to is None)
         if spec.placement.taken_over:
             spec = with_taken_over(spec, replace(spec.placement.taken_over, nodes=names))
         rules = [on_nodes(names) if _selects_machine(rule) else rule for rule in spec.placement.constraints]
-        service.spec = replace(spec, placement=replace(spec.placement, constraints=tuple(rules)))
+        return replace(spec, placement=replace(spec.placement, constraints=tuple(rules)))
+
+    rewrite_specs(state, move_here)
 
 
 def _selects_machine(rule: str) -> bool:

@@ -12,6 +12,7 @@ from ...problems.words import sentence
 from ...responses import ProblemView
 from ...state.machine import ClusterState
 from ...state.specs.secrets_in_text import secrets_of
+from ...state.tables.versions import earlier_specs
 from .kinds import QuestionKind, Source, Value
 
 MAX_EARLIER_VERSIONS = 2
@@ -21,7 +22,7 @@ MAX_EARLIER_VERSIONS = 2
 def secrets_of_services(state: ClusterState, services: Iterable[str]) -> tuple[str, ...]:
     """List the secrets of these services, also of their earlier versions: the last output may predate a rollback."""
     records = [record for name in services if (record := state.service(name)) is not None]
-    earlier = [spec for record in records for _, spec in record.earlier[-MAX_EARLIER_VERSIONS:]]
+    earlier = [spec for record in records for spec in [*earlier_specs(record).values()][-MAX_EARLIER_VERSIONS:]]
     return secrets_of([*[record.spec for record in records], *earlier])
 
 

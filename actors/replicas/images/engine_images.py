@@ -88,6 +88,7 @@ class EngineImages:
         versions = {replica.service_version: None for replica in replicas}
         self.sources.with_volumes = {key: paths for key, paths in self.sources.with_volumes.items() if key in versions}
         self.keeper.want(replicas)
+        self.keeper.forget_unwanted(replicas)
         assignments = self._table.assignments.values()
         self.newest.want([(node.cluster, lookup) for node in assignments for lookup in node.lookups])
 

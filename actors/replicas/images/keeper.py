@@ -91,6 +91,12 @@ class ImageKeeper:
         self._pull(spec, pinned_as, done)
         return False
 
+    def forget_unwanted(self, replicas: Iterable[DesiredReplica]) -> None:
+        """Look again for the other images when they are next needed. Somebody may prune them, and a rollback must not
+        stop a replica for an image that is gone."""
+        wanted = {replica.image for replica in replicas}.union(filter(None, self._pins.values()))
+        self._is_here = {image: is_here for image, is_here in self._is_here.items() if image in wanted or not is_here}
+
     def pins(self, cluster: str) -> tuple[tuple[str, int, str], ...]:
         """List the (service, version, image) that should be added to the cluster's log."""
         return tuple(
@@ -120,7 +126,10 @@ class ImageKeeper:
             nonlocal copying
             copying = result.copying
             if result.problem in ("refused", "gone") and is_local and "sha256:" not in name:
-                self._pull(msgspec.structs.replace(replica.spec, pull_policy="never"), replica, looked_up_by_name)
+                if replica.is_name_rejected:
+                    finish(result.problem, _explain_missing(replica, copying))
+                else:
+                    self._pull(msgspec.structs.replace(replica.spec, pull_policy="never"), replica, looked_up_by_name)
                 return
             if not result.problem and result.value.startswith("sha256:"):
                 self._names_here[replica.image] = result.value

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..rules import Rules
+from ..tables.versions import earlier_specs
 from ..values.commands import PutStack
 from .holdings import Holding, Taken, addresses_of, names_of
 
@@ -36,7 +37,7 @@ def remember_stack(tables: ClusterTables, service: Service) -> None:
     """A service is being removed, perhaps the last one of its stack. Its volumes stay, and still belong to that."""
     if tables.rules >= Rules.OWNERS_ARE_RECORDED:
         return
-    specs = service.spec, *[spec for _, spec in service.earlier]
+    specs = service.spec, *earlier_specs(service).values()
     if service.stack and service.stack not in tables.former_stacks and any(spec.volumes for spec in specs):
         tables.former_stacks = *_with_volumes(tables), service.stack
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from ..rules import Rules
 from ..specs.containers import name_in_stack
 from ..specs.service import ServiceSpec
+from ..tables.versions import earlier_specs
 from ..values.owners import OwnerRecord
 from ..values.records import Refused
 from .holdings import Holding, Taken, holdings_of, names_of
@@ -64,7 +65,7 @@ def adopt(tables: ClusterTables) -> None:
     have left. Those whose names fit several stacks get no owner."""
     services = [service for service in tables.services if service.stack]
     _add(tables, [one for service in services for one in _declared(service.spec, service.stack)])
-    earlier = [(spec, service.stack) for service in services for _, spec in service.earlier]
+    earlier = [(spec, service.stack) for service in services for spec in earlier_specs(service).values()]
     _add(tables, [one for spec, stack in earlier for one in _declared(spec, stack)])
     stacks = {*tables.former_stacks, *[service.stack for service in services]}
     used = Taken([one for service in tables.services for one in names_of(service.spec, service.stack)])

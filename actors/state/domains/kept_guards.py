@@ -15,6 +15,7 @@ from ..rules import Rules
 from ..specs.domains import DEFAULT_PORT, find_route, port_of, wildcard_of, with_ports
 from ..specs.service import Domain, HostPort, ServiceSpec, is_same_template
 from ..tables.services import Service
+from ..tables.versions import earlier_specs
 from ..values.removals import RemovedService
 
 
@@ -65,7 +66,7 @@ def keep_guards_since(restored: ServiceSpec, service: Service, version: int, rul
     """Apply `keep_guards` to an earlier version of a service. A guard that is missing now returns as it was last,
     unless it was removed after the undone change, and without a release."""
     routes = {_address(route): route for route in restored.domains}
-    later = [*[spec for number, spec in service.earlier if number > version], service.spec]
+    later = [*[spec for number, spec in earlier_specs(service).items() if number > version], service.spec]
     for before, after in pairwise([later[0], *later]):
         guards_before = {_address(route): (route.password, route.allow) for route in before.domains}
         for route in after.domains:
@@ -102,7 +103,7 @@ def spec_before_release(service: Service, rules: int) -> ServiceSpec:
     """Return the spec that undoes the last release of a service, with the guards that it has to keep."""
     assert service.previous is not None, "there is nothing to roll back to"
     template, spec = service.previous
-    version = max([number for number, earlier in service.earlier if earlier == spec], default=template)
+    version = max([number for number, earlier in earlier_specs(service).items() if earlier == spec], default=template)
     return keep_guards_since(spec, service, version, rules)
 
 

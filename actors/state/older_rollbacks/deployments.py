@@ -198,8 +198,9 @@ def adopt_unfinished(tables: ClusterTables) -> None:
         tables.previous_deployments[stack] = replace(target, on_trial=tuple(on_trial))
 
 
-def forget_deployments(tables: ClusterTables, services: Collection[str]) -> None:
+def forget_deployments(tables: ClusterTables, expired: Collection[str]) -> None:
     """Forget deployments with these services, which a rollback would start without their data."""
+    services = {name for name in expired if tables.services.find(name) is None}
     tables.previous_deployments = {
         stack: previous
         for stack, previous in tables.previous_deployments.items()

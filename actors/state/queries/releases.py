@@ -66,9 +66,8 @@ class ReleaseQueries:
             return []
         if index not in (0, newest.origin.index, history.last_change.index):
             return []
-        # If automatic rollbacks have left nothing of it, a rollback would undo the release before.
-        if all(name in history.versions and history.versions[name][-1].is_fallback for name in newest.changes):
-            return []
+        if reading.read_stack(self._tables, stack).is_undone_automatically():
+            return []  # A rollback would undo the release before.
         try:
             return [*choose_rollback(self._tables, RollbackRequest(stack)).changes]
         except Refused:

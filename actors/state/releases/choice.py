@@ -84,7 +84,7 @@ def _choose_for_stack(timeline: Timeline, number: int | None) -> Rollback:
 def _find_target(timeline: Timeline) -> Target | None:
     for release in reversed(_list_candidates(timeline)):
         target = _select_versions(timeline, release)
-        if would_change_stack(timeline, target):
+        if target.versions and would_change_stack(timeline, target):
             return _with_removed_since(timeline, target)
     return None
 

@@ -79,7 +79,8 @@ def plan_stack(timeline: Timeline, target: Target) -> Rollback:
     for name, version in versions.items():
         if version is not recorded.get(name):  # It is from another release, and passes the ones in between, too.
             versions |= _pass_releases(timeline, {name: version}, after=version.release)
-    staying = {name: version for name, version in _running(timeline).items() if name not in (*versions, *leaving)}
+    concerned = {*versions, *leaving}
+    staying = {name: version for name, version in _running(timeline).items() if name not in concerned}
     versions = _keep_present_settings(timeline, _pass_releases(timeline, versions, after=release.number))
     if not versions and not leaving:
         raise Refused("invalid", f"no service of release {release.number} can return; choose another release")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import Literal
 
 from ..services.outcomes import observe_version
@@ -46,6 +47,12 @@ class Timeline(ReleaseHistory):
         outcomes = [self.judge_version(*changed) for changed in self.changed_versions(release).items()]
         worst_first: list[ReleaseOutcome] = ["failed", "crashing", "overtaken", "in-progress", "worked"]
         return min(outcomes, key=worst_first.index) if outcomes else "worked"
+
+    def is_undone_automatically(self) -> bool:
+        """Check whether the newest releases have failed, and automatic rollbacks have left nothing of them."""
+        failed = takewhile(lambda release: self.judge_release(release) != "worked", reversed(self.releases))
+        last_versions = [self.last_version(name) for release in failed for name in release.changes]
+        return bool(last_versions) and all(version and version.is_fallback for version in last_versions)
 
 
 def read_stack(tables: ClusterTables, stack: str) -> Timeline:

@@ -110,6 +110,8 @@ class _Recorder:
     def _record_service(self, service: Service) -> None:
         name, last = service.name, self._history.last_version(service.name)
         now = capture_version(service, self._release.number)
+        if last is not None and name in self._newest.absent:
+            self._add_returned(name, last)
         is_rollback = isinstance(self._command, c.RestoreRelease)
         # What a rollback brings back has to work again before the rollback counts as done.
         if last is None or name not in self._newest.services or (is_rollback and last.service_number != service.number):
@@ -130,6 +132,15 @@ class _Recorder:
             has_same_replicas = (last.service_number, last.template) == (now.service_number, now.template)
             self._history.add_version(name, replace(now, runs=last.runs if has_same_replicas else Runs()))
             self._changes[name] = fields
+
+    def _add_returned(self, name: str, version: Version) -> None:
+        """After `down`, `up web` and `up`, a rollback has to undo the change of web, and not remove the others."""
+        releases = self._history.releases
+        for position, release in enumerate(releases):
+            if name in release.absent:
+                absent = tuple([other for other in release.absent if other != name])
+                releases[position] = replace(release, services=release.services | {name: version.id}, absent=absent)
+        self._newest = releases[-1]
 
     def _compare(self, service: Service, last: Version, now: Version) -> tuple[str, ...]:
         spec, is_changed = now.spec, service.updated_index == self._change.index
@@ -203,7 +214,9 @@ class _Recorder:
             ids = release.services | {name: ids[name] for name in self._changes}
             history.releases[-1] = replace(release, services=ids, changes=release.changes | self._changes)
         else:
-            removed = {name: REMOVED for name in self._newest.services if name not in ids}
+            keeps = set(self._command.keeps) if isinstance(self._command, c.PutStack) else set()
+            gone = [name for name in (*self._newest.services, *self._newest.absent) if name not in ids]
+            removed = {name: REMOVED for name in gone if name not in keeps}
             withdrawn = {
                 service.name: withdrawn_volumes(tables.services, service, service.spec) for service in services
             }
@@ -211,6 +224,7 @@ class _Recorder:
                 release,
                 services=ids,
                 changes=self._changes | removed,
+                absent=tuple([name for name in gone if name in keeps]),
                 rescaled=self._rescaled if self._stack else {},
                 withdrawn_volumes={name: volumes for name, volumes in withdrawn.items() if volumes},
             )

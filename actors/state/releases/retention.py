@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from msgspec.structs import replace
 
 from ..access.domain_guards import guards_of
 from ..tables.cluster_tables import ClusterTables
-from ..tables.releases import ReleaseHistory, subject_of
+from ..tables.releases import ReleaseHistory
 from ..values.releases import Version
-from ..values.removals import RemovedService
 from .guards import keep_passed_guards
-from .reading import Timeline
+from .reading import Timeline, list_services
 
 MAX_RELEASES = 10
 KEPT_WORKING = 2
@@ -23,7 +20,7 @@ def forget_old_releases(tables: ClusterTables, stack: str, history: ReleaseHisto
     """Drop a release if there are too many, and the versions that only it had."""
     if len(history.releases) <= MAX_RELEASES:
         return
-    timeline = Timeline(tables, stack, history, [])
+    timeline = Timeline(tables, stack, history, list_services(tables, stack) if stack else [])
     working = [release.number for release in history.releases if timeline.judge_release(release) == "worked"]
     oldest = next(release for release in history.releases if release.number not in working[-KEPT_WORKING:])
     history.releases.remove(oldest)
@@ -38,15 +35,17 @@ def forget_old_releases(tables: ClusterTables, stack: str, history: ReleaseHisto
     _drop_versions(history, {name: ids for name, ids in unneeded.items() if ids})
 
 
-def forget_expired(tables: ClusterTables, expired: Iterable[RemovedService]) -> None:
+def forget_expired(tables: ClusterTables) -> None:
     """Drop the specs and secrets of removed services whose data is gone."""
-    for removed in expired:
-        name, history = removed.definition.name, tables.releases.of_stack(removed.stack)
-        tables.releases.crashing.pop(name, None)
-        if history is not None and name in history.versions:
-            _forget_service(history, name)
-            if not history.versions:
-                del tables.releases.histories[subject_of(removed.stack)]
+    for (stack, service), history in list(tables.releases.histories.items()):
+        for name in list(history.versions):
+            # Another stack may have a service with this name by now.
+            holders = tables.services.find(name), tables.removed.get(name)
+            if not any(holder is not None and holder.stack == stack for holder in holders):
+                _forget_service(history, name)
+        if not history.versions:
+            del tables.releases.histories[stack, service]
+    tables.releases.crashing = {name: None for name in tables.releases.crashing if tables.services.find(name)}
 
 
 def _forget_service(history: ReleaseHistory, name: str) -> None:

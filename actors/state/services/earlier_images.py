@@ -29,6 +29,8 @@ def _rollback_targets(tables: ClusterTables) -> Iterator[tuple[str, ServiceSpec]
     for service in tables.services:
         if service.version > 1:
             yield from list_earlier_images(service)
+        if service.previous is not None:
+            yield pinned_image(service, service.previous[0]), service.previous[1]
     for history in tables.releases.histories.values():
         for versions in history.versions.values():
             yield from [(version.image, version.spec) for version in versions[:-1]]

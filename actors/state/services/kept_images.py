@@ -11,6 +11,7 @@ from ..rules import Rules
 from ..specs.service import ServiceSpec
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
+from ..tables.versions import list_earlier_images
 from ..values.commands import PutService
 
 MAX_BROUGHT = 10
@@ -58,8 +59,7 @@ def list_rejected(service: Service) -> tuple[str, ...]:
 def adopt_earlier_images(tables: ClusterTables) -> None:
     """Record what users had brought before the rules did so. An image that has returned came with a rollback."""
     for service in tables.services:
-        specs = dict(service.earlier)
-        earlier = [(specs[version].image, image) for version, image in service.earlier_images if version in specs]
+        earlier = [(spec.image, image) for image, spec in list_earlier_images(service)]
         for name, image in dict.fromkeys([*earlier, (service.spec.image, service.next_image)]):
             if image:
                 record_brought(service, name, image, tables.rules)

@@ -32,8 +32,8 @@ def observe_version(tables: ClusterTables, service: Service, version: Version) -
     progress = version.progress
     if progress != "worked" and not service.is_stopped:
         observed = _observe_progress(tables, service)
-        # Trying again does not take a failure back before it has succeeded.
-        if progress != "failed" or observed == "worked":
+        # Restarting or trying again takes nothing back before there is a result.
+        if progress == "pending" or observed in ("worked", "failed"):
             progress = observed
     return replace(version, progress=progress, runs=_observe_runs(tables, service, version.runs, tables.clock_ms))
 
@@ -53,7 +53,7 @@ def _observe_progress(tables: ClusterTables, service: Service) -> Progress:
     if served.is_up(tables, service) or not spec.replicas:
         return "worked"
     if service.history:
-        return "failed"
+        return "worked" if served.has_served(tables, service) else "failed"
     return "pending" if served.is_held_back(tables, service) else "starting"
 
 
@@ -76,7 +76,7 @@ def _has_lasted(duration_ms: int, runs: Runs) -> bool:
 def record_outcome(tables: ClusterTables, service: Service) -> None:
     """Store what the replicas of a service show. Must be called before a change ends them."""
     if (version := _find_current(tables, service)) is not None:
-        store_current(tables, service, observe_version(tables, service, version))
+        _store_current(tables, service, observe_version(tables, service, version))
 
 
 def record_crashes(tables: ClusterTables, service: Service, count: int, duration_ms: int) -> None:
@@ -94,9 +94,7 @@ def record_crashes(tables: ClusterTables, service: Service, count: int, duration
         runs = Runs(has_lasted=True)
     elif is_given_up or is_repeated:
         runs = replace(runs, keeps_crashing=True)
-    # A new service has no update whose end would have been recorded.
-    has_run = service.update is None and duration_ms > 1_000 * service.spec.update.monitor_s
-    store_current(tables, service, replace(version, runs=runs, progress="worked" if has_run else version.progress))
+    _store_current(tables, service, replace(version, runs=runs))
 
 
 def list_recovered(tables: ClusterTables, now_ms: int) -> list[Service]:
@@ -122,7 +120,7 @@ def _find_current(tables: ClusterTables, service: Service) -> Version | None:
     return version if version.template == service.next_template else None
 
 
-def store_current(tables: ClusterTables, service: Service, version: Version) -> None:
+def _store_current(tables: ClusterTables, service: Service, version: Version) -> None:
     """Store what has been learned about the current version of a service."""
     table = tables.releases
     history = table.histories.setdefault(subject_of(service.stack, service.name), table.of_service(service))

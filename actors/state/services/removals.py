@@ -14,6 +14,7 @@ from ..specs.service import is_temporary
 from ..specs.volumes import Volume, anonymous_in_slot, has_anonymous_volumes, is_anonymous, slot_with
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, with_count_of
+from ..tables.versions import pinned_image
 from ..tables.volume_places import anonymous_places
 from ..values.changes import Change
 from ..values.removals import KEPT_DAYS, Definition, RemovedService
@@ -59,7 +60,7 @@ def describe_service(tables: ClusterTables, service: Service) -> Definition:
     return Definition(
         name=service.name,
         spec=spec,
-        image=dict(service.images).get(template, ""),
+        image=pinned_image(service, template),
         has_volumes=service.has_volumes,
         token_guards=service.token_guards,
         withdrawn_volumes=withdrawn_volumes(tables.services, service, spec),
@@ -80,9 +81,8 @@ def waits_for_time(tables: ClusterTables, now_ms: int) -> bool:
     return now_ms >= min(oldest.until_ms, tables.clock_ms + CLOCK_INTERVAL_MS)
 
 
-def expire_removals(tables: ClusterTables, change: Change) -> list[RemovedService]:
-    """Start the period of new records, and forget the records whose period is over. Returns those of them whose
-    services have not come back."""
+def expire_removals(tables: ClusterTables, change: Change) -> list[str]:
+    """Start the period of new records, and forget the records whose period is over. Returns their names."""
     if not waits_for_time(tables, tables.clock_ms):
         return []
     with_data = {slot_with(name)[0] for name in tables.volumes.places if is_anonymous(name)}
@@ -92,13 +92,12 @@ def expire_removals(tables: ClusterTables, change: Change) -> list[RemovedServic
             tables.removed[name] = replace(removed, until_ms=tables.clock_ms + KEPT_MS)
         elif removed.until_ms <= tables.clock_ms:
             expired.append(name)
-    gone = [tables.removed[name] for name in dict.fromkeys(expired) if tables.services.find(name) is None]
     for name in dict.fromkeys(expired):
         for volume in _kept_volumes(tables, name) if name in with_data else ():
             del tables.volumes.places[volume]
             change.emit("volume-expired", volume=volume, service=name)
         del tables.removed[name]
-    return gone
+    return expired
 
 
 def _kept_volumes(tables: ClusterTables, name: str) -> list[str]:

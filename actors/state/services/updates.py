@@ -20,7 +20,7 @@ from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
 from ..specs.update_defaults import has_canary, is_undone_without_canary, rollback_policy, update_policy
 from ..tables.services import Service, UpdateStatus, is_completed, with_count_of
 from ..tables.tasks import Tasks
-from ..tables.versions import remember_image
+from ..tables.versions import pinned_image, remember_image
 from ..values.changes import Change
 from ..values.records import Listening, ServiceRecord
 from ..values.task_states import TaskState
@@ -171,8 +171,8 @@ def _is_undone_on_failure(service: Service, rules: int) -> bool:
         return False  # The user has rejected the previous version.
     if action:
         return action == "rollback" and (update.previous_ran or served.has_way_back(service))
-    (template, spec), images = service.previous, dict(service.images)
-    is_restart = is_same_template(spec, service.spec) and images.get(template) == images.get(service.template)
+    template, spec = service.previous
+    is_restart = is_same_template(spec, service.spec) and pinned_image(service, template) == pinned_image(service)
     return update.previous_ran and is_undone_without_canary(service) and not is_restart
 
 
@@ -183,15 +183,14 @@ def roll_back(
     replicas is not part of a version, except in older logs."""
     previous = service.previous
     assert previous is not None, "there is nothing to roll back to"
-    images = dict(service.images)
-    image = images.get(previous[0]) if change.rules >= Rules.VERSIONS_KEEP_IMAGES else None
+    image = pinned_image(service, previous[0]) if change.rules >= Rules.VERSIONS_KEEP_IMAGES else ""
     remember_image(service, change.rules)
     if change.rules >= Rules.ROLLBACKS_KEEP_GUARDS:
         guarded = spec_before_release(service, change.rules)
         if change.rules >= Rules.TIES_ARE_KEPT:
             guarded = keep_in_rollback(guarded, service.spec)
         # Replicas that publish a port which is now behind a guard, or direct, cannot stay.
-        template = service.template if image in (None, images.get(service.template)) else service.version + 1
+        template = service.template if image in ("", pinned_image(service, service.template)) else service.version + 1
         previous = previous[0] if is_same_template(guarded, previous[1]) else template, guarded
     spec = with_count_of(previous[1], service) if keeps_count else previous[1]
     is_renewed = previous[0] != service.template and is_same_template(previous[1], service.spec)
@@ -224,8 +223,8 @@ def become(
     service.become(spec, index, scales=scales)
     if is_new or service.template == before[0]:
         return False
-    previous, images = service.previous, dict(service.images)
-    if previous is not None and is_same_template(previous[1], spec) and image in ("", images.get(previous[0])):
+    previous = service.previous
+    if previous and is_same_template(previous[1], spec) and image in ("", pinned_image(service, previous[0])):
         service.template = previous[0]
     elif keeps_previous:
         return True

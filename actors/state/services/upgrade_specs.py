@@ -14,6 +14,7 @@ from ..specs.service import ServiceSpec
 from ..specs.volumes import name_of, staying_mounts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
+from ..tables.versions import pinned_image
 from ..values.major_upgrades import Edition, major_version
 from .temporary import spec_beside
 
@@ -23,7 +24,7 @@ _SUFFIX = re.compile(r"-(?:pg\d{1,3}|upgraded)(?:-\d{1,6})?$")
 
 
 def current_edition(service: Service) -> Edition:
-    [mount], pinned = staying_mounts(service.spec.volumes), dict(service.images).get(service.template, "")
+    [mount], pinned = staying_mounts(service.spec.volumes), pinned_image(service, service.template)
     return Edition(image=service.spec.image, mount=mount, volume=name_of(mount, service.stack), pinned=pinned)
 
 

@@ -40,13 +40,9 @@ def earlier_image(service: Service, number: int) -> str:
 
 
 def list_earlier_images(service: Service) -> list[tuple[str, ServiceSpec]]:
-    """List the images to which `--to-version` or an automatic rollback can return, each with its spec."""
+    """List the known images of the earlier specs, each with its spec, oldest first."""
     images = dict(service.earlier_images)
-    listed = [(images[number], spec) for number, spec in service.earlier if number in images]
-    if service.previous is not None:
-        template, spec = service.previous
-        listed.append((pinned_image(service, template), spec))
-    return listed
+    return [(images[number], spec) for number, spec in service.earlier if number in images]
 
 
 def remember_image(service: Service, rules: int) -> None:

@@ -15,6 +15,7 @@ from ..values.copies import Pool
 from ..values.task_states import TaskState
 from . import exit_history
 from .tasks import Task, Tasks
+from .versions import pinned_image
 from .volumes import VolumeTable
 
 if TYPE_CHECKING:
@@ -148,7 +149,7 @@ def image_is_known(tables: ClusterTables, service: Service, *, has_volumes: bool
     """The image of a service declares volumes, or none. Its containers are created after this. Returns whether this is
     new."""
     if has_volumes and tables.rules >= Rules.VANISHED_VOLUMES_WAIT:
-        service.image_with_volumes = dict(service.images).get(service.template, "")
+        service.image_with_volumes = pinned_image(service, service.template)
     if tables.rules < Rules.VOLUMES_ARE_RECORDED or service.has_volumes == has_volumes:
         return False
     service.has_volumes = has_volumes

@@ -7,6 +7,7 @@ import msgspec
 from ..rules import Rules
 from ..services.earlier_images import list_next_rollback_images, may_be_local_image
 from ..services.image_lookups import lookups_of
+from ..services.kept_images import list_rejected
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
 from ..services.restarts_in_place import list_restarted_templates, list_unplaced_slots
 from ..services.updates import must_reopen_ports, need_to_listen
@@ -18,6 +19,7 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
 from ..tables.successors import wait_for_another
 from ..tables.tasks import TaskRun, Tasks
+from ..tables.versions import earlier_specs, pinned_image
 from ..values.records import AssignedTasks, Assignments, NodeRecord, Template
 from ..values.task_states import TaskState
 from ..volumes.known_data import expected_volumes
@@ -132,7 +134,7 @@ def _templates(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun], tas
 def _with_current_domains(template: Template, service: Service) -> Template:
     """Let the replicas of another version keep serving the domains that now lead to another port."""
     # An update replaces its previous version, and a rollback the last one.
-    version, before = service.previous or (service.earlier or ((0, service.spec),))[-1]
+    version, before = service.previous or [(0, service.spec), *earlier_specs(service).items()][-1]
     if service.previous is not None and version != template.version:
         return template
     aliases = tuple([pair for pair in list_port_aliases(before, service.spec) if pair[0] in template.spec.ports])
@@ -143,7 +145,7 @@ def _with_current_domains(template: Template, service: Service) -> Template:
 
 def template_of_version(services: dict[int, Service], service: Service, version: int) -> Template:
     """What replicas of this version are created from."""
-    spec, image = service.template_at(version), dict(service.images).get(version, "")
+    spec, image = service.template_at(version), pinned_image(service, version)
     kept_image = service.kept_image[1] if version == service.kept_image[0] and not image else ""
     return Template(
         service=service.name,
@@ -152,6 +154,7 @@ def template_of_version(services: dict[int, Service], service: Service, version:
         spec=spec,
         image=image,
         kept_image=kept_image,
+        is_name_rejected=bool(list_rejected(service)),
         awaits_lookup=bool(kept_image) and service.is_looking,
         stack=service.stack,
         siblings=_siblings(services, service) if _needs_names(spec) else (),

@@ -328,6 +328,8 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Whether a new image may yet take the place of that one."""
     is_spare: bool = False
     """No replica is coming. The host only keeps the image for a failover, if it has time and room."""
+    is_name_rejected: bool = False
+    """Whether the name of its image has come to mean one that was rolled back, which must not stand in for `image`."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -90,6 +90,8 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """See `Definition`."""
     document: str = ""
     variables: dict[str, str] = {}
+    absent: tuple[str, ...] = ()
+    """Services that its file has kept while they were down. They become part of it when they return."""
 
 
 class SavedReleases(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

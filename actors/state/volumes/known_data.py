@@ -15,6 +15,7 @@ from ..specs.service import runtime_of
 from ..specs.volumes import Owner, is_anonymous, of_slot, volumes_of
 from ..tables.cluster_tables import ClusterTables
 from ..tables.tasks import Tasks
+from ..tables.versions import pinned_image
 from ..tables.volume_places import mounted_by, tasks_with
 from ..values.task_states import TaskState
 from .backed_up import backed_up
@@ -31,7 +32,8 @@ def record_data(tables: ClusterTables, reported: Tasks) -> None:
         if runtime_of(spec, tables.nodes.records[task.node].runtimes) == "simulated":
             continue
         # After a rollback, `has_volumes` may describe another image.
-        is_declared = service.has_volumes and dict(service.images).get(task.version) == service.image_with_volumes
+        image = pinned_image(service, task.version)
+        is_declared = service.has_volumes and bool(image) and image == service.image_with_volumes
         owner = Owner(service.name, service.stack, is_declared, with_directories=False)
         for name in of_slot(volumes_of(spec, owner), task.slot):
             if name in places and not places[name].has_data:

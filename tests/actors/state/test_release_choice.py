@@ -5,6 +5,7 @@ import pytest
 from msgspec.structs import replace
 from released_stack import ReleasedStack
 
+from raftyard.actors.state.recovery import rewrite_specs
 from raftyard.actors.state.releases.wording import list_risks
 from raftyard.actors.state.services.removals import KEPT_MS
 from raftyard.actors.state.values import commands as c
@@ -91,6 +92,20 @@ def test_after_down_a_rollback_restores_what_was_removed_even_if_it_is_repeated(
     shop.do(c.RemoveStack(name="shop"))
     shop.do(shop.choose().command)
     assert shop.roll_back() == {"web": "2"}
+
+
+def test_services_that_follow_one_by_one_after_down_make_no_release(shop):
+    shop.deploy(web="1", worker="1")
+    shop.do(c.RemoveStack(name="shop"))
+    shop.deploy(web="2", keeps=("worker",))
+    shop.deploy(web="2", worker="1")
+    assert (shop.state.describe_changes("shop"), shop.roll_back()) == ({"web": "image 2"}, {"web": "1", "worker": "1"})
+
+
+def test_what_a_restore_of_the_cluster_adapts_is_not_rolled_back(shop):
+    shop.deploy(web="2")
+    rewrite_specs(shop.state, lambda spec: replace(spec, labels={"host": "new"}))
+    assert (shop.roll_back(), shop.state.service("web").spec.labels) == ({"web": "1"}, {"host": "new"})
 
 
 def test_another_image_under_the_same_name_after_down_is_a_release(shop):

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from engine_yard import EngineYard
 
+from raftyard.actors.errors import Conflict
 from raftyard.actors.replicas.engine import cleanup
 from raftyard.actors.replicas.images import keeper
 from raftyard.actors.requests import (
@@ -104,6 +105,28 @@ def test_the_previous_deployment_of_a_stack_keeps_its_build_beyond_the_versions_
     assert shop.builds() == [1, 2]
     shop.ask(RollBackStack(stack="shop"))
     shop.until_it_runs("sha256:1")
+
+
+def test_a_rollback_whose_build_is_gone_changes_nothing(shop: Shop) -> None:
+    shop.release(1)
+    version = shop.release(2)
+    del shop.engine.images.present["sha256:1"]
+    for request in (RollBackStack(stack="shop"), RollBackService(service=WEB)):
+        with pytest.raises(Conflict, match="no host has the earlier image of shop_web"):
+            shop.ask(request)
+    assert shop.version() == version
+
+
+@pytest.mark.parametrize("request_", [RollBackStack(stack="shop"), RollBackService(service=WEB)])
+def test_a_rollback_whose_image_turns_out_to_be_gone_stops_no_replica(apart: Shop, request_: Any) -> None:
+    apart.release(1)
+    apart.release(2)
+    running = [replica.id for replica in apart.runner.seen()]
+    for engine in (apart.engine, apart.runner):
+        engine.images.present.pop("sha256:1", None)
+    apart.ask(request_)
+    apart.run(60)
+    assert [replica.id for replica in apart.runner.seen() if replica.state == "running"] == running
 
 
 def test_a_service_without_replicas_keeps_its_previous_build(shop: Shop) -> None:

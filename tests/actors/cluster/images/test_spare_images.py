@@ -230,9 +230,11 @@ def test_copies_follow_updates_and_are_removed_once_no_service_needs_them(hosts:
     for number in range(EARLIER_KEPT + 1):
         hosts.ask("a", ChangeService(service="web", body={"image": "web", "env": {"NUMBER": str(number)}}))
     hosts.run(60)
-    assert (hosts.holders(FIRST), hosts.holders(SECOND)) == ("", "ac"), "a rollback skips versions that never served"
-    hosts.ask("a", ChangeService(service="web", body={"image": "web"}))
-    hosts.until(lambda: not hosts.holders(SECOND), 60)
+    assert (hosts.holders(FIRST), hosts.holders(SECOND)) == ("ac", "ac"), "the last two versions that worked stay"
+    for image, forgotten in (("web:2", FIRST), ("web:3", SECOND)):
+        hosts.ask("a", ChangeService(service="web", body={"image": image}))
+        hosts.run(60)
+        assert not hosts.holders(forgotten)
 
 
 def test_a_service_without_replicas_keeps_two_copies_under_the_next_leader(hosts: Hosts) -> None:
