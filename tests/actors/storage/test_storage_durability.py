@@ -12,8 +12,9 @@ from raftyard.actors import Live, Replicated
 from raftyard.actors.raft.core import Restored
 from raftyard.actors.raft.events import Persist, StorageDone
 from raftyard.actors.storage import durable_files, folder as folders
+from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.checked_file import write_checked
-from raftyard.actors.storage.sqlite import WAL_BYTES, SqliteStorage
+from raftyard.actors.storage.sqlite import MAX_ROWS, WAL_BYTES, SqliteStorage
 from raftyard.cli.backups.files import CannotCopy, backup
 
 
@@ -130,4 +131,18 @@ def test_the_write_ahead_log_is_shortened_after_another_program_has_read_the_fil
         assert write(40) > 2 * WAL_BYTES
     write(10)
     assert write(10) <= WAL_BYTES
+    storage.close()
+
+
+@pytest.mark.parametrize("count", [2, MAX_ROWS, MAX_ROWS + 1])
+def test_a_write_whose_last_entry_fails_stores_none(tmp_path: Path, count: int) -> None:
+    storage = SqliteStorage(tmp_path / "node.sqlite", "0", "node", Restored.bootstrap(("node",)))
+    before = storage.load()
+    with closing(sqlite3.connect(storage.path)) as other:
+        refusal = "BEGIN SELECT RAISE(ABORT, 'no room'); END"
+        other.execute(f"CREATE TRIGGER refuse BEFORE INSERT ON log WHEN NEW.idx = {count} {refusal}")
+    done = StorageDone(sequence=1, index=count, term=1, incarnation=1)
+    with pytest.raises(StorageBroken, match="no room"):
+        storage.save(Persist(hard_state=None, first_index=1, terms=(1,) * count, payloads=(b"x",) * count, done=done))
+    assert storage.load() == before
     storage.close()
