@@ -1197,19 +1197,20 @@ def rules_for(value: object) -> int:
         value = tuple(value.values())
     if isinstance(value, tuple):
         return max(map(rules_for, value), default=0)
-    if not isinstance(value, msgspec.Struct) or _parts(type(value)).isdisjoint(_classes_in(tuple(NEWER))):
+    if not isinstance(value, msgspec.Struct):
+        return 0
+    newer = _group_by_class(tuple(NEWER))
+    if newer.keys().isdisjoint(_parts(type(value))):
         return 0
     needed = rules_for(msgspec.structs.astuple(value))
     if isinstance(value, ServiceSpec) and _has_newer_notation(value):
         needed = max(needed, int(Rules.SWARM_NOTATION))
     if isinstance(value, ServiceSpec) and any(domain.name.startswith("*") for domain in value.domains):
         needed = max(needed, int(Rules.DOMAINS_HAVE_SETTINGS))
-    for name, rules in NEWER.items():
-        kind, _, field = name.partition(".")
-        if kind == type(value).__name__ and (
-            not field or getattr(value, field) != _default(type(value), field)
-        ):
-            needed = max(needed, rules)
+    for name in newer.get(type(value).__name__, ()):
+        field = name.partition(".")[2]
+        if not field or getattr(value, field) != _default(type(value), field):
+            needed = max(needed, NEWER[name])
     return needed
 
 
@@ -1220,9 +1221,12 @@ def _has_newer_notation(spec: ServiceSpec) -> bool:
 
 
 @lru_cache
-def _classes_in(names: tuple[str, ...]) -> frozenset[str]:
-    """The classes of names such as `ServiceSpec.standbys`."""
-    return frozenset(name.partition(".")[0] for name in names)
+def _group_by_class(names: tuple[str, ...]) -> dict[str, list[str]]:
+    """Group names such as `ServiceSpec.standbys` by their class."""
+    groups: dict[str, list[str]] = {}
+    for name in names:
+        groups.setdefault(name.partition(".")[0], []).append(name)
+    return groups
 
 
 @lru_cache
