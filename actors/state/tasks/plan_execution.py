@@ -74,8 +74,8 @@ def _stop(tables: ClusterTables, change: Change, service: Service, stops: Ints) 
     """Stop the tasks in these slots, in the order of the plan, but never more than there are surplus ones."""
     replicas = tables.replicas_of(service).by_slot()
     slots = replicas.slots
-    low = np.searchsorted(slots, stops[:, 0])
-    found = replicas[expand(low, np.searchsorted(slots, stops[:, 0] + stops[:, 1]) - low)]
+    low = slots.searchsorted(stops[:, 0])
+    found = replicas[expand(low, slots.searchsorted(stops[:, 0] + stops[:, 1]) - low)]
     surplus = found.first(service.placed + service.lost - service.replicas)
     if service.replicas:  # With 0 replicas, it is only stopped.
         volume_places.forget_slots(tables, service, surplus)
@@ -108,7 +108,7 @@ def _start(
     """Start tasks in these slots on these nodes. Those that no longer fit stay pending. extra: how many there may be
     beyond the desired number."""
     slots = expand(starts[:, 0], starts[:, 1])
-    nodes = np.repeat(starts[:, 2], starts[:, 1])
+    nodes = starts[:, 2].repeat(starts[:, 1])
     fits = _may_go(tables, service, slots, nodes)
     needs, masks = service.needs, np.zeros(slots.size, dtype=np.int64)
     if devices.size:
@@ -130,10 +130,8 @@ def _start(
         # Replicas that have to leave their nodes do so once others run.
         more = max(more, service.misplaced)
     anew = fits & ~replaces & ~reopened
-    fits &= replaces | reopened | (np.cumsum(anew) <= service.replicas - service.held - taken + more)
-    fits &= replaces | (
-        np.cumsum(fits & ~replaces) <= at_a_time(service.spec, service.replicas) - taken + more
-    )
+    fits &= replaces | reopened | (anew.cumsum() <= service.replicas - service.held - taken + more)
+    fits &= replaces | ((fits & ~replaces).cumsum() <= at_a_time(service.spec, service.replicas) - taken + more)
     version = tables.version_to_start(service)
     if version is None:
         return
@@ -201,7 +199,7 @@ def _within_capacity(tables: ClusterTables, service: Service, nodes: Ints, place
     most = tables.nodes.room().fits(service.needs, tables.staying(service))
     most = within_limit(service.spec.placement, most, lambda: placed.per_node(most.size))
     wanted = np.bincount(nodes, minlength=most.size)
-    if np.all(wanted <= most):
+    if (wanted <= most).all():
         return np.ones(nodes.size, dtype=bool)
     order = np.argsort(nodes, kind="stable")
     rank = np.empty(nodes.size, dtype=np.int64)
