@@ -12,6 +12,7 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from shlex import quote
 from tempfile import TemporaryDirectory
 from typing import Any
 
@@ -57,11 +58,19 @@ for port in (8081, 8082):
             pass
         time.sleep(0.05)
 print(time.monotonic())"""
+_CALLER = """import json, sys, urllib.request
+token = open("/var/lib/raftyard/data/.token").read().strip()
+headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+for call in range(int(sys.argv[1])):
+    body = json.dumps({"container": {"id": 5, "replicas": 20 if call % 2 else 25}}).encode()
+    request = urllib.request.Request("http://127.0.0.1:8000/clusters/0/service?wait=executed", body, headers)
+    urllib.request.urlopen(request, timeout=60).read()"""
+"""Fills the server's log with service calls. Their replicas are simulated, so no more containers have to start."""
 
 
 def run(options: Options) -> dict[str, Any]:
-    """--runs (3)"""
-    runs, compose = number(options, "runs", 3), reference_loader()
+    """--runs (3), --calls (1200) after which the server counts as used"""
+    runs, calls, compose = number(options, "runs", 3), number(options, "calls", 1200), reference_loader()
     if compose is None or "RAFTYARD_TEST_DOCKER" not in os.environ:
         raise UsageError("this needs Docker and Docker Compose: .ci/engines run .venv/bin/python -m benchmarks reboot")
     sys.path[:0] = [str(ROOT / "tests" / folder) for folder in ("engines", "support")]
@@ -82,8 +91,17 @@ def run(options: Options) -> dict[str, Any]:
         for project in PROJECTS:
             machine.shell(f"cd /srv/{project} && raftyard up --yes")
         under_raftyard = sample(_time_reboot_s(machine, "Raftyard") for _ in range(runs))
-    later_s = round(under_raftyard["median"] - under_compose["median"], 2)
-    return {"runs": runs, "compose_s": under_compose, "raftyard_s": under_raftyard, "later_s": later_s}
+        machine.shell(f"python3 -c {quote(_CALLER)} {calls}")
+        when_used = sample(_time_reboot_s(machine, "Raftyard, used") for _ in range(runs))
+    return {
+        "runs": runs,
+        "compose_s": under_compose,
+        "raftyard_s": under_raftyard,
+        "used_s": when_used,
+        "later_s": round(under_raftyard["median"] - under_compose["median"], 2),
+        "raftyard_of_compose": round(under_raftyard["median"] / under_compose["median"], 2),
+        "used_of_compose": round(when_used["median"] / under_compose["median"], 2),
+    }
 
 
 def _prepare_files(files: Path) -> Path:
