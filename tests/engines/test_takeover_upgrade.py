@@ -65,11 +65,12 @@ def list_containers(project):
     return sorted(project.run("docker ps -q -f label=com.docker.compose.project=diary").split())
 
 
-def test_a_released_takeover_survives_the_upgrade_and_can_get_dockers_ports_back(tmp_path):
+@pytest.mark.parametrize(("release", "dockers_port"), [("0b5d9326", ""), ("c2c041f7", f"80/tcp -> 127.0.0.1:{PORT}")])
+def test_a_released_takeover_survives_the_upgrade_and_can_get_dockers_ports_back(tmp_path, release, dockers_port):
     settings = {"DOCKER_HOST": engine_socket("docker"), "PORT": str(free_base()), "NODES": "1", "RUNTIME": "container"}
     project = MovingProject(tmp_path / "diary", os.environ | settings | {"TOKEN": "secret"})
     project.write(COMPOSE)
-    released = released_command("0b5d9326", tmp_path)
+    released = released_command(release, tmp_path)
     with serving(released, project, tmp_path):
         project.run("docker compose up -d")
         assert project.run(COUNT) == "1"
@@ -81,9 +82,9 @@ def test_a_released_takeover_survives_the_upgrade_and_can_get_dockers_ports_back
 
     with serving(str(Path(sys.executable).with_name("raftyard")), project, tmp_path), closing(project):
         assert len(before) == 2 and list_containers(project) == before
-        assert (read_page(), project.run("docker port diary-web-1")) == ("second", "")
+        assert (read_page(), project.run("docker port diary-web-1")) == ("second", dockers_port)
         project.run("raftyard rollback")
-        assert read_page() == "first"
+        assert (read_page(), project.run("docker port diary-web-1")) == ("first", dockers_port)
         project.run("raftyard up")
         assert read_page() == "second" and len(set(list_containers(project)) & set(before)) == 1
 
