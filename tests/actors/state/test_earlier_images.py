@@ -64,3 +64,24 @@ def test_deploying_a_build_again_asks_no_registry_unless_the_user_says_so(force_
     apply(state, c.PutService(name="web", spec=state.service("web").spec, looks_up=True, pulls=pulls))
     [lookup] = state.assignments("n0").lookups
     assert lookup.template.spec.pull_policy == policy
+
+
+def edit_after_rollback(rules):
+    state = deploy({"force_update": 1}, {"force_update": 2}, rules=rules)
+    apply(state, c.Observe(node="n0", runtimes=("container",)))
+    image_after_rollback(state, 1)
+    spec = read_spec({"image": "web", "force_update": 1, "env": {"A": "1"}}, name="web")
+    apply(state, c.PutService(name="web", spec=spec, looks_up=True, at_ms=1_000))
+    return state
+
+
+@pytest.mark.parametrize(("rules", "image"), [(17, ""), (18, "sha256:1")])
+def test_an_edit_only_keeps_its_image_once_all_hosts_know_how(rules, image):
+    assert edit_after_rollback(rules).template_to_start("web").kept_image == image
+
+
+def test_stored_kept_and_rejected_images_stay_readable():
+    state = ClusterState()
+    state.restore(b64decode(Path(__file__).with_name("recorded_kept_images.base64").read_text()))
+    [lookup] = state.assignments("n0").lookups
+    assert (lookup.template.image, lookup.rejected) == ("sha256:1", ("sha256:2",))
