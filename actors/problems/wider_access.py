@@ -47,6 +47,8 @@ class AccessComparison:
             yield "direct-ports-removed", moved
         if old and ports and is_isolated(old) and all(_is_closed(port, old) for port in list_own_ports(old)):
             yield "port-opened", f"The ports of {name} open, which its internal networks have kept closed."
+        if old and has_docker_ports(old) and spec.domains and not old.domains:
+            yield "port-opened", f"Firewall rules in DOCKER-USER do not apply to visitors of the new domain of {name}."
         for port in ports:
             earlier, address = self._earlier_ports.get(_number_of(port)), self._address_of(port, spec)
             if earlier is None or is_loopback(address):

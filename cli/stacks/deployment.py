@@ -40,6 +40,7 @@ from .deployment_request import Deployment
 from .file_messages import echo_note, echo_warnings, naming
 from .host_firewall import HostFirewall
 from .lifecycle import can_restart
+from .missing_settings import describe_missing_settings
 from .network_notes import describe_differences, describe_trusted_ranges, read_stored_specs
 from .notes import Notes
 from .other_names import warn_of_other_names, warn_of_unadopted_volumes
@@ -80,6 +81,8 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
             raise Invalid("a takeover continues with the project's directories in place; omit --import-data")
         _take_over(client, deployment, document, takeover, notes)
         return
+    if before is None:
+        deployment = _ask_about_dangers(client, deployment, document)
     with naming(sources.label, sources):
         if imports:
             _plan_stack(client, deployment, document)  # No data is copied for a stack that will be refused.
@@ -256,6 +259,7 @@ def _report_deployment(
         for line in SERVICES.lines(deployed["services"], width=terminal_width()):
             click.echo(line)
     if deployment.is_up:
+        _echo_missing_settings(deployed, notes)
         deployed = _warn_about_network(deployed, notes, engine)
     finish(client, deployed, partial(wait, is_quiet=is_unchanged) if is_waiting else None, notes.is_new)
     if deployment.is_up:
@@ -275,6 +279,14 @@ def _warn_of_rejected_images(stack: StackDetail) -> None:
         if service.get("has_rejected_image") and not service["spec"].get("force_update"):
             why = f"{service['name']} keeps its image, because the newer {service['spec']['image']} was rolled back"
             echo_note(f"{why}; to deploy that, use `raftyard up --pull always`")
+
+
+def _echo_missing_settings(deployed: StackDetail, notes: Notes) -> None:
+    """Repeat them for a stack with Docker's networking, whose file would open ports on another server."""
+    if missing := deployed.get("missing_settings"):
+        text = describe_missing_settings(missing)
+        if notes.is_new(text) or "docker_networks" in deployed:
+            click.echo(f"raftyard: {text}", err=True)
 
 
 def _warn_about_network(deployed: StackDetail, notes: Notes, engine: LocalEngine | None) -> StackDetail:

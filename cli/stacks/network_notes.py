@@ -5,33 +5,27 @@ All functions take specs by the names that their services have in the Compose fi
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from contextlib import suppress
 from ipaddress import IPv4Network
-from itertools import islice
 from typing import TYPE_CHECKING
 
 import msgspec
 
+from raftyard.actors.problems.trusted_ranges import list_settings
 from raftyard.actors.state.specs.direct_ports import has_direct_ports, is_proxied
 from raftyard.actors.state.specs.service import ServiceSpec, has_docker_networks, has_docker_ports
 from raftyard.actors.state.specs.taken_over import RELEASE_PORTS
 from raftyard.actors.state.specs.update_defaults import why_runs_once
 from raftyard.actors.state.specs.volumes import Owner
+from raftyard.projects.mounted_settings import read_mounted_settings
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ProblemView, StackDetail
 
 Specs = Mapping[str, ServiceSpec]
-MAX_FILES = 100
-"""Of each mounted directory. That covers settings, and keeps `up` from reading a database."""
-MAX_FILE_BYTES = 100_000
-_SETTINGS = (".cf", ".cfg", ".cnf", ".conf", ".env", ".ini", ".toml", ".yaml", ".yml", "Caddyfile")
 _DOCKER_RANGE = re.compile(r"(?<![\d.])172\.(?:1[6-9]|2\d|3[01])\.0\.0/(?:1[2-6])(?!\d)")
 _OUR_RANGE = re.compile(r"(?<![\d.])10\.(?:0\.0\.0/8|(?:64|128|192)\.0\.0/10)(?!\d)")
-_COMMENT = re.compile(r"^[ \t]*[#;].*", re.MULTILINE)
 _START_FIRST = "`deploy: {update_config: {order: start-first}}`"
 
 
@@ -124,20 +118,7 @@ def _list_subnets(spec: ServiceSpec) -> list[str]:
 
 def _list_settings(spec: ServiceSpec, *, reads_files: bool) -> Iterator[tuple[str, str]]:
     """Yield the texts that configure a service, each with where it is."""
-    yield from ((f"the variable {name}", value) for name, value in spec.env.items())
-    yield "its command", " ".join((*(spec.entrypoint or ()), *spec.command))
-    yield from ((f"the label {name}", value) for name, value in spec.container_labels.items())
-    yield from ((file.target, _COMMENT.sub("", file.content)) for file in spec.configs)
-    sources = [mount.source for mount in spec.volumes if mount.type == "bind"] if reads_files else []
-    for path in [path for source in sources for path in _list_files(source)]:
-        with suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:
-            yield path, _COMMENT.sub("", file.read(MAX_FILE_BYTES))
-
-
-def _list_files(source: str) -> list[str]:
-    """List a mounted file, or the settings at the top of a mounted directory."""
-    paths = [source]
-    with suppress(OSError), os.scandir(source) as entries:
-        paths = sorted([entry.path for entry in islice(entries, MAX_FILES) if entry.name.endswith(_SETTINGS)])
-    # The files of the kernel have no size, and may block.
-    return [path for path in paths if os.path.isfile(path) and os.path.getsize(path)]
+    yield from list_settings(spec)
+    for mount in spec.volumes:
+        if reads_files and mount.type == "bind":
+            yield from read_mounted_settings(mount.source)

@@ -11,7 +11,7 @@ import msgspec
 from ...state.specs.domains import find_route, list_own_ports
 from ...state.specs.networking import KnownStack
 from ...state.specs.port_publishers import has_left_docker
-from ...state.specs.service import ServiceSpec, TakenOver
+from ...state.specs.service import Domain, ServiceSpec, TakenOver
 from ...state.specs.taken_over import request_networks, with_taken_over
 from ..domains import spelled_out
 from .extensions import OURS
@@ -154,6 +154,8 @@ class NetworkingReader:
             self.stated.limited.add(name)
             if self._destination and not predates_limits(spec, self._last_spec(name), self._stack):
                 spec = limit_ports(draft, spec, self._notes)
+            if name in self.stated.findings.proxies and all(port.mode == "ingress" for port in spec.ports):
+                spec = msgspec.structs.replace(spec, direct_ports=None)  # It has no visitors after all.
         if self._start is not None:
             has_ports = bool(list_own_ports(spec)) and spec.direct_ports is not False
             spec = with_taken_over(spec, msgspec.structs.replace(self._start, ports=has_ports))
@@ -179,9 +181,15 @@ def _listed(keys: Mapping[str, Any], key: str) -> list[Any]:
 
 def _explain_request(domains: list[Any]) -> str:
     """The line has all settings of the routers, so that following it drops no guard."""
-    shown = [domain | {"password": ["…"]} if domain.get("password") else domain for domain in domains]
+    defaults = msgspec.structs.asdict(Domain(name=""))
+    shown = []
+    for domain in domains:
+        settings = {key: value for key, value in domain.items() if value and value != defaults.get(key)}
+        if "password" in settings:
+            settings["password"] = ["…"]
+        shown.append(settings if len(settings) > 1 else domain["name"])
     line = msgspec.json.format(msgspec.json.encode(shown), indent=0).decode()
-    passwords = ", with the users of its basicauth for …" if shown != domains else ""
+    passwords = ", with the users of its basicauth for …" if any(domain.get("password") for domain in domains) else ""
     return (
         "left to Traefik, and gives this stack no new domains. To have Raftyard serve them, also to other machines, "
         f"add `{OURS}: {{domains: {line}}}` to the service{passwords}"

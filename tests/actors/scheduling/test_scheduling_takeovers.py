@@ -125,7 +125,7 @@ def test_a_domain_leads_to_the_first_port_and_moves_none(is_patch):
     if is_patch:
         shop.patch(domains=domains)
     else:
-        assert shop.deploy(web={"x-raftyard": {"domains": domains}}) == []
+        assert shop.deploy(web={"x-raftyard": {"domains": domains}}) == ["port-opened"]
     assert [site.port.target for site in sites_of([("web", shop.spec())])] == [7000, 3000]
     before = shop.spec()
     shop.patch(description="")

@@ -6,12 +6,20 @@ from random import Random
 
 import pytest
 import yaml
+from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard
 
 from raftyard.actors.errors import Conflict, InvalidRequest
 from raftyard.actors.problems.published_ports import describe_port
 from raftyard.actors.projects.server_host import ServerHost
-from raftyard.actors.requests import ChangeStack, DescribePlan, DescribeStack, RemoveStack, RollBackStack
+from raftyard.actors.requests import (
+    ChangeStack,
+    DescribeHealth,
+    DescribePlan,
+    DescribeStack,
+    RemoveStack,
+    RollBackStack,
+)
 from raftyard.cli.stacks.missing_settings import describe_missing_settings
 from raftyard.projects.direct_ports import publish_directly
 from raftyard.projects.docker_networks import leave_to_docker
@@ -165,6 +173,21 @@ def test_a_network_with_other_projects_is_not_replaced(server):
 def test_an_edited_network_is_in_the_plan(server):
     server.up(write_file(db={}))
     assert server.dangers(write_file(db={}) | {"networks": {"default": {"internal": True}}}) == ["network-edited"]
+
+
+def test_with_further_hosts_the_line_keeps_services_in_place_or_cannot_apply():
+    file = write_file(True, web={})
+    with ClusterHosts(1, has_engines=True) as hosts:
+        hosts.until(lambda: hosts.leader("a"))
+        assert hosts.ask("a", ChangeStack(stack="shop", body=file))["docker_networks"]
+        hosts.join("b")
+        hosts.run(5)
+        deployed = hosts.ask("b", ChangeStack(stack="shop", body=file))
+        for notes in (deployed["notes"], hosts.ask("a", DescribeHealth())["problems"]):
+            assert any("shop_web cannot move" in note["sentence"] for note in notes)
+
+        other = hosts.ask("b", ChangeStack(stack="blog", body=file))
+        assert "docker_networks" not in other and "has several" in other["warnings"][0]["message"]
 
 
 def edit_file(file, random):
