@@ -6,6 +6,7 @@ depend on this guess, because it keeps all ports (`docker_networks.py`).
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from raftyard.actors.errors import NotPermitted
@@ -20,15 +21,12 @@ from raftyard.actors.projects.services import read_specs
 from raftyard.actors.state.specs.port_publishers import needs_load_balancing
 from raftyard.api.client import Client
 
-from .server_facts import deployed_services
-
 Service = dict[str, Any]
 
 
-def publish_directly(client: Client, stack: str, document: dict[str, Any]) -> None:
+def publish_directly(client: Client, stack: str, document: dict[str, Any], deployed: Mapping[str, Any]) -> None:
     """Set `direct_ports` for the new proxies and mail servers in the document."""
     services = {name: service for name, service in document["services"].items() if _open_ports(service)}
-    deployed = deployed_services(client, stack) if services else {}
     specs = read_specs(stack, document) if services.keys() - deployed.keys() else {}
     for name, service in services.items():
         if name in deployed or name not in specs or specs[name].direct_ports is not None:

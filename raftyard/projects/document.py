@@ -57,9 +57,9 @@ def compose_document(
     )
     prepare_images(client, sources, loaded.document, name, delivery, build=build)
     free_server_port(client, loaded.document, access)
+    deployed = deployed_services(client, name)  # Only now, because questions and builds can take minutes.
     if access.is_up:
-        publish_directly(client, name, loaded.document)
-    deployed = deployed_services(client, name)
+        publish_directly(client, name, loaded.document, deployed)
     keep_orphans(loaded.document, choice, deployed)
     note_trusted_ranges(client, loaded.document)
     repeat_takeover(client, name, loaded.document, deployed)

@@ -8,6 +8,7 @@ from raftyard.actors.problems.deployments import notes_on
 from raftyard.actors.state.specs.kept_settings import keep_settings
 from raftyard.cli.stacks.network_notes import describe_differences
 from raftyard.projects.direct_ports import publish_directly
+from raftyard.projects.server_facts import deployed_services
 
 
 class Server:
@@ -25,7 +26,7 @@ class Server:
         port = {"mode": "ingress", "published": str(number), "target": number, "host_ip": host_ip}
         document = {"services": {"front": {"image": "app", "ports": [port]} | (keys or {})}}
         if is_up:
-            publish_directly(self, "shop", document)
+            publish_directly(self, "shop", document, deployed_services(self, "shop"))
         specs, before = read_stack("shop", document).services, dict(self.services)
         self.services = [(name, keep_settings(spec, before.get(name))) for name, spec in specs]
         of_server = notes_on(self.services, ("container",), "0.0.0.0", ())

@@ -23,6 +23,7 @@ from raftyard.actors.requests import (
 from raftyard.cli.stacks.missing_settings import describe_missing_settings
 from raftyard.projects.direct_ports import publish_directly
 from raftyard.projects.docker_networks import leave_to_docker
+from raftyard.projects.server_facts import deployed_services
 
 pytestmark = pytest.mark.slow
 
@@ -50,7 +51,8 @@ class Server(EngineYard):
     def up(self, file, *, takes_over=False, guesses=True):
         document = deepcopy(file) | {"x-compose-labels": {}}
         if guesses:
-            publish_directly(_Client(self.deployed), "shop", document)
+            client = _Client(self.deployed)
+            publish_directly(client, "shop", document, deployed_services(client, "shop"))
         if takes_over:
             leave_to_docker(ServerHost(nodes=("node_0",)), "shop", document)
         return self.change_stack(ChangeStack(stack="shop", body=document))
