@@ -74,6 +74,13 @@ def test_a_volume_belongs_to_the_first_stack_that_declares_it(
     assert not log.deploy(owner, with_volume(volume))
 
 
+def test_pre_start_steps_have_the_limits_of_the_token() -> None:
+    log = Log()
+    assert not log.deploy("shop", with_volume("data", pre_start=[{"image": "busybox", "user": "root"}]))
+    for key, value in (("privileged", True), ("pid", "host"), ("cap_add", ["SYS_ADMIN"])):
+        assert "shop_app-pre_start-0" in log.deploy("shop", with_volume("data", pre_start=[{key: value}]))
+
+
 def test_the_name_of_a_deleted_volume_is_free_again() -> None:
     log = Log()
     log.deploy("blog", with_volume("test_data"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from protected_volumes import Protected
 
-from raftyard.actors.requests import RestoreVolume, UseVolume
+from raftyard.actors.requests import DescribePlan, RestoreVolume, UseVolume
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 
 pytestmark = pytest.mark.slow
@@ -37,6 +37,17 @@ def test_a_backup_without_the_data_below_it_is_incomplete_and_displaces_no_compl
             yard.ask(RestoreVolume(volume="shop_data", snapshot=named))
             yard.until(lambda: not yard.backups()["under_way"], 20)
             assert (yard.backups()["restored_from"], yard.backups()["restore_problem"]) == (restored["id"], "")
+
+
+def test_a_new_volume_is_only_a_danger_where_it_hides_that_of_the_image() -> None:
+    with Protected() as yard:
+        declare(yard, "/data/db", is_empty=False)
+        yard.deploy(schedule="")
+        for target, is_danger in (("/data/db", True), ("/dumps", False)):
+            db = {"image": "postgres", "volumes": ["data:/data", f"new:{target}"]}
+            document = {"services": {"db": db}, "volumes": {"data": {}, "new": {}}}
+            dangers = yard.ask(DescribePlan(body={"stack": {"name": "shop", "document": document}}))["dangers"]
+            assert any(danger["kind"] == "starts-empty" for danger in dangers) == is_danger
 
 
 @pytest.mark.parametrize("is_empty", [True, False])

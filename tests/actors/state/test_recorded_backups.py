@@ -1,0 +1,15 @@
+"""Incomplete backups and `pre_start` steps that were stored with rules 18 open in every later version."""
+
+from recorded_states import restore
+
+from raftyard.actors.state.values.volume_backups import AnonymousPath
+
+
+def test_the_gaps_of_backups_and_the_steps_of_a_service_are_remembered():
+    state = restore("recorded_backup_gaps.base64")
+    record = state.volumes.backups()["shop_data"]
+    below = AnonymousPath(service="shop_db", path="/data/db", is_below=True)
+    assert [backup.lacks for backup in record.snapshots] == [("/data/db",), ()]
+    assert record.empty == state.volumes.anonymous_paths("shop_data") == (below,)
+    assert state.service("blog_web-pre_start-0").spec.pre_start_of == "blog_web"
+    state.check()
