@@ -12,8 +12,7 @@ Sections = dict[str, dict[str, tuple[str, str]]]
 EVERYDAY: Sections = {
     "Run the Compose project in this directory": {
         "up": ("stacks.commands.up", "Deploy the project, and wait until it runs."),
-        "releases": ("stacks.commands.releases", "List the last deployments, and what they changed."),
-        "rollback": ("stacks.commands.rollback", "Return the project or a service to an earlier release."),
+        "rollback": ("stacks.commands.rollback", "Return to an earlier release; `releases` lists them."),
         "down": ("stacks.commands.down", "Stop and remove the project, and keep its data."),
         "status": ("commands.status", "Show whether all is well, and how to fix what is not."),
         "ps": ("commands.replica_tables", "List the replicas of services."),
@@ -35,6 +34,7 @@ EVERYDAY: Sections = {
 
 OTHERS: Sections = {
     "Manage services and stacks": {
+        "releases": ("stacks.commands.releases", "List the last deployments, and what they changed."),
         "stop": ("stacks.lifecycle", "Stop services without removing them."),
         "start": ("stacks.lifecycle", "Start stopped services."),
         "restart": ("stacks.lifecycle", "Restart the project, or some of its services."),

@@ -476,7 +476,7 @@ VERBS: dict[str, Verb] = {
     "deploy": Verb(Deployment, ("within",), "deploy a stack; `within` waits until all replicas run"),
     "undeploy": Verb(Stacks, ("within",), "remove stacks; `within` waits until their services are gone"),
     "rollback_stack": Verb(
-        Stacks, ("within",), "return stacks to their previous deployment; `within` waits until that is complete"
+        Stacks, ("within",), "return stacks to the last release that worked; `within` waits for that"
     ),
     "scale": Verb(
         Replicas,

@@ -20,6 +20,7 @@ from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
 from ...state.specs.update_defaults import has_canary
+from ...state.tables.versions import earlier_specs
 from ...state.values import releases
 from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
@@ -186,7 +187,7 @@ def _find_fate(record: ServiceRecord, version: int, log_index: int) -> Fate:
     if record.version <= version:
         is_recreated = record.version < version or 0 < log_index < record.updated_index
         return "overtaken" if is_recreated else "current"
-    specs = dict((*record.earlier, (record.version, record.spec)))
+    specs = earlier_specs(record) | {record.version: record.spec}
     if version < min(specs) and record.template > version:
         return "overtaken"  # So many changes have followed that its spec is forgotten.
     since = [spec for number, spec in specs.items() if number >= version]

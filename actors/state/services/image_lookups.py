@@ -15,7 +15,7 @@ from ..rules import Rules
 from ..specs.service import ServiceSpec, runtime_of
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
-from ..tables.versions import remember_image
+from ..tables.versions import pinned_image, remember_image
 from ..values.changes import Change
 from ..values.commands import Pin
 from ..values.records import ImageLookup, Lookup, Template
@@ -91,7 +91,7 @@ def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -
 
 def _is_awaited(service: Service) -> bool:
     """Check whether the replicas of an edited service wait for its lookup, so that they are only replaced once."""
-    return service.kept_image[0] == service.next_template and service.next_template not in dict(service.images)
+    return service.kept_image[0] == service.next_template and not pinned_image(service)
 
 
 def _wake_waiting_hosts(tables: ClusterTables, change: Change, service: Service) -> None:

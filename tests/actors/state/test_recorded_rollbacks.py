@@ -1,4 +1,4 @@
-"""Stacks that were stored with rules 16 and 17 can be rolled back in every later version."""
+"""Stacks that were stored with rules 16 to 18 can be rolled back in every later version."""
 
 from base64 import b64decode
 from pathlib import Path
@@ -15,8 +15,9 @@ def restore_upgraded(name):
     state = ClusterState()
     state.restore(b64decode(Path(__file__).with_name(f"{name}.base64").read_text()))
     state.hosts = replace(state.hosts, all=tuple(replace(host, rules=c.RULES) for host in state.hosts.all))
+    services = state.services()
     apply(state, c.PassTime(term=1, clock_ms=state.clock_ms(), rules=c.RULES))
-    assert state.rules == c.RULES
+    assert (state.rules, state.services()) == (c.RULES, services), "an upgrade replaces nothing"
     return state
 
 
@@ -32,6 +33,8 @@ def apply(state, command):
         ("recorded_release_16", "shop:1"),
         ("recorded_failed_release_16", "shop:2"),
         ("recorded_pending_rollback", "shop:1"),
+        ("recorded_partly_failed_17", "shop:2"),
+        ("recorded_releases_18", "shop:2"),
     ],
 )
 def test_a_stack_returns_to_the_release_before_the_last(name, image):
@@ -50,3 +53,26 @@ def test_a_pending_rollback_remembers_its_failed_job():
     state = restore_upgraded("recorded_pending_rollback")
     assert state.service("shop_migrate").has_failed_in_rollback
     assert apply(state, c.RollBackService(name="shop_web")) == {"shop:1"}
+
+
+@pytest.mark.parametrize(
+    ("name", "outcomes"),
+    [
+        ("recorded_release_16", ["worked", "worked"]),
+        ("recorded_pending_rollback", ["worked", "worked", "in-progress"]),
+        ("recorded_partly_failed_17", ["worked", "failed"]),
+        ("recorded_releases_18", ["worked", "worked", "failed"]),
+    ],
+)
+def test_stored_targets_become_the_first_releases(name, outcomes):
+    timeline = restore_upgraded(name).read_releases("shop")
+    assert [timeline.judge_release(release) for release in timeline.releases] == outcomes
+
+
+def test_entries_of_older_rules_roll_back_as_they_did_but_not_after_the_upgrade():
+    state = ClusterState()
+    state.restore(b64decode(Path(__file__).with_name("recorded_partly_failed_17.base64").read_text()))
+    apply(state, c.RemoveStack(name="shop"))
+    assert (apply(state, c.RollBackStack(name="shop")), state.newest_release("shop")) == ({"shop:2"}, None)
+    upgraded = restore_upgraded("recorded_partly_failed_17")
+    assert not upgraded.apply(upgraded.applied_index + 1, 1, c.RollBackStack(name="shop")).ok
