@@ -952,8 +952,8 @@ class StackDocument(TypedDict):
     """A Compose file that deploys the stack as it is."""
 
     document: str
-    """As it was deployed, if it was sent as YAML. Otherwise, it is written from the settings of the services, or empty
-    if there are too many. Credentials are hidden, and keep their values if it is sent back."""
+    """As it was deployed, if it was sent as YAML and the services have not changed since. Otherwise, it is written from
+    their settings, or empty if there are too many. Credentials are hidden, and are kept if it is sent back."""
     variables: dict[str, str]
     """The values of its variables."""
 

@@ -242,6 +242,7 @@ FIELDS = {
     "to_version": Field(lambda req: _whole(req, "to_version", 0), _WHOLE, is_filter=True),
     "commit": Field(lambda req: req.get_param("commit") or "", {"type": "string", "pattern": COMMIT}),
     "accept_loss": Field(lambda req: _flag(req, "accept_loss"), {"type": "boolean", "default": False}),
+    "as_sent": Field(lambda req: _flag(req, "as_sent"), {"type": "boolean", "default": False}),
     "pull": Field(lambda req: _flag(req, "pull"), {"type": "boolean", "default": False}),
     "sizes": Field(lambda req: _flag(req, "sizes"), {"type": "boolean", "default": True}),
     "nodes": Field(lambda req: _names(req, "nodes"), {"type": "string", "examples": ["node_1,node_2"]}, is_filter=True),

@@ -109,6 +109,7 @@ def test_a_replica_has_the_number_of_its_container_in_every_command(served: Serv
         deploy(served, web=APP | {"image": image, "scale": replicas, "ports": ["8080:80"]})
     rows = served.client.all("services/shop_web/replicas")["results"]
 
+    assert {row["release"] for row in rows} == {2}
     assert max(row["slot"] for row in rows) > replicas
     assert [row["name"] for row in rows] == ["shop_web.1", "shop_web.2"][:replicas]
     for row in rows:

@@ -6,6 +6,8 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from ...errors import Conflict, Unavailable
 from ...ingress.domains.taken_ports import PortOwner
 from ...messages import Author
@@ -65,9 +67,11 @@ class StackReading(Part):
             stack = read(destination=destination) if known.networking or _asks_for_docker(by_itself) else by_itself
             return self._check_neighbours(name, stack, known, by).then(lambda _: settle_labels(stack, destination))
 
-        if not _depends_on_history(by_itself):
-            return settle_labels(by_itself)
-        return self._settings.recall_stack(name, patience_s).then(read_for)
+        def read_with_marks(known: KnownStack) -> Promise[ReadStack]:
+            settled = read_for(known) if _depends_on_history(by_itself) else settle_labels(by_itself)
+            return settled.then(lambda result: result._replace(stack=_keep_build_marks(result.stack, known)))
+
+        return self._settings.recall_stack(name, patience_s).then(read_with_marks)
 
     def find_missing_settings(self, name: str, stack: StackSpec, stored: Mapping[str, ServiceSpec]) -> dict[str, Any]:
         """Simulated replicas have no ports to reproduce."""
@@ -114,6 +118,16 @@ class StackReading(Part):
         return tuple(sorted(names))
 
 
+def _keep_build_marks(stack: StackSpec, known: KnownStack) -> StackSpec:
+    """Users edit a file without these marks. A service that lost its own would be replaced."""
+    services = dict(stack.services)
+    for name in stack.without_marks:
+        spec, before = services.get(name), known.services.get(name)
+        if spec is not None and before is not None and spec.image == before.image:
+            services[name] = replace(spec, force_update=before.force_update)
+    return replace(stack, services=tuple(services.items()))
+
+
 def _asks_for_docker(stack: StackSpec) -> bool:
     """Check whether a file reads differently at its destination, even in a stack without Docker's networking."""
     is_marked = any(spec.placement.taken_over for _, spec in stack.services)
@@ -121,7 +135,7 @@ def _asks_for_docker(stack: StackSpec) -> bool:
 
 
 def _depends_on_history(stack: StackSpec) -> bool:
-    """Other deployments need no question to the leader."""
+    """Check whether the stack's past can change the ports or networks of a file."""
     specs = dict(stack.services)
     if stack.like_compose or stack.networking.labelled or _asks_for_docker(stack):
         return True

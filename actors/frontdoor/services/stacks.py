@@ -81,14 +81,21 @@ class Stacks(Part):
 
     @handles(DescribeStackDocument)
     def document(self, question: DescribeStackDocument) -> Promise[StackDocument]:
-        """Return the Compose file as it was deployed. If none was stored, write one from the specs."""
-        from ...parsing.compose.writer import compose_file  # Imported here, because it loads YAML.
+        """Return the Compose file as it was deployed, if it still describes the stack. Otherwise, write one."""
+        from ...parsing.compose.editable import (  # Imported here, because it loads YAML.
+            is_current,
+            write_editable,
+        )
 
         stack = question.stack
 
         def write_if_missing(stored: StoredDocument) -> StackDocument:
+            text, variables = stored["document"], stored["variables"]
             specs = msgspec.convert(stored["specs"], dict[str, ServiceSpec])
-            return {"document": stored["document"] or compose_file(stack, specs), "variables": stored["variables"]}
+            # Older leaders send no specs beside a file.
+            if text and (question.as_sent or not specs or is_current(stack, text, variables, specs)):
+                return {"document": text, "variables": variables}
+            return {"document": write_editable(stack, specs) or text, "variables": variables}
 
         missing = unknown_stack(stack, self._door.id)
         return self._questions.ask_leader(STACK_DOCUMENT(stack), missing).then(write_if_missing)

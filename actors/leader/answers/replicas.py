@@ -123,7 +123,7 @@ class _ServiceReplicas:
             service=service,
             slot=slot,
             version=version,
-            release=None if self._record.stack else version,
+            release=self._state.release_of(service, version) or None,
             state="unknown",
             status="",
             age_s=None,

@@ -12,13 +12,14 @@ from ...problems.dangers import list_dangers, list_service_dangers
 from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
+from ...state.specs.service import is_temporary
 from ...state.values.records import StackRecord
 from .kinds import QuestionKind, Source, Value, select_page
 from .services import summarize_service
 
 
 class StoredDocument(responses.StackDocument):
-    """The Compose file of a stack. If none was stored, `specs` has the services to write one from."""
+    """The Compose file of a stack, if one was stored, and its services as they are now."""
 
     specs: dict[str, responses.Spec]
 
@@ -63,7 +64,8 @@ def _read_stack_document(source: Source, question: Question) -> StoredDocument |
     if stack is None:
         return None
     document, variables = state.document_of(stack.name)
-    specs = {} if document else {record.name: spec_view(record.spec, rules=state.rules) for record in stack.services}
+    lasting = [record for record in stack.services if not is_temporary(record.spec)]
+    specs = {record.name: spec_view(record.spec, rules=state.rules) for record in lasting}
     return {"document": document, "variables": variables, "specs": specs}
 
 

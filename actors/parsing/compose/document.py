@@ -36,7 +36,7 @@ from .copies import read_copies
 from .exposed_port import use_exposed_port
 from .extensions import OURS
 from .jobs import leave_out_jobs
-from .like_compose import read_compose_labels, read_likeness
+from .like_compose import COMPOSE_LABELS, read_compose_labels, read_likeness
 from .logs import read_logging
 from .mounts import Shared
 from .networking import Destination, NetworkingReader, StatedNetworking
@@ -79,6 +79,8 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     """(path, reason) of the parts of the document that have no effect."""
     without_replicas: tuple[str, ...] = ()
     """The services for which the document does not specify the number of replicas."""
+    without_marks: tuple[str, ...] = ()
+    """Those that keep their `force_update`, which marks a build. `up` always states the marks itself."""
     built: tuple[str, ...] = ()
     """Those whose image is built, so that no registry has it."""
     inactive: tuple[str, ...] = ()
@@ -129,11 +131,13 @@ def _read(stack: str, document: object, leaves_labels: bool, destination: Destin
     steps = {name: spec for name, spec in services.items() if spec.pre_start_of in built}
     built += [name for name, spec in steps.items() if spec.image == services[spec.pre_start_of].image]
     assert isinstance(document, Mapping), "the reader has checked it"
+    unmarked = [name for name, draft in drafts.items() if draft.get("force_update") is None]
     return StackSpec(
         services=tuple([(name, spec) for name, spec in services.items() if name not in inactive]),
         ignored=tuple(dict.fromkeys(reader.notes.ignored)),
         without_replicas=tuple([name for name, draft in drafts.items() if draft.get("replicas") is None]),
         built=tuple(built),
+        without_marks=() if COMPOSE_LABELS in document else tuple(unmarked),
         inactive=inactive,
         is_partial=not drafts.keys().isdisjoint(inactive),
         like_compose=read_likeness(document, by_default=reader.networking.starts_with_docker),

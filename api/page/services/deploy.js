@@ -26,6 +26,7 @@ const EXAMPLE = `services:
 export class Deployment {
   text = '';
   values = {}; // of its variables, also of those that a change of the text has removed for a moment
+  outdated = ''; // the file that was last deployed, if the services have changed since
   plan = null;
   problem = '';
   began = null; // once deployed: the response
@@ -42,8 +43,9 @@ export class Deployment {
 
   /** The file as it was deployed, or one that the server writes, to be changed. */
   async #load() {
-    const {document, variables} = await ask(`/clusters/${this.cluster}/stacks/${encodeURIComponent(this.name)}/document`).catch(() => ({}));
-    if (document && !this.text) this.write({text: document, values: variables}, false);
+    const read = query => ask(`/clusters/${this.cluster}/stacks/${encodeURIComponent(this.name)}/document${query}`).catch(() => ({}));
+    const [{document, variables}, sent] = await Promise.all([read(''), read('?as_sent=true')]);
+    if (document && !this.text) this.write({text: document, values: variables, outdated: sent.document === document ? '' : sent.document}, false);
   }
 
   get variables() { return variablesOf(this.text); }
@@ -127,6 +129,8 @@ export function deployView(app) {
         !text && !isChange && h('button', {key: 'example', type: 'button', onclick: () => deployment.write({text: EXAMPLE, name: name || 'shop'})}, 'Use an example'),
         h('label', {key: 'file', class: 'button'}, 'Open file…',
           h('input', {type: 'file', accept: '.yaml,.yml', class: 'hidden', onchange: event => deployment.open(event.target.files[0])}))),
+      Boolean(deployment.outdated) && h('p', {key: 'outdated', class: 'limits'}, 'This is what runs now, which differs from your last file.',
+        h('button', {type: 'button', class: 'link', onclick: () => deployment.write({text: deployment.outdated, outdated: ''})}, 'Open that file')),
       h('textarea', {id: 'compose', spellcheck: false, wrap: 'off', 'aria-label': 'Compose file', 'aria-invalid': problem && !missing(variables, values).length ? 'true' : null,
         placeholder: isChange ? 'Paste the changed file here, or drop it.' : 'Paste a Compose file here, or drop one.',
         onmake: node => node.focus(), ondraw: edited, oninput: event => deployment.write({text: event.target.value})})),

@@ -1,0 +1,53 @@
+"""The document of a stack that users edit. It omits what Raftyard has added to the specs, which a deployment keeps."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from ...state.specs.kept_settings import keep_settings
+from ...state.specs.redaction import redacted
+from ...state.specs.service import ServiceSpec, has_docker_ports, tidied
+from ...state.specs.taken_over import with_taken_over
+from ...state.specs.ties import with_tie
+from ..errors import InvalidCall
+from .document import StackSpec, read_stack
+from .writer import compose_file
+
+
+def write_editable(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
+    """Write a Compose file that deploys these services as they are. Empty if there is none."""
+    return compose_file(stack, {name: _without_additions(spec) for name, spec in specs.items()})
+
+
+def is_current(stack: str, text: str, variables: Mapping[str, str], specs: Mapping[str, ServiceSpec]) -> bool:
+    """Check whether a file still describes these redacted specs, which a rollback or another command can change."""
+    for leaves_labels in (False, True):
+        try:
+            read = read_stack(stack, text, variables, leaves_labels=leaves_labels)
+        except InvalidCall:
+            continue
+        if _describes(read, specs):
+            return True
+    return False
+
+
+def _describes(read: StackSpec, specs: Mapping[str, ServiceSpec]) -> bool:
+    if specs.keys() - set(read.inactive) != dict(read.services).keys():
+        return False
+    for name, spec in read.services:
+        current = specs[name]
+        if name in read.without_replicas:
+            spec = replace(spec, replicas=current.replicas)
+        kept = keep_settings(spec, current)
+        if _without_additions(redacted(kept)) != _without_additions(current):
+            return False
+    return True
+
+
+def _without_additions(spec: ServiceSpec) -> ServiceSpec:
+    """Remove the mark of a build, the tie to a host, and what a takeover has left to Docker."""
+    if has_docker_ports(spec):
+        spec = replace(spec, ports=tuple([replace(port, mode="ingress") for port in spec.ports]))
+    return tidied(replace(with_tie(with_taken_over(spec, None), (), as_label=False), force_update=0))
