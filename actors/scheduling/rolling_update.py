@@ -17,7 +17,7 @@ from ..state.specs.service import UpdatePolicy
 from ..state.specs.update_defaults import has_canary
 from ..state.specs.volumes import starts_first
 from ..state.tables import restarts
-from ..state.tables.services import at_a_time
+from ..state.tables.services import at_a_time, jobs_under_way
 from ..state.tables.tasks import NO_TASKS, Tasks
 from ..state.values.records import ServiceRecord
 
@@ -59,6 +59,9 @@ def next_step(
         return UpdateStep(extra=_count_held_canaries(record, alive))
     if state.unmet_for_update(record.name):
         return UpdateStep(leaves=alive if state.is_in_way_of_step(record.name) else NO_TASKS)
+    if jobs_under_way(state.service_table().all[record.number], state.service_table()):
+        # The image of a finished job is being looked up. Until then, a new replica would get the old version.
+        return UpdateStep()
     old = _in_order(state, record, outdated(state, record, alive), visits)
     if not old:
         return UpdateStep()

@@ -48,6 +48,8 @@ def test_a_project_of_up_is_edited_without_what_up_has_added(yard: EngineYard, h
     edited = "# mine\n" + text.replace("info", "debug")
     after = deploy(yard, edited)
     assert [name for name in after if after[name] != before[name]] == ["shop_web"]
+    [web] = yard.state().tasks_of_service("shop_web")
+    assert (web.id, web.version) == (4, 2), "no other task was started while the job's image was looked up"
     assert after["shop_web"][1].force_update == before["shop_web"][1].force_update
     assert yard.ask(DescribeStackDocument(stack="shop"))["document"] == edited
 
