@@ -58,7 +58,7 @@ def sites_and_data(activity: Activity, *, with_domains: bool = True) -> str:
     sentences = [
         with_domains and domains and f"{_share(served, domains, 'domain', 'is', 'are')} served.",
         volumes > len(first) and f"{_share(backed_up, volumes, 'volume', 'has', 'have')} a backup.",
-        bool(first) and f"The first backup of {some([*first], 'volume')} is due within {span(max(first.values()))}.",
+        bool(first) and f"The first backup of {some([*first], 'volume')} is due in {span(min(first.values()))}.",
     ]
     return " ".join([one for one in sentences if one])
 

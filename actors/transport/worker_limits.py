@@ -28,7 +28,8 @@ other host asks a worker for an image."""
 
 _QUESTIONS = frozenset(
     {
-        *("state", "call", "services", "service", "stacks", "stack", "stack-document", "slots", "tasks", "task"),
+        *("state", "call", "services", "service", "stacks", "stack", "stack-document", "slots"),
+        *("tasks", "task", "replicas"),
         *("volumes", "volume", "losses", "volume-backups", "node", "nodes", "machines", "running"),
         *("health", "usage", "settings", "rebalance", "plan", "known-stack", "holdings", "rollout"),
         *("history", "open-problems", "drains", "removal", "stack-change", "stack-releases"),

@@ -29,7 +29,8 @@ class _ReplicaTable(Table[Answer]):
         head, *starts = table.without("Ports", "Why").lines(rows)
         # The states of failed replicas are long, but these have no ports.
         column = 2 + max([len(head), *[len(start) for start, row in zip(starts, rows, strict=True) if "ports" in row]])
-        lines = [head.ljust(column) + "PORTS" if column + len("PORTS") <= width else head]
+        has_ports = any("ports" in row for row in rows)
+        lines = [head.ljust(column) + "PORTS" if has_ports and column + len("PORTS") <= width else head]
         for start, row in zip(starts, rows, strict=True):
             lines += _add_ports(start, row.get("ports", []), column, width)
             lines += wrap_note(row.get("reason", ""), width)

@@ -7,7 +7,7 @@ const GAP = 3; // so many intervals without a sample interrupt the line
 const format = options => new Intl.DateTimeFormat('en-GB', {hour: '2-digit', minute: '2-digit', ...options}).format;
 
 export const MINUTES = {name: '15 minutes', ms: 900_000, intervalMs: 15_000, showTime: format()};
-export const DAY = {name: '24 hours', ms: 86_400_000, intervalMs: 300_000, showTime: format({weekday: 'short'}), note: 'Averages of five minutes'};
+export const DAY = {name: '24 hours', ms: 86_400_000, intervalMs: 300_000, showTime: format({weekday: 'short'}), note: 'Older values are averages of five minutes'};
 
 /** `values` were measured at `times`, in ms since 1970. The metric has a `name`, `show` for a value, and `top` for the end of its scale. */
 export function chart(times, values, metric, period, now = Date.now()) {

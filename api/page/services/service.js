@@ -97,7 +97,7 @@ function delay({hosts}, {kind}, {reason}) {
 function usage({cpu_milli: cpu, memory_mib: memory} = {}, samples, day) {
   const part = (metric, used) => h('div', null, h('h2', null, metric.name), h('b', null, metric.show(used?.total)),
     chart(samples.times, samples[metric.field], metric, MINUTES), chart(day.times, day[metric.field], metric, DAY));
-  const isKnown = Boolean(cpu) || [...samples.cpu, ...day.cpu].some(value => value != null); // what led to a crash matters most
+  const isKnown = Boolean(cpu) || day.cpu.some(value => value != null); // what led to a crash matters most
   return isKnown && h('div', {key: 'usage', class: 'usage'}, part(CPU, cpu), part(MEMORY, memory));
 }
 

@@ -20,8 +20,13 @@ export class Usage {
 
   of(service) { return this.#samples.get(service) ?? NONE; }
 
-  /** The averages of the last day, as far as the server has told them. */
-  ofDay(service) { return this.#day.get(service) ?? NONE; }
+  /** The averages of the last day, as far as the server has told them, and then the last minutes with their peaks. */
+  ofDay(service) {
+    const day = this.#day.get(service) ?? NONE, recent = this.of(service);
+    const earlier = day.times.filter(time => time < (recent.times[0] ?? Infinity)).length;
+    const join = field => [...day[field].slice(0, earlier), ...recent[field]];
+    return {times: join('times'), cpu: join('cpu'), memory: join('memory')};
+  }
 
   /** Adds what the services of the model use now, if it was measured since. */
   add({services}) {
