@@ -73,6 +73,13 @@ export function questionsFor(app) {
     }),
     rollBackStack: opens((stack, release) => stackRollback(app, stack, release)),
     rollBack: opens(name => serviceRollback(app, name)),
+    /** Only asks if the server finds a danger. */
+    scale: opens(async (name, replicas) => {
+      const request = actions.scale(name, replicas), lines = await scalingDangers(name, replicas);
+      if (lines.length) return {title: `Scale ${name} to ${plural(replicas, 'replica')}?`, lines, confirm: 'Scale anyway', isDanger: true, requests: [request]};
+      app.run(request);
+      return null;
+    }),
     restart: opens(async names => {
       const services = await allServices(cluster);
       const lines = names.map(name => `${names.length > 1 ? `${name}: ` : ''}${replacing(services.get(name) ?? {}, wantedOf(name))}`);
