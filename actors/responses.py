@@ -65,6 +65,7 @@ class CallView(TypedDict):
     load_distribution: NotRequired[dict[str, int]]
     placed: NotRequired[int]
     pending: NotRequired[int]
+    dangers: NotRequired[list["Danger"]]
     merged_into: NotRequired[str]
     """The later service call that was executed in its place."""
     clusters: NotRequired[dict[str, str]]

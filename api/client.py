@@ -119,6 +119,7 @@ class Client(OutputVerbs):
             self._send(change, "PATCH", path_of("services", name), {"replicas": count})
             for name, count in replicas.items()
         ]
+        self._report_dangers(changed)
         return self._await_rollout(change, changed)
 
     @_taking_mapping("specs", '{"web": {"image": "nginx"}}')
@@ -126,7 +127,9 @@ class Client(OutputVerbs):
         """Change parts of specs, and create services that do not exist. Creating `web` beside a stack's `shop_web`
         causes a warning."""
         change = self._begin_change("update", within)
-        return self._await_rollout(change, [self._patch(change, name, spec) for name, spec in specs.items()])
+        changed = [self._patch(change, name, spec) for name, spec in specs.items()]
+        self._report_dangers(changed)
+        return self._await_rollout(change, changed)
 
     def rollback(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
         """Return services to their newest version that worked and differs from what runs."""
@@ -338,6 +341,9 @@ class Client(OutputVerbs):
 
     def _report_deployment(self, deployed: StackDetail) -> None:
         """Do nothing, because the caller finds the warnings in the answer. A Yard also logs them."""
+
+    def _report_dangers(self, changed: Sequence[ServiceDetail | StackDetail]) -> None:
+        """The same for what changes endanger."""
 
     def _patch(self, change: Change, name: str, spec: Spec) -> ServiceDetail:
         path = path_of("services", name)

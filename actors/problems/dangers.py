@@ -25,7 +25,7 @@ from ..state.specs.volumes import (
     staying_mounts,
     written_mounts,
 )
-from ..state.values.records import ServiceRecord
+from ..state.values.records import CallRecord, ServiceRecord
 from .second_writers import list_second_writers
 from .wider_access import AccessComparison, list_edited_networks
 from .words import some, span
@@ -108,6 +108,17 @@ def list_call_dangers(state: ClusterState, call: CallPlanRequest) -> list[Danger
         if record is not None and record.spec.volumes:
             scaled = ServicePlanRequest(name=request.name, spec=replace(record.spec, replicas=request.replicas))
             dangers += list_service_dangers(state, scaled)
+    return dangers
+
+
+def list_executed_dangers(state: ClusterState, call: CallRecord) -> list[Danger]:
+    """List the data that a service call leaves with several writers. The number before a call is not stored."""
+    dangers: list[Danger] = []
+    for request in call.services:
+        service = state.service_table().find(request.name)
+        if service is not None and service.spec.volumes and service.spec.replicas == request.replicas:
+            single = replace(service.spec, replicas=1)
+            dangers += list_second_writers(service.stack, {service.name: single}, {service.name: service.spec})
     return dangers
 
 

@@ -13,6 +13,7 @@ import msgspec
 
 from ..state.machine import ClusterState
 from ..state.services.updates import may_stop_first
+from ..state.specs.database_files import find_database_files
 from ..state.specs.service import UpdatePolicy
 from ..state.specs.update_defaults import has_canary
 from ..state.specs.volumes import starts_first
@@ -70,7 +71,8 @@ def next_step(
     under_way = len(new) - done
     at_once = update.parallelism or replicas
     desired = replicas - record.done
-    if starts_first(record.located, update):
+    # Even in a `shared` volume, its host would not let a database start beside its predecessor.
+    if starts_first(record.located, update) and find_database_files(record.spec) is None:
         starts = max(0, min(at_once - under_way, desired - len(new)))
         leaves = old.first(len(old) + done - desired)
         return UpdateStep(

@@ -20,7 +20,14 @@ from raftyard.api.client import Changed, Client, Within
 from ..server.notices import log_notice
 
 if TYPE_CHECKING:
-    from raftyard.actors.responses import Done, NodeFacts, StackDetail, TransferView, VolumeUsed
+    from raftyard.actors.responses import (
+        Done,
+        NodeFacts,
+        ServiceDetail,
+        StackDetail,
+        TransferView,
+        VolumeUsed,
+    )
     from raftyard.actors.scenarios import Fault, Simulation
     from raftyard.actors.scenarios.views import View
 
@@ -127,8 +134,12 @@ class Verbs(Client, ABC):
     def _report_deployment(self, deployed: StackDetail) -> None:
         for warning in deployed.get("warnings", ()):
             log_notice(f"stack {deployed['name']}: {warning['path']}: {warning['message']}")
-        for danger in deployed.get("dangers", ()):
-            log_notice(danger["sentence"])
+        self._report_dangers([deployed])
+
+    def _report_dangers(self, changed: Sequence[ServiceDetail | StackDetail]) -> None:
+        for answer in changed:
+            for danger in answer.get("dangers", ()):
+                log_notice(danger["sentence"])
 
     # -- nodes, which may also be selected with words such as `leader`
 

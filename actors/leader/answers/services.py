@@ -9,6 +9,7 @@ from typing import cast
 from ... import responses
 from ...causes.delays import Delay
 from ...messages import Question
+from ...problems.dangers import list_executed_dangers
 from ...scheduling.placement.comparison import compare
 from ...standbys import sentences
 from ...state import views
@@ -47,7 +48,12 @@ def _describe_service(source: Source, question: Question) -> responses.ServiceDe
 
 def _describe_call(source: Source, question: Question) -> responses.CallView | None:
     call = source.state.last_call() if question.name is None else source.state.call(question.name)
-    return None if call is None else cast(responses.CallView, views.call_view(call, source.address, source.cluster))
+    if call is None:
+        return None
+    view = cast(responses.CallView, views.call_view(call, source.address, source.cluster))
+    if dangers := list_executed_dangers(source.state, call):
+        view["dangers"] = dangers
+    return view
 
 
 def _describe_usage_history(source: Source, question: Question) -> responses.UsageHistoryView | None:

@@ -70,7 +70,8 @@ class KeptContainers:
         self._kept = {}
         shown = []
         for container in replicas:
-            if container.state == "ended":
+            # While a container is resumed, a list can show its previous end together with its next task.
+            if container.state == "ended" and container.id not in self._resuming:
                 self._ended.add((container.id, container.key))
             successor = successors.get(self._slot_of(container))
             if container.id in self._resuming:

@@ -73,6 +73,10 @@ class _ServiceChange(StepChange):
         if not changed:
             return
         stage, services = self._stage, versions_in(changed)
+        for answer in changed:
+            for danger in answer.get("dangers", ()):
+                if danger["kind"] == "second-writer":  # The other dangers are what a scenario is written to try.
+                    stage.warn(f"{self.verb}: {danger['sentence']}")
         end_ns = stage.now_ns + ns_of(self.left_s)
 
         def is_visible() -> bool:

@@ -2,11 +2,16 @@
 
 import msgspec
 import pytest
+from engine_bench import replica as desired
 from engine_yard import TwoEngines
 from kept_shop import DB, LIKE
 
+from raftyard.actors.replicas.engine.kept_containers import KeptContainers
+from raftyard.actors.replicas.engine_messages import RunReplicas
+from raftyard.actors.replicas.replica_table import ReplicaTable
 from raftyard.actors.requests import ChangeStack, DescribeService, RestartService
 from raftyard.actors.runtimes.containers.later_tasks import LaterTasks
+from raftyard.actors.runtimes.interface import ObservedReplica
 from raftyard.actors.state.values import commands
 
 pytestmark = pytest.mark.slow
@@ -79,3 +84,16 @@ def test_the_file_of_later_tasks_has_the_version_of_a_restarted_container(tmp_pa
     (tmp_path / "tasks.json").write_text('{"c1":{"task":9,"node":"node_0","since_ns":5' + end + "}}")
     row = {"Id": "c1", "Labels": {"raftyard.task": "2", "raftyard.version": "1"}}
     assert LaterTasks(tmp_path / "tasks.json").relabelled(row)["Labels"]["raftyard.version"] == version
+
+
+def test_a_list_from_the_middle_of_a_resume_does_not_keep_the_container_from_its_next_stop():
+    table, task = ReplicaTable(), desired(1)
+    table.assignments["0", "node_0"] = RunReplicas(
+        agent="", cluster="0", node="node_0", version=1, wanted=(), kept_slots=(("web", 1, 1),)
+    )
+    kept = KeptContainers(table, lambda: None, lambda _: False, lambda *_: None)
+    fields = {"key": task.key, "kind": "container", "node": "node_0", "service": "web", "slot": 1, "version": 1}
+    ended, running = [ObservedReplica(id="c1", state=state, digest="a", **fields) for state in ("ended", "running")]
+    kept.note_resume("c1", task)
+    kept.reassign((ended,), [task.key], has_compose_stacks=True)
+    assert kept.reassign((running,), [], has_compose_stacks=True) == [running]

@@ -4,7 +4,13 @@ import pytest
 from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard
 
-from raftyard.actors.requests import ChangeSettings, ChangeStack, DescribeHealth, DescribeService
+from raftyard.actors.requests import (
+    ChangeService,
+    ChangeSettings,
+    ChangeStack,
+    DescribeHealth,
+    DescribeService,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -101,3 +107,29 @@ def test_an_import_continues_while_its_host_is_cut_off():
         hosts.run(5)
         assert [replica.state for replica in hosts.hosts[name].engine.seen()] == ["running"]
         assert sum(len(host.engine.starts) for host in hosts.hosts.values()) == 1
+
+
+def test_a_migration_job_outlasts_the_check_that_it_has_inherited():
+    with EngineYard(nodes=1) as yard:
+        check = {"test": ["CMD", "true"], "interval_s": 1, "retries": 2}
+        yard.serve("migrate", mode="replicated-job", healthcheck=check, simulate={"start_s": 3_600, "run_s": 12})
+        yard.run(16)
+        assert (len(yard.engine.starts), yard.ask(DescribeService(service="migrate"))["completed"]) == (1, 1)
+
+
+def test_autoscaling_does_not_remove_a_replica_that_imports():
+    with EngineYard(nodes=1) as yard:
+        yard.serve(
+            replicas=3,
+            volumes=[{"source": "data-{{.Task.Slot}}", "target": "/data"}],
+            healthcheck={"test": ["CMD", "true"], "interval_s": 1},
+            simulate={"start_s": 25, "usage": {"cpu_milli": 1}},
+        )
+        yard.run(30)
+        yard.engine.kill(yard.system.now_ns)
+        yard.run(3)
+        autoscale = {"max": 3, "metric": "cpu_milli", "target": 500, "every_s": 1, "stabilisation_s": {"down": 1}}
+        yard.ask(ChangeService(service="web", body={"autoscale": autoscale}, is_patch=True))
+        yard.run(18)
+        assert len(yard.running_ids()) == 3
+        yard.until_running(1, within_s=60)

@@ -6,7 +6,13 @@ from engine_yard import EngineYard, TwoEngines
 from raftyard.actors.errors import NotPermitted
 from raftyard.actors.messages import Author
 from raftyard.actors.parsing.specs import read_spec
-from raftyard.actors.requests import ChangeService, ChangeStack, DescribeHealth, DescribePlan
+from raftyard.actors.requests import (
+    ChangeService,
+    ChangeStack,
+    DescribeHealth,
+    DescribePlan,
+    SubmitServiceCall,
+)
 from raftyard.actors.state.specs.database_files import find_database_files
 
 PGDATA = "/var/lib/postgresql/data"
@@ -114,14 +120,25 @@ def test_a_container_that_docker_has_started_is_not_its_own_rival():
 
 
 @pytest.mark.slow
-def test_plans_name_the_danger_for_service_calls_and_for_the_token_of_the_stack():
+def test_service_calls_and_the_token_of_the_stack_learn_of_the_danger():
     def plan(body, **options):
         return [danger["kind"] for danger in yard.ask(DescribePlan(body=body, **options))["dangers"]]
 
     with EngineYard(nodes=1) as yard:
         deploy(yard, db=DB)
         scaling = {"service": {"name": "shop_db", "patch": {"replicas": 2}}}
-        assert plan({"call": {"container": {"name": "shop_db"}, "replicas": 2}}) == ["second-writer"]
+        call = {"container": {"name": "shop_db"}, "replicas": 2}
+        assert plan({"call": call}) == ["second-writer"]
         assert plan(scaling, by=Author(name="ci", stacks=("shop",), reads_all=False)) == ["second-writer"]
         with pytest.raises(NotPermitted):
             plan(scaling, by=Author(name="ci", stacks=("blog",), reads_all=False))
+        executed = yard.ask(SubmitServiceCall(body=call, wait_s=5))
+        assert [danger["kind"] for danger in executed.get("dangers", ())] == ["second-writer"]
+
+
+@pytest.mark.slow
+def test_a_database_in_a_shared_volume_is_updated_without_a_canary():
+    with EngineYard(nodes=1) as yard:
+        for image in ("postgres:15.1", "postgres:15.2"):
+            deploy(yard, SHARED, db=DB | {"image": image, "ports": ["5432:5432"]})
+        assert ([replica.version for replica in yard.engine.seen()], problems(yard)) == ([2], [])
