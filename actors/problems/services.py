@@ -81,6 +81,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """Whether new replicas start beside old ones, although the user has not asked for that."""
     is_job: bool = False
     """Whether its replicas are meant to end."""
+    stack_of_step: str = ""
+    """Its stack, if it is a `pre_start` step, which is only rolled back together with its service."""
     has_failed_in_rollback: bool = False
     has_clients: bool = False
     """Whether it has published ports or domains."""
@@ -131,6 +133,8 @@ def _update(service: ServiceFacts) -> Found:
     kind = "update-failed" if service.update == "paused" else "rollback-failed"
     found = problem(kind, service=service.name, version=service.version, reason=reason) | _output(service.exit)
     found["failure"] = _summarize_failure(service)
+    if service.stack_of_step and kind == "update-failed":
+        found["command"] = f"raftyard rollback -p {quote(service.stack_of_step)}"
     return found if service.previous_ran else found | {"command": INSPECT.format(service=quote(service.name))}
 
 
@@ -487,6 +491,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         update_message="" if update is None else update.message,
         previous_ran=update is None or update.previous_ran,
         is_job=record.spec.is_job,
+        stack_of_step=record.stack if record.spec.pre_start_of else "",
         has_failed_in_rollback=record.has_failed_in_rollback,
         has_clients=bool(record.spec.ports or record.spec.domains),
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,

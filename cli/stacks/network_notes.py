@@ -48,6 +48,10 @@ def describe_differences(stack: StackDetail, server_notes: Iterable[ProblemView]
             f"releases without downtime, give a service {_START_FIRST}, and if it "
             f"publishes ports, also {RELEASE_PORTS}"
         )
+    with_steps = {spec.pre_start_of for spec in specs.values()}
+    for name, view in views.items():
+        if view["name"] in with_steps and view.get("image_has_volumes"):
+            yield f"the pre_start steps of {name} only share its named volumes, not those that its image declares"
     owners = {name: Owner(name, has_volumes=views[name].get("image_has_volumes", False)) for name in specs}
     hidden = {note.get("service") for note in server_notes if note["kind"] == "clients-hidden"}
     warned = [name for name in specs if views[name]["name"] in hidden]

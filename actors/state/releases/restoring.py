@@ -95,6 +95,9 @@ def _bring_back(tables: ClusterTables, change: Change, command: c.RestoreRelease
 
 
 def _check_service(tables: ClusterTables, service: Service, definition: Definition) -> None:
+    if service.spec.pre_start_of:
+        why = f"{service.name} is a pre_start step of {service.spec.pre_start_of}"
+        raise Refused("invalid", f"{why}; roll back their stack instead")
     specs = {service.name: definition.spec}
     service_commands.check_spec(tables, c.PutService(name=service.name, spec=definition.spec))
     check_ports(tables, specs)

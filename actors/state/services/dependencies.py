@@ -43,7 +43,7 @@ def _unmet_for_step(step: Service, tables: ClusterTables) -> tuple[str, ...]:
     if owner is None or step.done or step.placed:
         return ()
     if changing := _list_changing(owner, tables):
-        return tuple([f"{name} to be updated" for name in changing])
+        return changing
     if not stops_for_steps(owner, tables.services):
         return ()
     # A service that does not wait for the step could start a replica at any time.
@@ -52,10 +52,12 @@ def _unmet_for_step(step: Service, tables: ClusterTables) -> tuple[str, ...]:
     return () if is_awaited and not has_replicas else (f"{owner.name} to be stopped",)
 
 
-def _list_changing(owner: Service, tables: ClusterTables) -> list[str]:
-    """List what would interrupt the steps of a service: a newer image, or the replacement of a dependency."""
-    looking = [member.name for member in (owner, *steps_of(owner, tables.services)) if member.is_looking]
-    return looking + [name for name in owner.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
+def _list_changing(owner: Service, tables: ClusterTables) -> tuple[str, ...]:
+    """Say what would interrupt the steps of a service: a newer image, or the replacement of a dependency."""
+    if any(member.is_looking for member in (owner, *steps_of(owner, tables.services))):
+        return ("the check for newer images",)
+    replaced = [name for name in owner.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
+    return tuple([f"{name} to be updated" for name in replaced])
 
 
 def is_in_way_of_step(service: Service, tables: ClusterTables) -> bool:
