@@ -49,11 +49,15 @@ class AccessComparison:
             yield "port-opened", f"The ports of {name} open, which its internal networks have kept closed."
         if old and has_docker_ports(old) and spec.domains and not old.domains:
             yield "port-opened", f"Firewall rules in DOCKER-USER do not apply to visitors of the new domain of {name}."
+        own_modes: dict[tuple[int, str], set[str]] = {}
+        for port in list_own_ports(old or ServiceSpec()):
+            own_modes.setdefault((port.target, port.protocol), set()).add(port.mode)
         for port in ports:
             earlier, address = self._earlier_ports.get(_number_of(port)), self._address_of(port, spec)
             if earlier is None or is_loopback(address):
                 continue
             modes, addresses = {mode for mode, _ in earlier}, {address for _, address in earlier}
+            modes = own_modes.get((port.target, port.protocol), modes)  # After a swap, the number was another's.
             if port.mode == "ingress" and "ingress" not in modes:
                 yield "direct-ports-removed", moved
             elif port.mode not in modes:

@@ -27,7 +27,8 @@ def site(raftyard: Raftyard, tmp_path: Path) -> Iterator[MovingProject]:
 def write_file(site: MovingProject, top: dict, **services: dict) -> None:
     """Each service answers with its name."""
     for name, keys in services.items():
-        keys |= {"image": "busybox:1", "restart": "always", "stop_signal": "SIGKILL"}
+        keys |= {"image": "busybox:1", "restart": "always"}
+        keys.setdefault("stop_signal", "SIGKILL")
         keys["command"] = f"sh -c 'echo {name} >/tmp/index.html && exec httpd -f -h /tmp'"
         keys["deploy"] = {"update_config": {"monitor": "500ms"}}
     site.write(json.dumps(top | {"services": services}))
@@ -41,6 +42,7 @@ def visit(site: MovingProject, port: int | str) -> str:
 def test_two_services_swap_their_ports(site: MovingProject, direct: tuple[bool, bool]) -> None:
     for ports in ((16401, 16402), (16402, 16401)):
         blue, green = [{"ports": [f"{ports[i]}:80"], "x-raftyard": {"direct_ports": direct[i]}} for i in (0, 1)]
+        green |= {"stop_signal": "SIGUSR2", "stop_grace_period": "3s"}  # It ignores that, and so is late.
         write_file(site, {}, blue=blue, green=green)
         site.run("raftyard up --timeout 40")
         assert [visit(site, port) for port in ports] == ["blue", "green"]

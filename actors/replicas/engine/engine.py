@@ -480,6 +480,8 @@ class Engine(Actor):
             return False
         if self._predecessors.are_writing(wanted):
             return False  # The previous replica of its slot still has the data open.
+        if self._ports.awaits_port(wanted, self._predecessors.with_bindings):
+            return False  # Another service is giving up a port that this replica binds.
         return self._volumes.allow_start(wanted)  # No restore is replacing its data, or has to come first.
 
     def _start_replica(self, wanted: DesiredReplica, existing: ObservedReplica | None) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
@@ -86,6 +86,25 @@ class EnginePorts:
         """Check whether the proxy no longer needs this replica."""
         context = self._context
         return not context.is_alive(PORT_PUBLISHER) or self._serving.may_stop(replica, context.now_ns())
+
+    def awaits_port(self, wanted: DesiredReplica, running: Iterable[ObservedReplica]) -> bool:
+        """Check whether a port that the engine would bind is about to become free. A lasting conflict does not count,
+        so that the start fails, and says why."""
+        needed = {(port.published, port.protocol) for port in wanted.spec.ports if port.mode == "host"}
+        if not needed:
+            return False
+        cluster = wanted.key.cluster
+        for replica in running:
+            is_leaving = replica.key.cluster == cluster and replica.key not in self._table.wanted
+            if is_leaving and any((number, protocol) in needed for _, number, _, protocol in replica.bindings):
+                return True
+        assigned = self._table.newest_assignments().get(cluster)
+        for status in self.statuses:
+            is_other = status.cluster == cluster and status.service != wanted.service
+            is_held = is_other and not status.problem and (status.number, status.port.protocol) in needed
+            if is_held and assigned is not None and (status.service, status.port) not in assigned.open_ports:
+                return True
+        return False
 
     def served(self, message: PortsServed) -> None:
         """Take note of what the proxy has applied. Replicas that it no longer uses can be stopped."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...runtimes.interface import DesiredReplica, ReplicaKey
+from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
 from ...state.specs.volumes import is_written_alone
 from ..listing import Listing
 
@@ -33,14 +33,19 @@ class Predecessors:
     def __init__(self) -> None:
         self._running: dict[Slot, list[ReplicaKey]] = {}
         self._members: list[Slot] = []
+        self.with_bindings: list[ObservedReplica] = []
+        """Those for which the engine has bound ports."""
 
     def listed(self, listing: Listing) -> None:
         """Note which slots have running replicas, including those of nodes whose assignments are not known."""
         self._running, self._members = {}, []
+        self.with_bindings = []
         for replica in listing.reassigned:
             if replica.state == "running":
                 slot = replica.key.cluster, replica.service, replica.slot
                 self._running.setdefault(slot, []).append(replica.key)
+                if replica.bindings:
+                    self.with_bindings.append(replica)
                 if replica.is_member:
                     self._members.append(slot)
 

@@ -14,24 +14,29 @@ from .stopping import stop_replicas
 
 
 def free_swapped_ports(tables: ClusterTables, change: Change, services: Sequence[Service], command: c.PutStack) -> None:
-    """Stop the services that pass one of Docker's ports on, but whose own update would wait: for another port, or for a
+    """Stop the services that pass a port on, but whose own update would wait: for another port, or for a
     dependency. The completed deployment starts them again."""
     if tables.rules < Rules.PORTS_CAN_BE_SWAPPED:
         return
     specs = dict(command.services)
-    old = {service.name: _list_bound_ports(service.spec) for service in services if service.name in specs}
-    new = {name: _list_bound_ports(spec) for name, spec in specs.items()}
-    freed = {port for name, ports in old.items() for port in ports - new[name]}
-    passed_on = freed & {port for name, ports in new.items() for port in ports.difference(old.get(name, ()))}
-    if not passed_on:
-        return
-    takers = {name for name, ports in new.items() if passed_on & ports.difference(old.get(name, ()))}
-    for service in services:
-        name = service.name
-        gives = name in old and passed_on & (old[name] - new[name])
-        if gives and not service.spec.is_job and (name in takers or specs[name].depends_on):
+    staying = [service for service in services if service.name in specs]
+    old = {service.name: _list_fixed_ports(service.spec) for service in staying}
+    new = {name: _list_fixed_ports(spec) for name, spec in specs.items()}
+    freed = {number: name for name, ports in old.items() for number in ports if number not in new[name]}
+    givers, takers = set(), set()
+    for taker, ports in new.items():
+        for number, mode in ports.items():
+            giver = freed.get(number)
+            # The proxy passes its own ports on by itself.
+            if giver and number not in old.get(taker, ()) and "host" in (mode, old[giver][number]):
+                givers.add(giver)
+                takers.add(taker)
+    for service in staying:
+        would_wait = service.name in takers or specs[service.name].depends_on
+        if service.name in givers and would_wait and not service.spec.is_job:
             stop_replicas(tables, change, service)
 
 
-def _list_bound_ports(spec: ServiceSpec) -> set[tuple[int, str]]:
-    return {(port.published, port.protocol) for port in spec.ports if port.mode == "host" and port.published}
+def _list_fixed_ports(spec: ServiceSpec) -> dict[tuple[int, str], str]:
+    """Return their modes by number and protocol."""
+    return {(port.published, port.protocol): port.mode for port in spec.ports if port.published}

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Any
 
-from raftyard.actors.parsing.compose.network import read_ports
-from raftyard.actors.parsing.errors import InvalidCall
-from raftyard.actors.projects.binds import listed
 from raftyard.actors.projects.host_ties import add_fields
 
 from ..http_client import HttpClient
@@ -20,15 +16,14 @@ def repeat_takeover(client: HttpClient, stack: str, document: dict[str, Any], de
     for name, service in document["services"].items():
         if name not in deployed or not isinstance(service, dict):
             continue
-        spec, ours, ports = deployed[name]["spec"], service.get("x-raftyard") or {}, listed(service, "ports")
+        spec, ours = deployed[name]["spec"], service.get("x-raftyard") or {}
         if not isinstance(ours, Mapping):
             continue
         if spec.get("network_mode") == service.get("network_mode") == "bridge" and not service.get("links"):
             bridged.append(service)
-        if spec.get("placement", {}).get("taken_over", {}).get("ports") and ours.get("direct_ports") is not False:
-            with suppress(InvalidCall):  # The server reports it, with its place in the file.
-                if read_ports(ports, is_kept=True) != read_ports(ports):
-                    paired.append(service)
+        is_kept = spec.get("placement", {}).get("taken_over", {}).get("ports") and ours.get("direct_ports") is not False
+        if is_kept and any(port.get("host_ip") for port in spec.get("ports", ())):
+            paired.append(service)
     if (bridged or paired) and "docker_networks" not in client.ask("GET", f"stacks/{stack}"):
         for service in bridged:
             add_fields(service, {"network_mode": "bridge"})
