@@ -50,8 +50,6 @@ class ImageStore:
     def client(self) -> Iterator[ImageStore]:
         yield self
 
-    new_connection = client
-
     def contents(self) -> set[str]:
         return {*self.names.values(), *self.dangling}
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Generator, Iterator, Mapping
 from contextlib import closing, contextmanager
 from threading import Lock
 from typing import Any
@@ -17,6 +17,7 @@ from ...interface import EngineAway, EngineRefused
 from .address import EngineAddress
 from .podman_reads import repeat_failed_read
 from .podman_removals import finish_removal
+from .pull_stream import stream_pull
 from .sdk import TIMEOUT_S, machine_address, open_client, sdk
 
 OLDEST_API = "1.41"
@@ -156,6 +157,12 @@ class EngineApi:
         with self.client() as usual, closing(open_client(self._address, usual._version)) as client:
             client.is_podman = usual.is_podman
             yield client
+
+    def follow_pull(self, name: str, tag: str, platform: str, login: object) -> Generator[dict[str, Any], None, None]:
+        """Pull an image until the generator is closed, see `stream_pull`."""
+        query = {"fromImage": name, "tag": tag} | ({"platform": platform} if platform else {})
+        with self.new_connection() as client:
+            yield from stream_pull(client, query, login)
 
     def _connect(self) -> Any:
         with self._lock:

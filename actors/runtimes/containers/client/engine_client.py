@@ -8,7 +8,7 @@ libpod/runtime_ctr.go, versions 4 and 5). It does not show how a volume was moun
 from __future__ import annotations
 
 import re
-from collections.abc import Generator, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -16,13 +16,12 @@ from docker import APIClient
 from docker.errors import APIError
 
 from ..labels import KEPT_VOLUMES
-from .pull_stream import stream_pull
 
 _RANDOM_NAME = re.compile(r"[0-9a-f]{64}")
 
 
 class EngineClient(APIClient):  # type: ignore[misc]
-    """The methods that it overrides have the signatures of the SDK."""
+    """The methods have the signatures of the SDK."""
 
     is_podman = False
 
@@ -44,10 +43,6 @@ class EngineClient(APIClient):  # type: ignore[misc]
         for name in volumes:
             with suppress(APIError):  # As in Docker, one that another container has inherited stays.
                 self.remove_volume(name)
-
-    def follow_pull(self, name: str, tag: str, platform: str, login: object) -> Generator[dict[str, Any], None, None]:
-        """Pull an image, see `stream_pull`."""
-        return stream_pull(self, {"fromImage": name, "tag": tag} | ({"platform": platform} if platform else {}), login)
 
     def _find_own_volumes(self, container: str) -> list[str]:
         """List the volumes that end with a container. There are none if that is unknown, because it is half removed,

@@ -58,10 +58,7 @@ class Downloads:
         """Pull with one login. Returns why that has failed, or nothing."""
         layers, changed_s = _Layers(), self._now_s()
         try:
-            with (
-                self._api.new_connection() as client,
-                closing(client.follow_pull(*split(image), platform=platform, login=login.credentials)) as lines,
-            ):
+            with closing(self._api.follow_pull(*split(image), platform=platform, login=login.credentials)) as lines:
                 for line in lines:
                     if problem := reported_error(line):  # Podman responds with 200 before it knows the result.
                         return problem

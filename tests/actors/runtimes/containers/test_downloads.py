@@ -81,8 +81,7 @@ def layer(status, current=0):
 )
 def test_a_download_may_be_slow_but_must_not_stall(is_podman, lines, stalls):
     reports = []  # Each takes ten seconds.
-    client = SimpleNamespace(follow_pull=lambda *_, **__: (line for line in lines))
-    api = SimpleNamespace(is_podman=is_podman, new_connection=lambda: nullcontext(client))
+    api = SimpleNamespace(is_podman=is_podman, follow_pull=lambda *_, **__: (line for line in lines))
     with pytest.raises(EngineRefused, match="no progress") if stalls else nullcontext():
         Downloads(api, lambda: 10 * len(reports)).pull(IMAGE, "", {}, reports.append)
 
@@ -93,7 +92,7 @@ def test_ending_a_pull_closes_its_connection(monkeypatch):
     with socket.create_server(("127.0.0.1", 0)) as server:
         client = EngineClient(f"tcp://127.0.0.1:{server.getsockname()[1]}", version="1.41")
         client.trust_env = False
-        lines = client.follow_pull("app", "1", "", None)
+        lines = pull_stream.stream_pull(client, {"fromImage": "app"}, None)
         assert next(lines) == {}
         with closing(client), server.accept()[0] as connection, connection.makefile("rb") as received:
             connection.settimeout(30)
