@@ -26,6 +26,7 @@ from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.kept_settings import complete_spec
 from ..tables.releases import subject_of
+from ..tables.restarts_in_place import keep_containers
 from ..tables.services import Service, with_count_of
 from ..tables.versions import remember_image
 from ..values import commands as c
@@ -44,7 +45,6 @@ from .copy_checks import check_copied_once, check_keeps_copies
 from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
-from .restarts_in_place import keep_containers
 from .retries import retry_failures
 from .standby_checks import check_standbys
 from .stopping import start_replicas, stop_replicas

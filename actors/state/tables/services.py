@@ -137,7 +137,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     deployed_ms: int = 0
     """The `at_ms` of its last deployment, even if that has changed nothing."""
     restarted_templates: tuple[int, ...] = ()
-    """The versions that only differ by restarts in the same containers (`state/services/restarts_in_place.py`)."""
+    """The versions that only differ by restarts in the same containers (`state/tables/restarts_in_place.py`)."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""

@@ -9,13 +9,13 @@ from ..services.earlier_images import list_next_rollback_images, may_be_local_im
 from ..services.image_lookups import lookups_of
 from ..services.kept_images import list_rejected
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
-from ..services.restarts_in_place import list_restarted_templates, list_unplaced_slots
 from ..services.updates import must_reopen_ports, need_to_listen
 from ..services.volume_sharing import VolumeSharing
 from ..specs.domains import address_of, domain_ports, list_port_aliases
 from ..specs.service import HostPort, ServiceSpec, Simulated, has_docker_networks, runtime_of, wanted_runtime
 from ..tables import gpus
 from ..tables.cluster_tables import ClusterTables
+from ..tables.restarts_in_place import list_restarted_templates, list_unplaced_slots
 from ..tables.services import Service
 from ..tables.successors import wait_for_another
 from ..tables.tasks import TaskRun, Tasks

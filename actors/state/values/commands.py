@@ -398,7 +398,7 @@ class RestartService(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     version: int | None = None
     at_ms: int = 0
     in_place: bool = False
-    """Keep the containers, if the service allows that (`state/services/restarts_in_place.py`)."""
+    """Keep the containers, if the service allows that (`state/tables/restarts_in_place.py`)."""
 
 
 class PauseUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="pause-update"):

@@ -376,7 +376,7 @@ class Assignments(msgspec.Struct, frozen=True, kw_only=True):
     open_ports: tuple[tuple[str, HostPort], ...] = ()
     """(service, address) of the cluster's proxied ports that stay open while their replicas are replaced."""
     restarted_templates: tuple[tuple[str, tuple[int, ...]], ...] = ()
-    """(service, versions that share their containers), see `state/services/restarts_in_place.py`."""
+    """(service, versions that share their containers), see `state/tables/restarts_in_place.py`."""
 
     @property
     def replicas(self) -> int:

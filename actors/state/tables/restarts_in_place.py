@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from ..specs.update_defaults import update_policy
 from ..specs.volumes import of_slot, starts_first
-from ..tables import exit_history
-from ..tables.cluster_tables import ClusterTables
-from ..tables.services import EARLIER_KEPT, Service
 from ..values.like_compose import KeptSlot
+from . import exit_history
+from .cluster_tables import ClusterTables
+from .services import EARLIER_KEPT, Service
 
 
 def keep_containers(service: Service, template_before: int) -> None:
