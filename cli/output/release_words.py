@@ -9,7 +9,7 @@ from typing import Any
 def group_changes(changes: Mapping[str, str], stack: str) -> list[str]:
     """Name the services with the same change together: `web, worker: image shop:2`."""
     services: dict[str, list[str]] = {}
-    for name, change in changes.items():
+    for name, change in sorted(changes.items()):
         services.setdefault(change, []).append(name.removeprefix(f"{stack}_"))
     return [f"{', '.join(names)}: {change}" for change, names in services.items()]
 

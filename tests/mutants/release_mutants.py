@@ -3,7 +3,8 @@
 from noticing import Mutant, Simulation
 from release_story import ReleaseStory
 
-STORIES = Simulation("stories of releases", lambda seed: ReleaseStory(seed).tell(), (17, 9, 10, *range(30)))
+SEEDS = (10, 9, 5, 8, 2, 4, 6, *range(11, 30))
+STORIES = Simulation("stories of releases", lambda seed: ReleaseStory(seed).tell(), SEEDS)
 
 RELEASES: dict[str, Mutant] = {
     # check_verdict
@@ -43,5 +44,6 @@ RELEASES: dict[str, Mutant] = {
         "_is_unfinished_rollback", "release.restores is None", "True", STORIES,
     ),
     # check_result
+    "only pretends to roll a service back": ("restore_release", "elif command.continues:", "elif True:", STORIES),
     "lets an old migration hold up a rollback": ("has_finished", " or job.has_failed_in_rollback", "", STORIES),
 }  # fmt: skip

@@ -36,6 +36,8 @@ def _could_expose(restored: ServiceSpec, routes: list[Domain], running: Version 
     rollback opens nothing."""
     if running is None or (running.spec.domains, running.spec.ports) != (restored.domains, restored.ports):
         return True
+    if not restored.domains:
+        return False
     names = {name for own in restored.domains for name in (own.name, wildcard_of(own.name))}
     return any(route.name in names or find_route(restored.domains, route.name, route.path) for route in routes)
 

@@ -157,14 +157,16 @@ def _plan_update(timeline: Timeline, service: Service, version: Version) -> Roll
 
 def plan_return(tables: ClusterTables, removed: RemovedService) -> Rollback:
     """Plan the return of a removed service."""
-    name, history = removed.definition.name, tables.releases.of_stack(removed.stack)
-    worked = [version.release for version in history.versions.get(name, ()) if version.has_worked] if history else []
+    definition, history = removed.definition, tables.releases.of_stack(removed.stack)
+    name = definition.name
+    versions = history.versions.get(name, ()) if history else ()
+    same = [old for old in versions if not list_differences(old.spec, definition.spec, (old.image, definition.image))]
     command = RestoreRelease(
         stack=removed.stack,
         service=name,
         chosen_at=find_last_change(tables, removed.stack, name),
-        release=worked[-1] if worked else 0,
-        services=(removed.definition,),
+        release=same[-1].release if same else 0,
+        services=(definition,),
         keeps=tuple([other.name for other in list_services(tables, removed.stack)]) if removed.stack else (),
     )
     return Rollback(command, {name: ADDED})

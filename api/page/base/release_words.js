@@ -12,7 +12,7 @@ export const shortCommit = commit => commit.replace(/^(\w{7})\w*/, '$1');
 /** A line for the services that have the same change: `web, worker: image shop:2`. */
 export function groupChanges(changes, stack) {
   const services = new Map();
-  for (const [name, change] of Object.entries(changes)) {
+  for (const [name, change] of Object.entries(changes).sort()) {
     services.set(change, [...services.get(change) ?? [], name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name]);
   }
   return [...services].map(([change, names]) => `${names.join(', ')}: ${change}`);
