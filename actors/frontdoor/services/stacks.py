@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from functools import partial
 
 import msgspec
 from msgspec.structs import replace
 
+from ...errors import InvalidRequest
 from ...leader import check_schedules
 from ...leader.answers.stacks import (
     DANGERS,
@@ -22,6 +24,7 @@ from ...parsing.compose.findings import Findings
 from ...parsing.compose.sent_files import SentProject, read_body
 from ...parsing.copies import check_cluster_has_copies
 from ...requests import (
+    COMMIT,
     ChangeStack,
     DescribeStack,
     DescribeStackDocument,
@@ -105,6 +108,8 @@ class Stacks(Part):
     @handles(ChangeStack)
     def change(self, request: ChangeStack) -> Promise[StackDetail]:
         """Deploy the document. The answer is the stack, including the parts of the document that have no effect."""
+        if not re.fullmatch(COMMIT, request.commit):
+            raise InvalidRequest("commit is not the ID of a Git commit", hint="send what `git rev-parse HEAD` prints")
         project = read_body(request.body)
         reading = self._reading.read(request.stack, partial(read_stack, request.stack, *project), request.by)
         return reading.then(lambda read: self._deploy(request, read, project))

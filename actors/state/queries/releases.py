@@ -7,10 +7,10 @@ from collections.abc import Collection
 from ..older_rollbacks import commands as older_commands, deployments as older_deployments
 from ..releases import reading
 from ..releases.choice import RollbackRequest, choose_rollback
+from ..releases.images import list_rollback_builds
 from ..releases.plans import Rollback
 from ..releases.wording import describe_release
 from ..rules import Rules
-from ..services.earlier_images import list_rollback_builds
 from ..tables.cluster_tables import ClusterTables
 from ..values.records import Refused
 from ..values.releases import Release

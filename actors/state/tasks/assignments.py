@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
+from ..releases.images import list_next_rollback_images, may_be_local_image
 from ..rules import Rules
-from ..services.earlier_images import list_next_rollback_images, may_be_local_image
 from ..services.image_lookups import lookups_of
 from ..services.kept_images import list_rejected
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
