@@ -26,8 +26,8 @@ from ..state.specs.volumes import (
     written_mounts,
 )
 from ..state.values.records import CallRecord, ServiceRecord
+from .networking.wider_access import AccessComparison, list_edited_networks
 from .second_writers import list_second_writers
-from .wider_access import AccessComparison, list_edited_networks
 from .words import some, span
 
 MAX_DANGERS = 100

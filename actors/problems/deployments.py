@@ -14,8 +14,8 @@ from ..state.specs.volumes import Owner, located, starts_first, staying_mounts
 from .allowing import refused, with_joint_setting
 from .kinds import problem
 from .loopback import is_loopback
-from .published_ports import list_published_ports
-from .visitors import checks_client_addresses
+from .networking.published_ports import list_published_ports
+from .networking.visitors import checks_client_addresses
 from .words import describe_addresses, some
 
 Service = tuple[str, ServiceSpec]

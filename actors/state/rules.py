@@ -202,6 +202,6 @@ class Rules(IntEnum):
     STACKS_STORE_NETWORKING = 18
     """A stack records what it has of Docker's networking, which is the default of its ports (`specs/networking.py`)."""
     PORTS_CAN_BE_SWAPPED = 18
-    """Services that would wait for each other's ports stop at once (`services/port_swaps.py`)."""
+    """Services that would wait for each other's ports stop at once (`services/joint_restarts.py`)."""
     RELEASES_ARE_RECORDED = 18
     """Stacks and services record their releases, and rollbacks are chosen before the log (`releases/`)."""

@@ -11,7 +11,9 @@ if TYPE_CHECKING:
 
 def describe_ports(by_service: Mapping[str, Sequence[PublishedPortView]]) -> Iterator[str]:
     """Yield a line for each service that has ports."""
-    from raftyard.actors.problems.published_ports import describe_port  # It loads the types of specs.
+    from raftyard.actors.problems.networking.published_ports import (
+        describe_port,  # It loads the types of specs.
+    )
 
     for name, ports in by_service.items():
         if ports:

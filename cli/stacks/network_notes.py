@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from raftyard.actors.problems.trusted_ranges import list_settings
+from raftyard.actors.problems.networking.trusted_ranges import list_settings
 from raftyard.actors.state.specs.direct_ports import has_direct_ports, is_proxied
 from raftyard.actors.state.specs.service import ServiceSpec, has_docker_networks, has_docker_ports
 from raftyard.actors.state.specs.taken_over import RELEASE_PORTS

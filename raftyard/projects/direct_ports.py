@@ -10,11 +10,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from raftyard.actors.errors import NotPermitted
-from raftyard.actors.parsing.compose.findings import FINDINGS
+from raftyard.actors.parsing.compose.like_compose import FINDINGS
 from raftyard.actors.parsing.compose.network import read_ports
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.problems.loopback import is_loopback
-from raftyard.actors.problems.visitors import checks_client_addresses
+from raftyard.actors.problems.networking.visitors import checks_client_addresses
 from raftyard.actors.projects.binds import listed, target_of
 from raftyard.actors.projects.host_ties import add_fields
 from raftyard.actors.projects.services import read_specs

@@ -8,8 +8,8 @@ from contextlib import suppress
 from itertools import islice
 from typing import Any
 
-from raftyard.actors.parsing.compose.findings import FINDINGS
-from raftyard.actors.problems.trusted_ranges import find_ranges, without_comments
+from raftyard.actors.parsing.compose.like_compose import FINDINGS
+from raftyard.actors.problems.networking.trusted_ranges import find_ranges, without_comments
 from raftyard.actors.projects.binds import binds_in
 from raftyard.api.client import Client
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from ...problems.published_ports import describe_port, list_published_ports
+from ...problems.networking.published_ports import describe_port, list_published_ports
 from ...responses import PublishedPortView, ReplicaView, ServiceSummary
 from ...state.specs.service import ServiceSpec
 

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from ...problems.deployments import notes_on, untrusted_notes
 from ...problems.kinds import in_cluster
+from ...problems.networking.unmovable_services import unmovable_problems
 from ...problems.single_hosts import single_host_note
-from ...problems.unmovable_services import unmovable_problems
 from ...replicas.desired_replicas import RuntimeOffer
 from ...replicas.engine_messages import CheckAccess, engine_actor
 from ...responses import PlanView, ProblemView

@@ -17,7 +17,7 @@ from ...parsing.copies import check_cluster_has_copies
 from ...parsing.errors import within
 from ...parsing.plans import PatchedService, PlannedProject, read_plan_request
 from ...parsing.specs import merge, read_spec
-from ...problems.published_ports import list_published_ports
+from ...problems.networking.published_ports import list_published_ports
 from ...requests import DescribePlan
 from ...responses import PlanView, ServiceDetail
 from ...scheduling.preview.credentials import with_other_credentials

@@ -13,7 +13,7 @@ from ...ingress.domains.taken_ports import PortOwner
 from ...messages import Author
 from ...parsing.compose.document import StackSpec
 from ...parsing.compose.networking import Destination
-from ...problems.missing_settings import find_missing_settings
+from ...problems.networking.missing_settings import find_missing_settings
 from ...replicas.desired_replicas import RuntimeOffer
 from ...runtimes.resource_names import name_on_engine
 from ...state.specs.containers import Network, name_in_stack

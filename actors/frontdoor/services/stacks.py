@@ -20,7 +20,7 @@ from ...leader.answers.stacks import (
 )
 from ...messages import Author
 from ...parsing.compose.document import StackSpec, read_stack
-from ...parsing.compose.findings import Findings
+from ...parsing.compose.like_compose import Findings
 from ...parsing.compose.sent_files import SentProject, read_body
 from ...parsing.copies import check_cluster_has_copies
 from ...requests import (

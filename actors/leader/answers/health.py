@@ -11,11 +11,11 @@ from ...messages import ARCHIVER, Question
 from ...problems.copies import copy_problems, explain_waiting, list_recovering
 from ...problems.headline import Activity
 from ...problems.kinds import by_severity
+from ...problems.networking.open_domains import open_domain_problems
+from ...problems.networking.unmovable_services import unmovable_problems
 from ...problems.nodes import node_problems, silence_problems
-from ...problems.open_domains import open_domain_problems
 from ...problems.services import service_problems, still_simulated
 from ...problems.tokens import token_problems
-from ...problems.unmovable_services import unmovable_problems
 from ...problems.volumes import move_problems
 from ...responses import ProblemView
 from ...state.machine import ClusterState

@@ -14,7 +14,7 @@ from ...causes.memory import read_kill
 from ...causes.stored import describe, read_unhealthy
 from ...messages import Question
 from ...problems.crashes import SHORTEST_MS
-from ...problems.published_ports import list_published_ports
+from ...problems.networking.published_ports import list_published_ports
 from ...responses import ReplicaEnd, ReplicaList, ReplicaState, ReplicaView
 from ...state.tables import exit_history, restarts
 from ...state.values.records import ServiceRecord, TaskRecord

@@ -33,7 +33,6 @@ from . import (
     relations as compose_relations,
 )
 from .copies import read_copies
-from .exposed_port import use_exposed_port
 from .extensions import OURS
 from .jobs import leave_out_jobs
 from .like_compose import COMPOSE_LABELS, read_compose_labels, read_likeness
@@ -205,7 +204,7 @@ class _Reader:
         if not leaves_labels and not compose_domains.has_traefik(self._services):
             compose_domains.read_labels(drafts, self.notes, self.networking)
         for name, service in known.items():
-            use_exposed_port(service.get("expose"), drafts[name])
+            compose_domains.use_exposed_port(service.get("expose"), drafts[name])
         for name, step in self._steps.items():
             check_step(drafts[name], drafts[step.service])
         compose_domains.check_passwords(drafts)

@@ -1,13 +1,17 @@
-"""Reads whether a document asks for containers and networks like those of Docker Compose."""
+"""Reads whether a document asks for containers and networks like those of Docker Compose, and what its client adds."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
+import msgspec
+
 from .values import boolean
 
 COMPOSE_LABELS = "x-compose-labels"
 """The top-level key with which `raftyard up` says which labels Compose would give the containers of each service."""
+FINDINGS = "x-client-findings"
+"""The top-level key with which the client says what else it has found out about a project."""
 MAX_LABEL_CHARACTERS = 4_096
 _LABELS = ("config-hash", "project.config_files", "project.working_dir", "version")
 """Those that a client may set. The others say which project and service a container belongs to."""
@@ -42,3 +46,20 @@ def read_compose_labels(stack: str, document: Mapping[str, object]) -> dict[str,
         for service, labels in (given.items() if isinstance(given, Mapping) else ())
         if isinstance(labels, Mapping)
     }
+
+
+class Findings(msgspec.Struct, frozen=True, kw_only=True):
+    """Services have the names that they have in the file."""
+
+    proxies: frozenset[str] = frozenset()
+    """The services whose `direct_ports` were chosen by `up`, and are not in the file."""
+    ranges: tuple[tuple[str, str, str], ...] = ()
+    """(service, path, range) for the private address ranges in mounted files, which the server does not read."""
+
+
+def read_findings(document: Mapping[str, object]) -> Findings:
+    """Like any extension, a value that means nothing to us is ignored."""
+    try:
+        return msgspec.convert(document[FINDINGS], Findings) if FINDINGS in document else Findings()
+    except msgspec.ValidationError:
+        return Findings()

@@ -15,8 +15,7 @@ from ...state.specs.service import Domain, ServiceSpec, TakenOver
 from ...state.specs.taken_over import request_networks, with_taken_over
 from ..domains import spelled_out
 from .extensions import OURS
-from .findings import Findings, read_findings
-from .like_compose import read_docker_networks
+from .like_compose import Findings, read_docker_networks, read_findings
 from .limited_ports import has_limited_ports, limit_ports, predates_limits
 from .notes import Draft, Notes
 from .values import is_off

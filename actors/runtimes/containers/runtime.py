@@ -82,7 +82,7 @@ from .later_tasks import LaterTask, LaterTasks
 from .listening import check_ports
 from .logs.frames import read_logs, stream_logs
 from .logs.podman import PodmanLogs
-from .network_checks import find_neighbours
+from .networks.checks import find_neighbours
 from .networks.spanning_networks import SpanningNetworks
 from .observation import ReplicaObserver, inspect_state
 from .podman import for_podman

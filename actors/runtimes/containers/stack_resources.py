@@ -20,8 +20,8 @@ from .compose_likeness import network_labels
 from .copies.labels import is_pointer
 from .endpoints import networks_of
 from .labels import IN_DOCKER_NETWORKS, LABEL
-from .network_checks import has_other_settings
 from .network_names import original_name
+from .networks.checks import has_other_settings
 from .networks.connector_request import LABEL as CONNECTOR
 from .networks.podman_networks import create_in_podman
 from .networks.spanning_networks import SpanningNetworks

@@ -19,9 +19,8 @@ from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from . import commands as service_commands, removals
 from .copy_checks import check_copied_once
-from .docker_networks import leave_docker_networks
+from .joint_restarts import free_swapped_ports, leave_docker_networks
 from .like_compose import tell_hosts
-from .port_swaps import free_swapped_ports
 from .pre_start import list_kept_steps, renew_together
 from .standby_checks import check_standbys
 

@@ -49,7 +49,9 @@ def keep_stack_settings(
 
 def keep_in_rollback(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:
     """Return the spec that is stored when a service returns to an earlier one."""
-    return keep_settings(request_rollback(restored, current), current, keeps_replicas=True)
+    kept = keep_settings(request_rollback(restored, current), current, keeps_replicas=True)
+    # Only a stack whose default is Docker stores a `false`, and still needs it.
+    return replace(kept, direct_ports=False) if restored.direct_ports is False else kept
 
 
 def request_rollback(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:

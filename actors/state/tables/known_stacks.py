@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from msgspec.structs import replace
 
 from ..rules import Rules
-from ..specs.networking import KnownStack, derive_networking
+from ..specs.networking import KnownStack, StackNetworking, derive_networking
 from ..specs.service import is_temporary
+from ..values.removals import RemovedService
+from .services import ServiceTable
 
-if TYPE_CHECKING:
-    from .cluster_tables import ClusterTables
+
+class StackTables(Protocol):
+    """The parts of `ClusterTables` that are needed here."""
+
+    rules: int
+    services: ServiceTable
+    removed: dict[str, RemovedService]
+    networking: dict[str, StackNetworking]
 
 
-def recall_stack(tables: ClusterTables, stack: str) -> KnownStack:
+def recall_stack(tables: StackTables, stack: str) -> KnownStack:
     """Include the removed services, so that `down` and `up` drop no guard."""
     services = [service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)]
     known = KnownStack(
@@ -26,7 +34,7 @@ def recall_stack(tables: ClusterTables, stack: str) -> KnownStack:
     return known if known.stores_networking else replace(known, networking=derive_networking(known))
 
 
-def adopt_takeovers(tables: ClusterTables) -> None:
+def adopt_takeovers(tables: StackTables) -> None:
     """Give the stacks that were taken over under rules 17 their records. No spec changes."""
     stacks = {service.stack for service in tables.services if service.spec.placement.taken_over}
     stacks |= {kept.stack for kept in tables.removed.values() if kept.definition.spec.placement.taken_over}

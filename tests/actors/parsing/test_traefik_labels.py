@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from raftyard.actors.parsing.compose.document import StackSpec, read_stack
-from raftyard.actors.problems.open_domains import open_domain_problems
+from raftyard.actors.problems.networking.open_domains import open_domain_problems
 from raftyard.actors.state.specs.service import Domain, ServiceSpec
 from raftyard.actors.state.tables.services import Service
 

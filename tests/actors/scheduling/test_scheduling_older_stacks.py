@@ -9,8 +9,8 @@ from control_loop import ControlLoop
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.compose.networking import Destination
-from raftyard.actors.problems.missing_settings import find_missing_settings
-from raftyard.actors.problems.published_ports import list_published_ports
+from raftyard.actors.problems.networking.missing_settings import find_missing_settings
+from raftyard.actors.problems.networking.published_ports import list_published_ports
 from raftyard.actors.state.specs.service import has_docker_networks
 from raftyard.actors.state.values import commands as c
 

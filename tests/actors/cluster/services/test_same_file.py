@@ -10,7 +10,7 @@ from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard
 
 from raftyard.actors.errors import Conflict, InvalidRequest
-from raftyard.actors.problems.published_ports import describe_port
+from raftyard.actors.problems.networking.published_ports import describe_port
 from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.requests import (
     ChangeStack,

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import IPv4Network
 
-from ..state.specs.service import ServiceSpec
+from ...state.specs.service import ServiceSpec
 
 MAX_RANGES = 100
 """In one text."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ..responses import ProblemView
-from ..state.specs.service import ServiceSpec, has_docker_networks, is_temporary
-from .kinds import problem
+from ...responses import ProblemView
+from ...state.specs.service import ServiceSpec, has_docker_networks, is_temporary
+from ..kinds import problem
 
 MAX_NAMED = 30
 

@@ -6,13 +6,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
-from ..parsing.traefik.domains import unguarded
-from ..parsing.traefik.routers import routers_by_service
-from ..responses import ProblemView
-from ..state.specs.service import Domain
-from ..state.values.records import ServiceRecord
-from .kinds import problem
-from .words import some
+from ...parsing.traefik.domains import unguarded
+from ...parsing.traefik.routers import routers_by_service
+from ...responses import ProblemView
+from ...state.specs.service import Domain
+from ...state.values.records import ServiceRecord
+from ..kinds import problem
+from ..words import some
 
 _Service = tuple[str, tuple[tuple[str, str], ...], tuple[Domain, ...]]
 """Name, labels and domains."""

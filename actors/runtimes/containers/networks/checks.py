@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from ipaddress import ip_network
 from typing import Any
 
-from ...state.specs.containers import Network
-from .client.api import EngineApi
-from .compose_containers import COMPOSE
-from .labels import IN_DOCKER_NETWORKS, LABEL
-from .network_names import original_name
-from .networks.connector_request import LABEL as CONNECTOR
+from ....state.specs.containers import Network
+from ..client.api import EngineApi
+from ..compose_containers import COMPOSE
+from ..labels import IN_DOCKER_NETWORKS, LABEL
+from ..network_names import original_name
+from .connector_request import LABEL as CONNECTOR
 
 _BRIDGE_NAME = "com.docker.network.bridge.name"
 

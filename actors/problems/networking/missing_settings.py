@@ -8,15 +8,15 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ..parsing.compose.document import StackSpec
-from ..parsing.compose.extensions import OURS
-from ..parsing.compose.limited_ports import has_limited_ports
-from ..parsing.compose.networking import StatedNetworking
-from ..state.specs.direct_ports import has_direct_ports, is_proxied
-from ..state.specs.domains import list_own_ports
-from ..state.specs.port_publishers import needs_load_balancing
-from ..state.specs.redaction import spec_view
-from ..state.specs.service import ServiceSpec, has_docker_networks, has_docker_ports
+from ...parsing.compose.document import StackSpec
+from ...parsing.compose.extensions import OURS
+from ...parsing.compose.limited_ports import has_limited_ports
+from ...parsing.compose.networking import StatedNetworking
+from ...state.specs.direct_ports import has_direct_ports, is_proxied
+from ...state.specs.domains import list_own_ports
+from ...state.specs.port_publishers import needs_load_balancing
+from ...state.specs.redaction import spec_view
+from ...state.specs.service import ServiceSpec, has_docker_networks, has_docker_ports
 from .visitors import checks_client_addresses
 
 Settings = dict[str, Any]

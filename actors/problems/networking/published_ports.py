@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..state.specs.domains import list_own_ports
-from ..state.specs.network_limits import find_binding, is_isolated
-from ..state.specs.service import ServiceSpec, wanted_runtime
+from ...state.specs.domains import list_own_ports
+from ...state.specs.network_limits import find_binding, is_isolated
+from ...state.specs.service import ServiceSpec, wanted_runtime
 
 if TYPE_CHECKING:
-    from ..responses import PublishedPortView
+    from ...responses import PublishedPortView
 
 ALL_ADDRESSES = ("", "0.0.0.0", "::")
 

@@ -8,13 +8,19 @@ from ipaddress import IPv4Network
 
 from msgspec.structs import replace
 
-from ..responses import Danger
-from ..state.specs.containers import Network, name_in_stack
-from ..state.specs.domains import list_own_ports
-from ..state.specs.network_limits import find_binding, is_isolated
-from ..state.specs.service import HostPort, ServiceSpec, has_docker_networks, has_docker_ports, wanted_runtime
-from ..state.specs.taken_over import BEHIND_PROXY
-from .loopback import is_loopback
+from ...responses import Danger
+from ...state.specs.containers import Network, name_in_stack
+from ...state.specs.domains import list_own_ports
+from ...state.specs.network_limits import find_binding, is_isolated
+from ...state.specs.service import (
+    HostPort,
+    ServiceSpec,
+    has_docker_networks,
+    has_docker_ports,
+    wanted_runtime,
+)
+from ...state.specs.taken_over import BEHIND_PROXY
+from ..loopback import is_loopback
 from .trusted_ranges import find_ranges, list_settings
 
 Specs = Mapping[str, ServiceSpec]

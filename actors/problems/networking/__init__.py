@@ -1,0 +1,1 @@
+"""Who can reach a service: its published ports, what widens access to it, and what its file leaves unsaid."""
