@@ -212,6 +212,7 @@ class Mount(TypedDict, total=False):
     anywhere: bool
     shared: bool
     owner: VolumeOwner | None
+    nocopy: bool
 
 
 class VolumeOwner(TypedDict, total=False):
@@ -291,6 +292,7 @@ class EngineOptions(TypedDict, total=False):
     pre_stop: Sequence[StartCommand] | None
     ipc_of: str | None
     pid_of: str | None
+    volume_image: str | None
 
 
 class StartCommand(TypedDict, total=False):

@@ -14,7 +14,7 @@ from ...state.machine import ClusterState
 from ...state.rules import Rules
 from ...state.specs.service import runtime_of
 from ...state.specs.update_defaults import has_canary
-from ...state.tables.pre_start import steps_of
+from ...state.tables.pre_start import find_owner, steps_of
 from ...state.values.commands import FailUpdate, Plan, ServicePlan
 from ...state.values.number_runs import PLAN, as_lists
 from ...state.values.records import Template
@@ -73,6 +73,8 @@ class ImagePreparation:
         running ones."""
         if part.retires and not part.preempted_by and state.is_in_way_of_step(part.service):
             return self._missing_for_steps(state, part.service)
+        if part.starts and (missing_fillers := self._missing_for_volumes(state, part)):
+            return missing_fillers
         if not part.starts or part.preempted_by or not (part.retires or _starts_canary(state, part.service)):
             return {}
         template = state.template_to_start(part.service)
@@ -98,6 +100,20 @@ class ImagePreparation:
                 if not self._has_image(node.name, template) and runtime_of(template.spec, node.runtimes) == "container":
                     missing.setdefault(node.name, template)
         return missing
+
+    def _missing_for_volumes(self, state: ClusterState, part: ServicePlan) -> dict[str, Template]:
+        """Find the nodes on which a `pre_start` step could not yet fill volumes from the image of its new service.
+        If a node cannot get that image, the service reports it after the step."""
+        services, records = state.service_table(), state.node_table().records
+        step = services.find(part.service)
+        owner = find_owner(step, services) if step is not None and step.spec.engine_options.volume_image else None
+        template = None if owner is None or owner.has_begun or owner.placed else state.template_to_start(owner.name)
+        if template is None:
+            return {}
+        nodes = [records[number] for _, _, number in as_lists(part.starts, 3, PLAN)]
+        names = [node.name for node in nodes if runtime_of(template.spec, node.runtimes) == "container"]
+        lacking = [name for name in names if not self._has_image(name, template)]
+        return {name: template for name in lacking if not self._find_problem(name, template)}
 
     def _has_image(self, node: str, template: Template) -> bool:
         told = self._told.get(node, {}).get((template.service, template.version))

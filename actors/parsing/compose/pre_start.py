@@ -101,7 +101,27 @@ def chain_steps(steps: Mapping[str, Step], drafts: Mapping[str, Draft]) -> None:
         if step.service in previous:
             _wait_for(draft, previous[step.service])
         _wait_for(service, draft)
+        _fill_volumes_once(draft, service, is_first=step.service not in previous)
         previous[step.service] = draft
+
+
+def _fill_volumes_once(step: Draft, service: Draft, *, is_first: bool) -> None:
+    """Whenever Docker creates a container, its empty volumes get the files and the owner that its image has there.
+    Compose creates the service's container before any step runs. For the same result, only the first step fills
+    volumes, from the service's image. Otherwise, the next container would undo a `chown`."""
+    mounts = [mount for mount in service.get("volumes") or [] if mount.get("type", "volume") == "volume"]
+    shared = [(mount.get("source"), mount["target"]) for mount in mounts if not mount.get("anywhere")]
+    if not shared or not service.get("image"):
+        return
+    has_other_image = step.get("image") != service.get("image")
+    if is_first and has_other_image:
+        step.put("engine_options.volume_image", "image", service.get("image"))
+    unfilling = [service, step] if has_other_image or not is_first else [service]
+    for draft in unfilling:
+        draft.fields["volumes"] = [
+            mount | {"nocopy": True} if (mount.get("source"), mount["target"]) in shared else mount
+            for mount in draft.fields["volumes"]
+        ]
 
 
 def _wait_for(draft: Draft, step: Draft) -> None:

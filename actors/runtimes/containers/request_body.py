@@ -233,7 +233,7 @@ def _host_config(wanted: DesiredReplica, facts: EngineFacts, first_network: str)
         "IpcMode": options.ipc_of or spec.ipc,
         "PortBindings": _bindings(spec, facts),
     }
-    return {name: value for name, value in (config | _mounts(wanted)).items() if value}
+    return {name: value for name, value in (config | _mounts(wanted, facts)).items() if value}
 
 
 def _log_config(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, Any]:
@@ -250,7 +250,7 @@ def _memory_with_swap(wanted: DesiredReplica) -> int:
     return 0 if wanted.like_compose else limits.memory_mib * _MIB
 
 
-def _mounts(wanted: DesiredReplica) -> dict[str, Any]:
+def _mounts(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, Any]:
     """Sort the mounts of a replica into the three settings that engines have for them."""
     filled = filled_directories(wanted.spec)
     tmpfs: dict[str, str] = {}
@@ -268,9 +268,10 @@ def _mounts(wanted: DesiredReplica) -> dict[str, Any]:
             binds.append(f"{mount.source}:{mount.target}" + (f":{flags}" if flags else ""))
         else:
             source = volume_name(wanted, mount) if mount.type == "volume" and mount.source else mount.source
+            is_filled = mount.nocopy and not facts.is_podman  # Podman only fills a volume once anyway.
             mounts.append(
                 {"Type": mount.type, "Source": source, "Target": mount.target, "ReadOnly": mount.read_only}
-                | ({"VolumeOptions": {"NoCopy": True}} if mount.owner else {})
+                | ({"VolumeOptions": {"NoCopy": True}} if mount.owner or is_filled else {})
             )
     return {"Tmpfs": tmpfs, "Binds": binds, "Mounts": mounts}
 

@@ -191,7 +191,8 @@ def _engine_options(spec: ServiceSpec, _: Stack) -> Parts:
         if owner:  # The processes of the other container may be privileged.
             yield AdminPart(f"has {key}: {owner}", controls_machine=key == "pid")
     judged = ("post_start", "pre_stop", "ipc_of", "pid_of")
-    allowed = ("platform", "cpuset", "domainname", "dns_search", "dns_opt", "unset_env", "endpoint_mode", *judged)
+    harmless = "platform", "cpuset", "domainname", "dns_search", "dns_opt", "unset_env", "endpoint_mode", "volume_image"
+    allowed = (*harmless, *judged)
     usual = EngineOptions(cgroup=options.cgroup if options.cgroup == "private" else "")
     for name in EngineOptions.__struct_fields__:
         if name not in allowed and getattr(options, name) != getattr(usual, name):

@@ -67,6 +67,8 @@ class Mount(_Part, frozen=True, kw_only=True):
     anywhere: bool = False
     shared: bool = False
     owner: VolumeOwner | None = None
+    nocopy: bool = False
+    """Docker does not give an empty volume the files and the owner that the image has at `target`."""
 
 
 class MountedFile(_Part, frozen=True, kw_only=True):
@@ -179,6 +181,8 @@ class EngineOptions(_Part, frozen=True, kw_only=True):
     pre_stop: tuple[StartCommand, ...] = ()
     ipc_of: str = ""
     pid_of: str = ""
+    volume_image: str = ""
+    """The image that fills empty volumes with `nocopy` instead, if the engine has it."""
 
 
 class Logging(_Part, frozen=True, kw_only=True):

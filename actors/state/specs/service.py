@@ -465,7 +465,7 @@ NEWER_IN_SPECS = {
     "EngineOptions.endpoint_mode": 9,
     "ServiceSpec.standbys": 10,
     "ServiceSpec.copies": 15,
-    "ServiceSpec.pre_start_of": 18,
+    **dict.fromkeys(("ServiceSpec.pre_start_of", "Mount.nocopy", "EngineOptions.volume_image"), 18),
     **dict.fromkeys(("Placement.tied_to", "ServiceSpec.direct_ports"), 16),
     **dict.fromkeys(("ServiceSpec.expose", "RestartPolicy.unless_stopped"), 16),
     **dict.fromkeys(("Limits.memory_swap_mib", "Logging.driver", "Logging.options"), 17),

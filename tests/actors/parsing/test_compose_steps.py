@@ -35,7 +35,7 @@ def test_a_step_inherits_the_container_of_its_service_but_not_its_clients():
 
 
 def test_steps_survive_the_document_that_is_written_from_specs():
-    specs = dict(read({"pre_start": [{"command": "migrate"}]}).services)
+    specs = dict(read({"pre_start": [{"image": "tool"}], "volumes": ["data:/data"]}, volumes={"data": {}}).services)
     assert dict(read_stack("shop", compose_file("shop", specs)).services) == specs
 
 

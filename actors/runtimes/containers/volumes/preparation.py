@@ -12,8 +12,9 @@ from msgspec.structs import replace
 
 from ....state.specs.containers import VolumeOwner
 from ....state.specs.service import ServiceSpec
-from ...interface import EngineRefused
-from ..client.api import EngineApi
+from ...interface import DesiredReplica, EngineRefused
+from ...resource_names import volume_name
+from ..client.api import EngineApi, EngineFailure
 from ..container_files import files_inside_mounts, tar_of_files
 from ..helper_containers import HelperContainers, machine_program
 
@@ -48,6 +49,20 @@ class VolumePreparation:
             self._api.client() as client,
         ):
             client.put_archive(helper, "/", buffer.getvalue())
+
+    def fill_volumes(self, replica: DesiredReplica) -> None:
+        """Fill the empty volumes of a replica from its `volume_image`. Docker does so when it creates a container."""
+        mounts = [
+            {"Type": "volume", "Source": volume_name(replica, mount), "Target": mount.target}
+            for mount in replica.spec.volumes
+            if mount.type == "volume" and mount.nocopy and not mount.owner
+        ]
+        try:
+            with self._helper({"Image": replica.spec.engine_options.volume_image, "HostConfig": {"Mounts": mounts}}):
+                pass
+        except EngineFailure as failure:
+            if failure.status != 404:  # A missing image is reported by the service that runs it.
+                raise
 
     @contextmanager
     def mounting_files(self, spec: ServiceSpec, body: dict[str, Any]) -> Iterator[dict[str, Any]]:

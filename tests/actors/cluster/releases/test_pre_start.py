@@ -19,7 +19,7 @@ RELEASE = ["shop_web-pre_start-0", "shop_web-pre_start-1", "shop_web"]
 class Shop(EngineYard):
     def deploy(self, image: str = "shop:1", tool: str = "busybox", *, shared: bool = False, **web: Any) -> list[str]:
         """Return the services of the containers that this has started."""
-        steps = [{"command": "migrate"}, {"image": tool, "command": "chown"}]
+        steps = [{"image": tool, "command": "chown"}, {"command": "migrate"}]
         web |= {"image": image, "restart": "always", "volumes": ["data:/data"], "pre_start": steps}
         volumes = {"data": {"x-raftyard": {"shared": shared}}}
         return self.watch(ChangeStack(stack="shop", body={"services": {"web": web}, "volumes": volumes}))
