@@ -12,10 +12,12 @@ pytestmark = pytest.mark.slow
 
 def app(image, replicas=2, own=None, **more):
     """A service whose replicas need a second to start."""
+    # Scenarios deploy like `up`, which would roll a failure back by default.
+    update = {"monitor": "1s", "parallelism": 0, "failure_action": "pause"}
     return {
         "image": image,
         "healthcheck": {"test": "true", "interval": "500ms", "start_period": "10s"},
-        "deploy": {"replicas": replicas, "update_config": {"monitor": "1s", "parallelism": 0}},
+        "deploy": {"replicas": replicas, "update_config": update},
         "x-raftyard": {"simulate": {"start_s": 1}} | (own or {}),
         **more,
     }

@@ -98,7 +98,7 @@ def test_a_single_replica_returns_after_the_grace_period_and_its_start(shop: Rep
 def test_everything_returns_after_a_reboot_and_a_bad_release_only_stops_what_has_no_canary(shop: Report) -> None:
     everything = "shop_web", "shop_worker", "shop_db", "shop.example.com"
     assert verdicts_of(shop, "reboot-all") == dict.fromkeys(everything, "returns")
-    assert verdicts_of(shop, "bad-release") == {"shop_worker": "waits"}
+    assert verdicts_of(shop, "bad-release") == {"shop_worker": "returns"}
 
 
 def test_each_weakness_gets_the_lines_that_removed_it(shop: Report) -> None:
@@ -336,7 +336,6 @@ def test_no_advice_lets_an_old_version_return_to_data_that_may_be_migrated() -> 
     services = rehearse(text, "bad-release", with_advice=True).override["services"]
     assert {name: lines["deploy"]["update_config"] for name, lines in services.items()} == {
         "worker": {"order": "start-first", "failure_action": "pause"},
-        "alone": {"failure_action": "rollback"},
     }
 
 
