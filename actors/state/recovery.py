@@ -10,6 +10,7 @@ from .machine import ClusterState
 from .nodes.hosts import Hosts
 from .rules import Rules
 from .services import major_upgrades, standbys
+from .services.dependencies import wait_for_dependencies
 from .specs.backups import VolumeBackup
 from .specs.service import ServiceSpec
 from .specs.volumes import LOST, Volume, is_anonymous
@@ -24,7 +25,6 @@ from .values.notifications import Notifying
 from .values.records import NodeRecord
 from .values.volume_backups import SshKey
 from .volumes.missing_data import find_waiting
-from .volumes.undone_jobs import wait_for_dependencies
 
 
 def keep_one_host(

@@ -10,7 +10,7 @@ from ..specs.circles import find_circle
 from ..specs.service import has_docker_networks, wanted_runtime
 from ..tables.cluster_tables import ClusterTables
 from ..tables.pre_start import find_owner, steps_of, stops_for_steps, takes_turns
-from ..tables.services import Service, has_finished, jobs_under_way
+from ..tables.services import Service, ServiceTable, has_finished, jobs_under_way
 from ..values.task_states import TaskState
 
 LONGEST_CIRCLE = 50
@@ -77,6 +77,13 @@ def is_waiting(service: Service, tables: ClusterTables, met: dict[tuple[str, str
         if not met[name, condition]:
             return True
     return bool(service.spec.pre_start_of and _unmet_for_step(service, tables))
+
+
+def wait_for_dependencies(services: ServiceTable, service: Service) -> None:
+    """Let a service wait like a new one. Nothing waits for a service that a user has stopped or removed."""
+    dependencies = [services.find(name) for name in service.spec.depends_on]
+    if dependencies and all(other is not None and other.replicas for other in dependencies):
+        service.has_begun = False
 
 
 def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]:

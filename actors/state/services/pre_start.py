@@ -15,8 +15,8 @@ from ..tables.pre_start import find_owner, steps_of, stops_for_steps
 from ..tables.services import Service
 from ..values.changes import Change
 from ..values.records import Refused
-from ..volumes.undone_jobs import wait_for_dependencies
 from . import updates
+from .dependencies import wait_for_dependencies
 
 
 def renew_together(tables: ClusterTables, change: Change, renewed: Iterable[Service]) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ..rules import Rules
+from ..services.dependencies import wait_for_dependencies
 from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, ServiceTable
@@ -38,13 +39,6 @@ def mark_undone_jobs(tables: ClusterTables, volumes: Collection[str], age_ms: fl
     for job in _list_undone(tables, volumes, age_ms):
         if job.completed:
             job.rerun = "due"
-
-
-def wait_for_dependencies(services: ServiceTable, service: Service) -> None:
-    """Let a service wait like a new one. Nothing waits for a service that a user has stopped or removed."""
-    dependencies = [services.find(name) for name in service.spec.depends_on]
-    if dependencies and all(other is not None and other.replicas for other in dependencies):
-        service.has_begun = False
 
 
 def find_last_end_ms(services: ServiceTable, stack: str) -> int | None:
