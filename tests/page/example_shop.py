@@ -79,7 +79,9 @@ def _summary(
     ports = [{"published": port, "target": 80, "mode": "ingress"}] if port else []
     domains = [{"url": f"https://{DOMAINS[name]}"}] if name in DOMAINS else []
     spec = {"image": image, "ports": ports}
-    return {"name": name, "version": version, "version_age_s": age_s, "spec": spec, "domains": domains}
+    shown = {"address": "0.0.0.0", "published": port, "target": 80, "protocol": "tcp", "publisher": "proxy"}
+    service = {"name": name, "version": version, "version_age_s": age_s, "spec": spec, "domains": domains}
+    return service | {"published_ports": [shown] if port else []}
 
 
 def _history(facts: Any) -> tuple[str, Any]:
