@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping
+from copy import deepcopy
 from typing import Any
 
 import msgspec
@@ -18,6 +19,7 @@ from ..errors import InvalidCall
 from ..yaml_document import dump
 from .document import read_stack
 from .extensions import OURS
+from .pre_start import NOT_IN_STEPS
 from .written_resources import WrittenResources
 
 MOST_SERVICES = 100
@@ -54,12 +56,33 @@ def compose_file(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
         except InvalidCall:
             return ""
         if found == dict(specs):
-            return head + text
+            return head + (_with_steps_inside(stack, document, specs) or text)
         for service, (name, spec) in zip(services.values(), specs.items(), strict=True):
             missing = _missing(_settings(spec), _settings(found[name]))
             if missing:
                 service[OURS] = missing
     return ""
+
+
+def _with_steps_inside(stack: str, document: Mapping[str, Any], specs: Mapping[str, ServiceSpec]) -> str:
+    """Write the jobs of `pre_start` as steps of their services. Empty if there are none, or that changes a spec."""
+    steps = [name for name, spec in specs.items() if spec.pre_start_of]
+    owners = {specs[name].pre_start_of for name in steps}
+    if not steps or not owners <= specs.keys() - steps:
+        return ""
+    services = deepcopy(document["services"])
+    for name in sorted(steps, key=lambda name: (len(name), name)):
+        short, service = name.removeprefix(f"{stack}_"), services[specs[name].pre_start_of.removeprefix(f"{stack}_")]
+        own = {key: value for key, value in services.pop(short).items() if key not in NOT_IN_STEPS}
+        service.setdefault("pre_start", []).append({key: own[key] for key in own if own[key] != service.get(key)})
+        others = {other: how for other, how in service.pop("depends_on", {}).items() if other != short}
+        if others:
+            service["depends_on"] = others
+    text = dump(_with_dollars({**document, "services": services}))
+    try:
+        return text if dict(read_stack(stack, text).services) == specs else ""
+    except InvalidCall:
+        return ""
 
 
 def _service(stack: str, service: str, specs: Mapping[str, ServiceSpec], resources: WrittenResources) -> dict[str, Any]:

@@ -85,6 +85,7 @@ services:
     secrets: [key]
     configs: [site]
     stop_grace_period: 1m
+    pre_start: [{command: warm-up}, {image: tools, user: root}]
     logging: {driver: local, options: {max-size: 5m}}
 volumes: {uploads: {name: files}, nas: {external: true}}
 networks: {proxy: {external: true}, back: {internal: true, ipam: {config: [{subnet: 10.9.0.0/24}]}}}
