@@ -18,10 +18,12 @@ from urllib.parse import urlsplit
 from ..storage.text_files import decoded, read_text
 from .dotenv_file import parse_variables
 from .file import WrongFile
-from .file_names import NAMES, OVERRIDE_NAMES
 from .home import find_sudo_home, home_variables
 from .server_folder import is_server_folder
 
+NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+"""The names under which Compose looks for the files of a project, in its order."""
+OVERRIDE_NAMES = tuple([f"{name}.override.{end}" for name in ("compose", "docker-compose") for end in ("yml", "yaml")])
 CONNECTION = ("DEFAULT_HOST", "PORT", "TOKEN")
 """The settings with which a client finds the server."""
 NO_FILE = f"there is no {' or '.join(NAMES[::2])} here; change to its directory, or specify the file"

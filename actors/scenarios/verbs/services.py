@@ -250,7 +250,8 @@ class ServiceVerbs(Stage):
 
     def releases(self, stack: str) -> list[ReleaseView]:
         """List the last ten releases of a stack, newest first."""
-        return self.ask(DescribeReleases(stack=stack), f"releases {stack}")["results"]
+        releases: list[ReleaseView] = self.ask(DescribeReleases(stack=stack), f"releases {stack}")["results"]
+        return releases
 
     def rollback_stack(
         self,
