@@ -21,10 +21,9 @@ from raftyard.api.calling.rollouts import RolloutReader, read_removal
 from raftyard.api.client import Client
 
 from .health import described
-from .printing import terminal_size
 from .release_summary import describe_failure
 from .screen import interruptible
-from .wrapping import echo_wrapped, shorten_words
+from .wrapping import echo_wrapped, shorten_words, terminal_size
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ProblemView, RolloutView, ServiceRollout, StackDetail

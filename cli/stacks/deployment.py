@@ -30,11 +30,11 @@ from ..client.lookups import find_stack, read_stack
 from ..client.volume_import import import_directories
 from ..errors import Invalid
 from ..output.deployment_notes import finish
-from ..output.printing import echo_json, terminal_width
+from ..output.printing import echo_json
 from ..output.release_summary import describe_success
 from ..output.rollout import FAILED, follow
 from ..output.tables import SERVICES
-from ..output.wrapping import echo_wrapped
+from ..output.wrapping import echo_wrapped, terminal_width
 from .dangers import confirm_dangers, echo_dangers, is_attended
 from .deployment_request import Deployment
 from .file_messages import echo_note, echo_warnings, naming
