@@ -19,7 +19,7 @@ from raftyard.api.calling.exchange import SshFailed
 from raftyard.api.calling.http_client import NoServer, Rejected
 from raftyard.server.errors import CannotStart, KeyUnusable
 
-from .output.wrapping import echo_wrapped
+from .wrapping import echo_wrapped
 
 _REQUEST = re.compile(r"\b(?:GET|PUT|POST|PATCH|DELETE) (?:\{.{0,200}\} to )?[/…][^\s;,]*")
 _USE_SUDO = "to use the server on this machine, run this command with sudo"

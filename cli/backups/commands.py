@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from ..errors import Invalid
-from ..output.wrapping import echo_wrapped
 from ..server_options import read_data_options, with_stored_data
+from ..wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.storage.encryption import Cipher

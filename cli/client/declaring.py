@@ -27,7 +27,7 @@ from raftyard.api.errors import MAX_ELECTION_S
 from ..errors import Failed, failed_by
 from ..output.printing import Layout, as_json_text, lay_out
 from ..output.tables import TABLES
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 from .connection import connect
 from .node_names import with_node_names
 from .short_names import ServiceArgument, VolumeArgument, expand_short_names

@@ -13,7 +13,7 @@ from raftyard.api.calling.replicas import REPLICA, choose_replica
 from raftyard.api.client import Client
 
 from ..errors import Failed
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 from .lookups import find_service, replicas_of
 from .short_names import full_service_name
 

@@ -23,7 +23,7 @@ from raftyard.api.client import Client
 from raftyard.projects.server_facts import deployed_services
 
 from ..errors import Failed
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 from .replica_names import started_replica
 from .tar_streams import exit_code_of, sending_archive
 

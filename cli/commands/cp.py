@@ -20,7 +20,7 @@ from ..client.extraction import extract
 from ..client.replica_names import running_replica
 from ..client.tar_streams import TAR_ENV, Receiver, exit_code_of, sending_archive
 from ..errors import Failed, Invalid
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 _PLACE = re.compile(r"(?P<replica>[^/:]+):(?P<path>.*)", re.DOTALL)
 

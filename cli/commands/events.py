@@ -24,7 +24,7 @@ from ..client.stated_project import stated_project
 from ..output.event_sentences import sentences, timed
 from ..output.printing import Answer, echo_json
 from ..output.screen import interruptible
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 _NAMED_NODES = 100
 _WAIT = "10s"

@@ -17,7 +17,7 @@ from ..client.declaring import names_of, with_client
 from ..client.replica_names import running_replica
 from ..errors import Failed
 from ..output.screen import interruptible
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 _PORTS = re.compile(r"(?:(?P<here>\d{1,5}):)?(?P<there>\d{1,5})", re.ASCII)
 _CHUNK = 1 << 16

@@ -18,7 +18,7 @@ from raftyard.server.user_engine import user_engine
 from ..client.declaring import Commands
 from ..errors import Failed
 from ..output.printing import echo_table
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.runtimes.containers.client.api import EngineApi

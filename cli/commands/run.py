@@ -20,8 +20,8 @@ from ..client.replica_names import started_replica
 from ..client.stated_project import stated_project, stated_sources
 from ..errors import Invalid
 from ..output.printing import Answer
-from ..output.wrapping import echo_wrapped
 from ..stop_signals import Stopped, signals_raise
+from ..wrapping import echo_wrapped
 from .exec import run_command, with_command_options, without_separator
 
 

@@ -17,7 +17,7 @@ from ..errors import Failed
 from ..output.printing import Answer
 from ..output.rollout import LATE, wait_options
 from ..output.standbys import UPGRADE_PHASES, standbys_of
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 MAX_START_S = 300
 

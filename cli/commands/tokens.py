@@ -9,7 +9,7 @@ from raftyard.api.client import Client
 from ..client.declaring import Commands, for_each, shown_as, with_client
 from ..output.printing import Answer
 from ..output.tables import TOKENS
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 
 @click.group("token", cls=Commands)

@@ -17,8 +17,8 @@ from raftyard.actors.problems.loopback import is_loopback
 from raftyard.actors.problems.words import describe_addresses
 from raftyard.api.client import Client
 
+from ..wrapping import echo_wrapped
 from .health import described
-from .wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ProblemView

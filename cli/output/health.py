@@ -11,9 +11,9 @@ from raftyard.api.calling.http_client import TooOld
 from raftyard.api.calling.older_servers.health import unknown_health
 from raftyard.api.client import Client
 
+from ..wrapping import terminal_width
 from .printing import Rows
 from .tables import NODES, SERVICES_OF_STATS
-from .wrapping import terminal_width
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ClusterView, HealthView, NodeView, ProblemView, ServiceSummary

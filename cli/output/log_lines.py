@@ -10,8 +10,8 @@ from itertools import groupby
 
 import click
 
+from ..wrapping import echo_wrapped
 from .printing import Answer
-from .wrapping import echo_wrapped
 
 _CONTROL = re.compile(r"(\x1b\[[0-9;:]*m)|[\x00-\x08\x0a-\x1f\x7f-\x9f]")
 _RESET = "\x1b[0m"

@@ -8,7 +8,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from raftyard.actors.parsing.printable import printable
 
-from .wrapping import terminal_width, wrap_words
+from ..wrapping import terminal_width, wrap_words
 
 Answer = dict[str, Any]
 """An answer whose fields nothing checks. Prefer the types in `actors/responses.py`, and import them only for type

@@ -20,10 +20,10 @@ from raftyard.actors.rollouts.waiting import MIN_PAUSE_S, poll_rollout, versions
 from raftyard.api.calling.rollouts import RolloutReader, read_removal
 from raftyard.api.client import Client
 
+from ..wrapping import echo_wrapped, shorten_words, terminal_size
 from .health import described
 from .release_summary import describe_failure
 from .screen import interruptible
-from .wrapping import echo_wrapped, shorten_words, terminal_size
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ProblemView, RolloutView, ServiceRollout, StackDetail

@@ -14,7 +14,7 @@ import click
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.portable.terminals import single_keys, wait_for_input
 
-from .wrapping import shorten_words, terminal_size
+from ..wrapping import shorten_words, terminal_size
 
 HOME, CLEAR_LINE, CLEAR_BELOW = "\x1b[H", "\x1b[K", "\x1b[J"
 OTHER_SCREEN, THIS_SCREEN = "\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"

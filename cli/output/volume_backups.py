@@ -14,10 +14,10 @@ from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 
 from ..errors import Failed
+from ..wrapping import echo_wrapped
 from .printing import Answer, Rows
 from .screen import interruptible
 from .tables import BACKUPS
-from .wrapping import echo_wrapped
 
 RESTART_S = 300.0
 

@@ -13,7 +13,7 @@ from raftyard.actors.parsing.printable import printable
 from raftyard.api.client import Client
 
 from ..errors import Failed
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import Danger, PlanView

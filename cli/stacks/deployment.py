@@ -34,7 +34,7 @@ from ..output.printing import echo_json
 from ..output.release_summary import describe_success
 from ..output.rollout import FAILED, follow
 from ..output.tables import SERVICES
-from ..output.wrapping import echo_wrapped, terminal_width
+from ..wrapping import echo_wrapped, terminal_width
 from .dangers import confirm_dangers, echo_dangers, is_attended
 from .deployment_request import Deployment
 from .file_messages import echo_note, echo_warnings, naming

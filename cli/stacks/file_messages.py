@@ -15,7 +15,7 @@ from raftyard.actors.projects.lines import located
 from raftyard.actors.projects.sources import Sources
 
 from ..errors import failed_by
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackWarning

@@ -16,7 +16,7 @@ from raftyard.api.client import Client
 
 from ..client.docker_logins import find_docker_login, send_login
 from ..errors import Failed
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackDetail

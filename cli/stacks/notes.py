@@ -14,7 +14,7 @@ from raftyard.actors.errors import RaftyardError
 from raftyard.actors.state.specs.bounds import MAX_NOTES
 from raftyard.api.client import Client
 
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackDetail

@@ -15,7 +15,7 @@ from ..client.node_names import with_node_names
 from ..output.deployment_notes import finish
 from ..output.ports import describe_ports
 from ..output.printing import echo_json
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 from .dangers import echo_dangers
 from .file_messages import echo_warnings, naming
 from .missing_settings import describe_missing_settings

@@ -10,7 +10,7 @@ from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.needs import Need
 
 from ..errors import Failed
-from ..output.wrapping import echo_wrapped
+from ..wrapping import echo_wrapped
 
 
 def require_consent(question: str, *, is_agreed: bool) -> None:

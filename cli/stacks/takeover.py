@@ -33,8 +33,8 @@ from raftyard.projects.local_engine import LocalEngine
 from ..client.lookups import find_stack
 from ..errors import Failed
 from ..output.health import described
-from ..output.wrapping import echo_wrapped
 from ..stop_signals import signals_raise
+from ..wrapping import echo_wrapped
 from .comparison import compare_with_compose
 from .compose_project import ComposeProject
 from .copied_files import describe_copies

@@ -125,7 +125,7 @@ def test_control_characters_of_a_service_do_not_reach_the_terminal(run: Run, cli
 def test_a_task_shows_how_the_last_one_in_its_slot_ended(run: Run, client: Client):
     restart = {"delay_s": 0.05, "max_delay_s": 0.05}
     make(client, "bad", command=["sh", "-c", "echo no database; sleep 0.2; exit 3"], restart=restart)
-    until(lambda: re.search(r"^bad\.1 .* exit code 3: no database$", run("show", "bad").stdout, re.MULTILINE))
+    until(lambda: re.search(r"^bad\.1 .* exit 3, .* no database$", run("show", "bad").stdout, re.MULTILINE))
     task = until(lambda: client.ask("GET", "services/bad/tasks")["results"])[0]
     assert task["restarts"] >= 1
     assert "no database" in task["last_exit"]["reason"]

@@ -8,7 +8,7 @@ import pytest
 from served_simulation import ServedSimulation, served_simulation
 
 from raftyard.cli.output.printing import Column, Table
-from raftyard.cli.output.wrapping import shorten_words, wrap_words
+from raftyard.cli.wrapping import shorten_words, wrap_words
 
 FILE = "name: shop\nvolumes: {data: {}}\nservices:\n  web: {image: a}\n  db: {image: a, volumes: ['data:/data']}\n"
 

@@ -22,7 +22,7 @@ from ...client.declaring import with_client
 from ...client.lookups import read_stack
 from ...errors import Failed
 from ...output.printing import Answer
-from ...output.wrapping import echo_wrapped
+from ...wrapping import echo_wrapped
 from ..lifecycle import MAX_OVERTIME_S
 from ..options import with_project
 from ..questions import require_consent

@@ -23,7 +23,7 @@ from ...errors import Failed, Invalid
 from ...output.log_lines import LogPrinter, LogSummary, echo_json_lines, echo_json_list
 from ...output.printing import Answer
 from ...output.screen import interruptible
-from ...output.wrapping import echo_wrapped
+from ...wrapping import echo_wrapped
 from ..options import with_selection
 from ..selection import Selected, Selection
 
