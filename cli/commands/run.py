@@ -18,7 +18,8 @@ from ..client.declaring import name_of, with_client
 from ..client.lookups import current_project, find_service
 from ..client.replica_names import started_replica
 from ..client.stated_project import stated_project, stated_sources
-from ..errors import Invalid
+from ..client.suggestions import suggest_name
+from ..errors import Invalid, failed_by
 from ..output.printing import Answer
 from ..stop_signals import Stopped, signals_raise
 from ..wrapping import echo_wrapped
@@ -89,7 +90,9 @@ def _read_spec(client: Client, service: str) -> Answer:
             short = service.removeprefix(f"{stated}_")
             project = [*stated_sources().file_options(), "-p", stated] if stated else []
             first = command_line(*project, "up", "--scale", f"{short}=0", short)
-            error.command, error.hint = "", f"if it is in the Compose file, first run: {first}"
+            unknown = suggest_name(client, error)
+            unknown.command, unknown.hint = "", f"if it is in the Compose file, first run: {first}"
+            raise failed_by(unknown) from None
         raise
 
 
