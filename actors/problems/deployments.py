@@ -8,9 +8,10 @@ from collections.abc import Iterable, Sequence
 from ..causes.kinds import NotAllowed
 from ..causes.stored import decode
 from ..responses import ProblemView
+from ..state.specs.database_files import starts_beside_predecessor
 from ..state.specs.domains import url_of
 from ..state.specs.service import ServiceSpec, wanted_runtime
-from ..state.specs.volumes import Owner, located, starts_first, staying_mounts
+from ..state.specs.volumes import Owner, located, staying_mounts
 from .allowing import refused, with_joint_setting
 from .kinds import problem
 from .loopback import is_loopback
@@ -102,7 +103,7 @@ def _simulated(services: Sequence[Service]) -> ProblemView:
 
 def _stops_first(name: str, spec: ServiceSpec) -> bool:
     """Whether start-first has no effect, because of a volume."""
-    return spec.starts_first(spec.update) and not starts_first(located(spec, Owner(name)), spec.update)
+    return spec.starts_first(spec.update) and not starts_beside_predecessor(located(spec, Owner(name)), spec.update)
 
 
 def _places(spec: ServiceSpec, published_at: str, domains_at: tuple[str, int], *, is_local: bool) -> list[str]:

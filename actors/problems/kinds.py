@@ -915,8 +915,8 @@ KINDS: Mapping[str, Kind] = {
     "stops-first": Kind(
         severity="notice",
         sentence="{services} before the next one starts, although start-first is set.",
-        reason="Both would write to the same data. If that is safe, set shared: true in x-raftyard of the volume or "
-        "mount.",
+        reason="Both would write to the same data. If that is safe, which it never is for a database, set shared: "
+        "true in x-raftyard of the volume or mount.",
     ),
     "standbys-not-copied": Kind(
         severity="notice",

@@ -13,10 +13,9 @@ import msgspec
 
 from ..state.machine import ClusterState
 from ..state.services.updates import may_stop_first
-from ..state.specs.database_files import find_database_files
+from ..state.specs.database_files import starts_beside_predecessor
 from ..state.specs.service import UpdatePolicy
 from ..state.specs.update_defaults import has_canary
-from ..state.specs.volumes import starts_first
 from ..state.tables import restarts
 from ..state.tables.services import at_a_time, jobs_under_way
 from ..state.tables.tasks import NO_TASKS, Tasks
@@ -71,8 +70,7 @@ def next_step(
     under_way = len(new) - done
     at_once = update.parallelism or replicas
     desired = replicas - record.done
-    # Even in a `shared` volume, its host would not let a database start beside its predecessor.
-    if starts_first(record.located, update) and find_database_files(record.spec) is None:
+    if starts_beside_predecessor(record.located, update):
         starts = max(0, min(at_once - under_way, desired - len(new)))
         leaves = old.first(len(old) + done - desired)
         return UpdateStep(

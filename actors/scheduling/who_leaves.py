@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from ..state.machine import ClusterState
+from ..state.specs.database_files import starts_beside_predecessor
 from ..state.specs.service import Placement, ServiceSpec, on_nodes
 from ..state.specs.volumes import starts_first, volumes_in
 from ..state.tables.services import at_a_time
@@ -193,7 +194,7 @@ class WhoLeaves:
         """Whether replicas are replaced before they leave draining nodes."""
         spec, usual = self._spec, self._state.update_policy(self._name) or self._spec.update
         current = self._state.active_update(self._name) or usual
-        return bool(self._state.rules) and starts_first(spec, usual) and starts_first(spec, current)
+        return bool(self._state.rules) and starts_first(spec, usual) and starts_beside_predecessor(spec, current)
 
     def _should_run(self) -> int:
         record = self._state.service(self._name)

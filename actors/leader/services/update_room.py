@@ -13,7 +13,8 @@ from ...causes.delays import NoMemoryForUpdate
 from ...messages import MeasureMemory, MemoryReport
 from ...state.rules import Rules
 from ...state.services.updates import may_stop_first
-from ...state.specs.volumes import starts_first, volumes_in
+from ...state.specs.database_files import starts_beside_predecessor
+from ...state.specs.volumes import volumes_in
 from ...state.values.records import ServiceRecord
 from ...units import NS_PER_S
 from ..controller import Controller
@@ -75,7 +76,9 @@ class UpdateRoom(Controller):
     def _needs_room(self, record: ServiceRecord) -> bool:
         state = self.leader.state
         policy = state.active_update(record.name)
-        if policy is None or not starts_first(record.located, policy) or state.runtime_of(record) != "container":
+        if policy is None or not starts_beside_predecessor(record.located, policy):
+            return False
+        if state.runtime_of(record) != "container":
             return False
         replicas = state.desired_tasks(record.name)
         room = self._rooms.get(record.name)

@@ -11,6 +11,7 @@ import msgspec
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain
 from ...state.services.kept_images import names_other_image
+from ...state.specs.database_files import find_database_files
 from ...state.specs.redaction import redacted
 from ...state.specs.service import LOADS, TEMPLATE, ServiceSpec, is_same_template
 from ...state.specs.update_defaults import update_policy, why_no_canary
@@ -237,6 +238,8 @@ def _explain_interruption(record: ServiceRecord) -> str:
     if record.spec.is_job:
         return ""
     if starts_first(record.located, update_policy(record)):
+        if find_database_files(record.spec):
+            return "two database servers cannot use the same files"
         return "there is no room for an additional replica"
     return why_no_canary(record) or "its update_config does not say start-first"
 

@@ -12,6 +12,7 @@ from raftyard.actors.requests import (
     DescribeHealth,
     DescribePlan,
     SubmitServiceCall,
+    UpdateNodeRequest,
 )
 from raftyard.actors.state.specs.database_files import find_database_files
 
@@ -80,6 +81,16 @@ def test_scaling_back_keeps_the_replica_that_imports(seed):
         deploy(yard, db=DB | {"scale": 3, "healthcheck": {"test": "true"}})
         scale(yard, 1)
         assert len(yard.engine.starts) == len(yard.running_ids()) == 1
+
+
+@pytest.mark.slow
+def test_a_drain_does_not_wait_for_a_successor_that_may_not_start():
+    with EngineYard(nodes=2) as yard:
+        deploy(yard, NFS | SHARED, db=DB | {"deploy": {"update_config": {"order": "start-first"}}})
+        assert yard.there() == ["shop_db on node_0"]
+        yard.ask(UpdateNodeRequest(node="node_0", body={"availability": "drain"}))
+        yard.run(20)
+        assert yard.there() == ["shop_db on node_1"]
 
 
 @pytest.mark.slow
