@@ -99,7 +99,8 @@ def test_each_fallback_names_the_last_release_that_needs_it():
 def test_every_other_place_that_serves_older_servers_is_listed():
     files = [file for top in ("api", "cli", "raftyard") for file in (ROOT / top).rglob("*.py")]
     texts = {file.relative_to(ROOT).as_posix(): file.read_text(encoding="utf-8") for file in files}
-    catching = {path for path, text in texts.items() if "TooOld" in text and "older_servers" not in path}
+    too_old = re.compile("|".join(["TooOld", *[f"except {kind.__name__}" for kind in TooOld.__subclasses__()]]))
+    catching = {path for path, text in texts.items() if too_old.search(text) and "older_servers" not in path}
     listed = set(re.findall(r"^    (\S+\.py) +\d\.\d+\.\d ", older_servers.__doc__, re.M))
 
     assert listed <= catching

@@ -33,18 +33,26 @@ def only_new_fails(template: int) -> int:
 
 
 class Outcome(NamedTuple):
-    """`services` replace `web:1`. Somebody else sends `meanwhile` during the deployment."""
+    """`services` replace `web:1`. Somebody else sends `meanwhile` during the deployment. `summary` is what the
+    command line prints instead of `words`."""
 
     services: dict[str, Any]
     state: str
     words: str = ""
     meanwhile: Any = None
     errors: Callable[[int], int] = lambda _: 0
+    summary: str = ""
 
 
 JOB = {"mode": "replicated-job", "restart_policy": {"condition": "none"}}
 SCALE = requests.ChangeService(service="shop_web", body={"replicas": 3}, is_patch=True)
 SAME, OTHER = (requests.ChangeStack(stack="shop", body={"services": web(image)}) for image in ("web:2", "web:3"))
+ERRORS = (
+    "requests with errors. If it needs time to warm up, give it a health check. "
+    "To deploy it anyway, set `max_failure_ratio: 1` in its update_config."
+)
+PAUSED = "\nweb  still runs release 1\nGo back: raftyard rollback"
+ROLLED_BACK = "\nweb  still runs release 1\nThe update was rolled back"
 OUTCOMES = {
     "released": Outcome(web(), "succeeded"),
     "job completes": Outcome(beside_web(JOB, run_s=1), "succeeded"),
@@ -53,8 +61,18 @@ OUTCOMES = {
     "a few errors": Outcome(web(), "succeeded", errors=lambda template: template - 1),
     "both versions fail": Outcome(web(), "failed", "Most requests to shop_web fail", errors=lambda _: 10),
     "slow": Outcome(beside_web(JOB, run_s=600), "in-progress"),
-    "rolled back": Outcome(web(action="rollback", run_s=1, exit_code=1), "failed", "failed and was rolled back"),
-    "paused": Outcome(web(fails_to_start=True), "failed", "The update of shop_web to version 2 failed"),
+    "rolled back": Outcome(
+        web(action="rollback", run_s=1, exit_code=1),
+        "failed",
+        "failed and was rolled back",
+        summary=f"Release 2 of shop failed: web exited with code 1.{ROLLED_BACK}",
+    ),
+    "paused": Outcome(
+        web(fails_to_start=True),
+        "failed",
+        "The update of shop_web to version 2 failed",
+        summary=f"Release 2 of shop failed: web could not be updated. The command was not found.{PAUSED}",
+    ),
     "paused by request": Outcome(web(), "failed", "paused by request", requests.PauseUpdate(service="shop_web")),
     "rolled back by request": Outcome(web(), "failed", "rolled back", requests.RollBackService(service="shop_web")),
     "job fails": Outcome(beside_web(JOB, run_s=1, exit_code=1), "failed", "exit code 1"),
@@ -62,8 +80,16 @@ OUTCOMES = {
     "no node": Outcome(beside_web({"placement": {"constraints": ["node.labels.a==b"]}}), "failed", "the label a=b"),
     "overtaken": Outcome(web(), "failed", "has overtaken this one", OTHER),
     "removed": Outcome(web(), "failed", "has removed shop_web", requests.RemoveStack(stack="shop")),
-    "errors, paused": Outcome(web(), "failed", "errors. The previous version is", errors=only_new_fails),
-    "errors, rolled back": Outcome(web(action="rollback"), "failed", "back. The new version", errors=only_new_fails),
+    "errors, paused": Outcome(
+        web(), "failed", f"{ERRORS} The previous version is", errors=only_new_fails, summary=ERRORS + PAUSED
+    ),
+    "errors, rolled back": Outcome(
+        web(action="rollback"),
+        "failed",
+        "back. The new version",
+        errors=only_new_fails,
+        summary=ERRORS + ROLLED_BACK,
+    ),
     "errors, continued": Outcome(web(action="continue"), "failed", "requests with errors", errors=only_new_fails),
 }
 
@@ -134,4 +160,5 @@ def test_all_interfaces_agree_on_the_outcome(deploy, name, request):
         state, text = deploy(served, {"services": outcome.services}, request)
 
     assert state == outcome.state, text
-    assert outcome.words in text
+    expected = outcome.summary if deploy is with_command_line and outcome.summary else outcome.words
+    assert expected in text

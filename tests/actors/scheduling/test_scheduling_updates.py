@@ -305,7 +305,10 @@ def test_a_user_rolls_back_to_the_spec_before_and_to_any_that_is_kept():
     assert loop.do(c.RollBackService(name="web")).ok
     loop.until_rest()
     assert (loop.how, loop.state.service("web").spec.image, loop.of("b")) == ("rollback_completed", "b", 10)
-    assert loop.do(c.RollBackService(name="web")).code == "no-earlier", "one level"
+    assert loop.do(c.RollBackService(name="web")).ok
+    loop.made.append((loop.state.service("web").template, "c"))
+    loop.until_rest()
+    assert (loop.state.service("web").spec.image, loop.of("c")) == ("c", 10), "a second rollback undoes the first"
     assert loop.do(c.RollBackService(name="web", to_version=1)).ok
     loop.made.append((loop.state.service("web").template, "a"))
     loop.until_rest()
