@@ -13,7 +13,7 @@ OUTAGES: dict[str, Mutant] = {
         "keep", "if replaced and nodes.has_real", "if False and nodes.has_real", STORIES,
     ),
     "stops running replicas before those that start": (
-        "_order_of_removal", "(alive.before(TaskState.RUNNING), alive.running())", "(alive,)", STORIES,
+        "_order_of_removal", "(idle, alive.running())", "(alive,)", STORIES,
     ),
     "counts on replicas whose host is silent": (
         "plan_targets", "if not (restraint.in_doubt and", "if not (False and", STORIES,
