@@ -6,18 +6,11 @@ import re
 from collections.abc import Sequence
 from itertools import pairwise
 
+from ..state.specs.database_images import DECLARED_VOLUMES, REDIS, find_database, name_image
+
 _POSTGRES = frozenset({"postgres", "postgis", "pgvector"})
-_CACHES = frozenset({"redis", "valkey"})
-_POSTGRES_DATA = "/var/lib/postgresql/data"
-_STORES = {
-    **dict.fromkeys((*_POSTGRES, "timescaledb", "pgvecto-rs"), _POSTGRES_DATA),
-    **dict.fromkeys((*_CACHES, "minio"), "/data"),
-    **dict.fromkeys(("mysql", "mariadb"), "/var/lib/mysql"),
-    "mongo": "/data/db",
-    "rabbitmq": "/var/lib/rabbitmq",
-    "clickhouse-server": "/var/lib/clickhouse",
-    "prometheus": "/prometheus",
-}
+"""The images for which standbys are advised."""
+_STORES = DECLARED_VOLUMES | {"minio": "/data", "rabbitmq": "/var/lib/rabbitmq"}
 _VOLUMES = _STORES | dict.fromkeys(("wordpress", "nextcloud"), "/var/www/html")
 _PROXIES = frozenset({"haproxy", "httpd", "nginx"})
 _OF_PROXIES = _PROXIES | frozenset("caddy envoy gateway ingress openresty proxy swag traefik varnish".split())
@@ -49,8 +42,8 @@ _STORE_PORTS = frozenset({1433, 1521, 2379, 3306, 5432, 5672, 6379, 9042, 9092, 
 
 def find_declared_volume(image: str) -> str:
     """Return the path at which an image declares a volume for its data, or nothing."""
-    path = _VOLUMES.get(_name_image(image), "")
-    if path != _POSTGRES_DATA:
+    path = _VOLUMES.get(name_image(image), "")
+    if path != DECLARED_VOLUMES["postgres"]:
         return path
     tag = image.partition("@")[0].rpartition("/")[2].partition(":")[2]
     major = re.search(r"pg(\d\d)", tag) or re.match(r"(\d\d?)", tag)
@@ -59,15 +52,15 @@ def find_declared_volume(image: str) -> str:
 
 def stays_empty(image: str, path: str) -> bool:
     """Check for a volume that an image declares, and usually never writes to."""
-    return (_name_image(image), path) == ("mongo", "/data/configdb")
+    return (name_image(image), path) == ("mongo", "/data/configdb")
 
 
 def is_postgres(image: str) -> bool:
-    return _name_image(image) in _POSTGRES
+    return name_image(image) in _POSTGRES
 
 
 def is_cache(image: str) -> bool:
-    return _name_image(image) in (*_CACHES, "dragonfly", "keydb", "redis-stack", "redis-stack-server")
+    return find_database(image) is REDIS
 
 
 def saves_nothing(command: Sequence[str]) -> bool:
@@ -79,39 +72,39 @@ def saves_nothing(command: Sequence[str]) -> bool:
 
 def is_proxy(image: str) -> bool:
     """Check for a web server that keeps no data."""
-    return _name_image(image) in _PROXIES
+    return name_image(image) in _PROXIES
 
 
 def is_store(image: str) -> bool:
     """Check for a database, a cache or a queue."""
-    return _name_image(image) in _STORES
+    return name_image(image) in _STORES
 
 
 def is_infrastructure(image: str) -> bool:
     """Check for a store or a proxy, which releases of an application usually leave alone."""
-    return _name_image(image) in _INFRASTRUCTURE
+    return name_image(image) in _INFRASTRUCTURE
 
 
 def looks_like_store(service: str, image: str, ports: list[int]) -> bool:
     """Guess whether a service is a database or a queue, also if its image is not known."""
-    words = _list_words(service, _name_image(image))
+    words = _list_words(service, name_image(image))
     is_client = not {"admin", "exporter", "ui", "web", "dashboards", "express"}.isdisjoint(words)
     return not _STORE_PORTS.isdisjoint(ports) or (not is_client and any(map(_OF_STORES.fullmatch, words)))
 
 
 def looks_single(service: str, image: str) -> bool:
     """Guess whether two replicas would each have their own state, or repeat each other's work."""
-    return looks_stateful(service, image) or not _ALONE.isdisjoint(_list_words(service, _name_image(image)))
+    return looks_stateful(service, image) or not _ALONE.isdisjoint(_list_words(service, name_image(image)))
 
 
 def looks_stateful(service: str, image: str) -> bool:
     """Guess whether a program keeps state of its own, although it is no database."""
-    return not _WITH_STATE.isdisjoint(_list_words(service, _name_image(image)))
+    return not _WITH_STATE.isdisjoint(_list_words(service, name_image(image)))
 
 
 def looks_like_proxy(service: str, image: str) -> bool:
     """Guess whether visitors of other services pass through this one."""
-    return not _OF_PROXIES.isdisjoint(_list_words(service, _name_image(image)))
+    return not _OF_PROXIES.isdisjoint(_list_words(service, name_image(image)))
 
 
 def looks_one_off(service: str) -> bool:
@@ -127,8 +120,3 @@ def looks_resident(service: str) -> bool:
 
 def _list_words(*names: str) -> list[str]:
     return [word for name in names for word in re.findall("[a-z]+(?:4j)?", name[:200].lower())]
-
-
-def _name_image(image: str) -> str:
-    """Strip the registry, the owner, the tag and the digest."""
-    return image.partition("@")[0].rpartition("/")[2].partition(":")[0]

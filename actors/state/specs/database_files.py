@@ -1,7 +1,6 @@
 """Recognises database servers, and finds the mount with their files.
 
-A database's own lock does not stop a second server in another container: PostgreSQL's only names a process ID. No log
-entry depends on these lists, so they can grow without new rules.
+A database's own lock does not stop a second server in another container: PostgreSQL's only names a process ID.
 """
 
 from __future__ import annotations
@@ -13,57 +12,15 @@ from itertools import pairwise
 import msgspec
 
 from .containers import Mount
+from .database_images import MYSQL, POSTGRES, REDIS, Database, find_database
 from .directories import contains, normalized
 from .service import ServiceSpec, UpdatePolicy
 from .volumes import is_on_one_engine, name_of, starts_first, written_mounts
 
 _OF_TASK = "{{.Task."
 """With such a placeholder in a name or path, each replica has its own."""
-
-
-class _Database(msgspec.Struct, frozen=True):
-    """Each field is a list of words. `settings` are the variables and options that name another directory."""
-
-    images: str
-    programs: str
-    directories: str
-    settings: str = ""
-
-
-_REDIS = _Database(
-    "redis redis-stack redis-stack-server valkey keydb",
-    "redis-server valkey-server keydb-server",
-    "/data /bitnami/redis/data /bitnami/valkey/data",
-    "--dir",
-)
-_WITH_UNIQUE_DIRECTORIES = (
-    _Database(
-        "postgres postgresql postgis pgvector pgvecto-rs timescaledb timescaledb-ha pgautoupgrade",
-        "postgres",
-        "/var/lib/postgresql/data /var/lib/postgresql/18/docker /bitnami/postgresql/data /home/postgres/pgdata/data",
-        "PGDATA -D",
-    ),
-    _Database(
-        "mysql mysql-server mariadb percona percona-server",
-        "mysqld mariadbd mysqld_safe mariadbd-safe",
-        "/var/lib/mysql /bitnami/mysql/data /bitnami/mariadb/data",
-        "--datadir",
-    ),
-)
-_DATABASES = (
-    *_WITH_UNIQUE_DIRECTORIES,
-    _REDIS,
-    _Database("mongo mongodb mongodb-community-server", "mongod", "/data/db /bitnami/mongodb/data", "--dbpath"),
-    _Database("clickhouse clickhouse-server", "clickhouse-server", "/var/lib/clickhouse"),
-    _Database("elasticsearch", "elasticsearch", "/usr/share/elasticsearch/data"),
-    _Database("opensearch", "opensearch", "/usr/share/opensearch/data"),
-    _Database("influxdb", "influxd", "/var/lib/influxdb2 /var/lib/influxdb"),
-    _Database("couchdb", "couchdb", "/opt/couchdb/data"),
-    _Database("cassandra", "cassandra", "/var/lib/cassandra"),
-    _Database("neo4j", "neo4j", "/data"),
-    _Database("prometheus", "prometheus", "/prometheus", "--storage.tsdb.path"),
-)
-_BY_IMAGE = {image: database for database in _DATABASES for image in database.images.split()}
+_BEFORE_PROGRAM = re.compile(r"exec|then|else|--|-[elux]*c[elux]*|[;&\n]|.*\.sh")
+"""The words of a command after which a program is named."""
 
 
 class DatabaseFiles(msgspec.Struct, frozen=True, kw_only=True):
@@ -88,16 +45,16 @@ def find_database_files(spec: ServiceSpec, stack: str = "") -> DatabaseFiles | N
     """Find the database files that all replicas of a service would share. None for all other services."""
     if not spec.volumes or spec.is_job or spec.standbys:
         return None
-    database = _BY_IMAGE.get(spec.image.partition("@")[0].rpartition("/")[2].partition(":")[0])
+    database = find_database(spec.image)
     if database is None:
         return _find_in_own_image(spec)
     words = re.findall(r"[;&|\n]|[^\s;&|='\"]+", " ".join((*(spec.entrypoint or ()), *spec.command)))
     is_server = _runs_server(database, words)
-    if database is _REDIS and (not is_server or "--sentinel" in words):
+    if database is REDIS and (not is_server or "--sentinel" in words):
         return None
     files = _find_common_files(spec, stack, _list_directories(database, spec, words))
     # Redis servers can share a directory if their configurations name different files.
-    may_differ = database is _REDIS and any(word.endswith((".conf", "filename")) for word in words)
+    may_differ = database is REDIS and any(word.endswith((".conf", "filename")) for word in words)
     return files if files is None or (is_server and not may_differ) else DatabaseFiles(mount=files.mount)
 
 
@@ -108,25 +65,24 @@ def starts_beside_predecessor(located: ServiceSpec, policy: UpdatePolicy) -> boo
 
 def _find_in_own_image(spec: ServiceSpec) -> DatabaseFiles | None:
     """Recognise an image that was built from a database's by its mount. That is a guess, which `shared` overrules."""
-    for database in _WITH_UNIQUE_DIRECTORIES:
+    for database in (POSTGRES, MYSQL):  # Other programs use the directories of the others, too.
         files = _find_common_files(spec, "", _list_directories(database, spec, []))
         if files and not files.mount.shared and re.search("postgres|mysql|mariadb|pgdata", files.mount.target):
             return DatabaseFiles(mount=files.mount)
     return None
 
 
-def _runs_server(database: _Database, words: list[str]) -> bool:
+def _runs_server(database: Database, words: list[str]) -> bool:
     """Check whether a command only has options for the server, or starts it. `pg_dump -U postgres` does neither."""
     if not words or words[0].startswith("-"):
         return True
     for before, word in pairwise(["exec", *words]):
-        is_program = before in ("exec", "-c", ";", "&", "\n") or before.endswith(".sh")
-        if is_program and posixpath.basename(word) in database.programs.split():
+        if _BEFORE_PROGRAM.fullmatch(before) and posixpath.basename(word) in database.programs.split():
             return True
     return False
 
 
-def _list_directories(database: _Database, spec: ServiceSpec, words: list[str]) -> list[str]:
+def _list_directories(database: Database, spec: ServiceSpec, words: list[str]) -> list[str]:
     """List where the files may be: in the directory that the spec names, or else in a usual one."""
     settings = database.settings.split()
     stated = [value for name, value in (*spec.env.items(), *pairwise(words)) if name in settings and value]
