@@ -12,7 +12,8 @@ from typing import Any
 
 from ..standard_waits import Replacement, find_program, simulated_sleep
 from ..waits import Waits
-from .callers import is_program
+from .callers import is_program, module_of
+from .unsimulated import warn_of_package
 
 UPTIME_NS = 100_000 * 10**9
 """Where monotonic clocks begin, because programs use 0 for "long ago"."""
@@ -32,6 +33,8 @@ class _Simulated:
             if waits.system.one_clock:
                 return self._simulate(waits, *arguments, **options)
             waits.notices.suggest_one_clock(self._describe(), frame)
+        elif module_of(frame) == "asyncio.base_events":  # Its loops read the clock in every round.
+            warn_of_package("asyncio", frame)
         return self._real(*arguments, **options)
 
     def __reduce__(self) -> str | tuple[Any, ...]:

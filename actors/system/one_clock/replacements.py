@@ -10,6 +10,7 @@ from .callers import is_program
 from .clocks import CLOCKS, RANDOM, SLEEP_BY_NAME
 from .locks import LOCKS
 from .threads import THREADS
+from .unsimulated import PROCESSES
 
 _IMPORTED = {id(value): one for one in (*CLOCKS, *RANDOM, *LOCKS, SLEEP_BY_NAME) for value in (one.real, one.simulated)}
 _searched: dict[str, tuple[ModuleType, int, list[Replacement]]] = {}
@@ -18,7 +19,7 @@ _searched: dict[str, tuple[ModuleType, int, list[Replacement]]] = {}
 
 def list_replacements(*, one_clock: bool) -> list[Replacement]:
     """Without `one_clock`, only list what warns."""
-    replacements = [*CLOCKS, *THREADS, *([*RANDOM, *LOCKS] if one_clock else [])]
+    replacements = [*CLOCKS, *THREADS, *([*RANDOM, *LOCKS, *PROCESSES] if one_clock else [])]
     wanted = [one.simulated for one in (*replacements, SLEEP_BY_NAME)]
     for name, module in sys.modules.copy().items():
         # Subclasses may load themselves lazily when they are examined.

@@ -1,8 +1,10 @@
 """The timers, threads, clocks and loops of a Pykka program follow virtual time, or say that they do not."""
 
+import asyncio
 import logging
 import random
 import socket
+import subprocess
 import threading
 import time
 import warnings
@@ -255,3 +257,31 @@ def test_a_pending_timer_does_not_hide_an_actor_that_blocks_at_a_real_lock():
         with lock, pytest.raises(Deadlock, match="this lock or SimpleQueue is not simulated"):
             Doer.start().ask(lambda: lock.acquire(timeout=60))
         timer.cancel()
+
+
+@pytest.mark.parametrize("one_clock", [None, True])
+def test_asyncio_is_named_as_real(one_clock):
+    with Virtual(one_clock=one_clock) as system, system.capture_pykka(), pytest.warns(RuntimeWarning, match="^asyncio"):
+        assert Doer.start().ask(lambda: asyncio.run(asyncio.sleep(0, "done"))) == "done"
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_impatient")
+def test_an_event_loop_in_a_thread_is_named_and_does_not_hang(system):
+    def use_loop():
+        loop = asyncio.new_event_loop()
+        thread = start(loop.run_forever)
+        assert asyncio.run_coroutine_threadsafe(asyncio.sleep(0, "done"), loop).result() == "done"
+        loop.call_soon_threadsafe(loop.stop)
+        thread.join()
+        loop.close()
+
+    with pytest.warns(RuntimeWarning, match="^asyncio|is not simulated") as given:
+        use_loop()
+    assert str(given[0].message).startswith("asyncio")
+
+
+@pytest.mark.slow
+def test_a_process_is_named_as_real(system):
+    with pytest.warns(RuntimeWarning, match="^subprocess"):
+        assert Doer.start().ask(lambda: subprocess.call(["true"])) == 0
