@@ -11,7 +11,7 @@ HOST_CONDITIONS = "conditions"
 REPEAT_FAULT_S = 5.0
 """A probe repeats its fault at least this often. A fault that is no longer repeated expires."""
 
-HostPart = Literal["disk", "routes", "proxy", "haproxy", "connector", "resolver", "firewall", "peers"]
+HostPart = Literal["disk", "routes", "proxy", "haproxy", "connector", "resolver", "firewall", "peers", "cipher"]
 """The engine is reported by agents instead, in an `EngineOutage`."""
 
 

@@ -12,7 +12,13 @@ from ..responses import ProblemView
 from .kinds import problem
 from .words import sentence
 
-_KINDS = {"disk": "disk-failing", "routes": "routes-outdated", "firewall": "firewall-lost", "resolver": "dns-silent"}
+_KINDS = {
+    "disk": "disk-failing",
+    "routes": "routes-outdated",
+    "firewall": "firewall-lost",
+    "resolver": "dns-silent",
+    "cipher": "cipher-missing",
+}
 _PROGRAMS = {"proxy": "The proxy", "haproxy": "HAProxy", "connector": "The connector"}
 
 

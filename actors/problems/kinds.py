@@ -118,6 +118,13 @@ KINDS: Mapping[str, Kind] = {
         command="sudo systemctl restart docker",
         is_cause=True,
     ),
+    "cipher-missing": Kind(
+        severity="warning",
+        sentence="The proxy{where} forwards UDP with an outdated cipher.",
+        reason="{reason} All ports keep working. Reinstall the Python package cryptography on that host, and restart "
+        "its server.",
+        command="raftyard host list",
+    ),
     "hosts-divided": Kind(
         severity="error",
         sentence="There is no connection between the hosts {first} and {second}.",

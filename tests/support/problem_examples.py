@@ -145,6 +145,7 @@ EXAMPLES = {
         "disk", "the disk of /var/lib/raftyard is read-only", "/var/lib/raftyard"
     ),
     "The routes on 10.0.0.2 are outdated.": condition("routes", "they cannot be stored"),
+    "The proxy on 10.0.0.2 forwards UDP with an outdated cipher.": condition("cipher", "it cannot load AES-SIV"),
     "HAProxy on 10.0.0.2 does not work.": condition("haproxy", "HAProxy does not answer"),
     "The firewall rules for containers on 10.0.0.2 are missing.": condition("firewall", "they are gone"),
     "There is no connection between the hosts 10.0.0.2 and 10.0.0.3.": condition("peers", "no answer", "10.0.0.3"),

@@ -100,6 +100,8 @@ class Proxy(Protocol):
 
     report_fault: Callable[[str], None]
     """Set by the owner, and called repeatedly while a method waits for a proxy that does not answer."""
+    cipher_fault: str
+    """Why it forwards datagrams without AES-SIV. Empty if it does not."""
     routes: dict[str, str]
     """Set by the owner: the IP addresses to use in place of those of gates, both for connecting and for listening."""
 
@@ -153,6 +155,7 @@ class SimulatedProxy(SimulatedDaemon):
         """The traffic of each port, for tests that simulate clients."""
         self._numbers: dict[tuple[str, str, HostPort], int] = {}
         self.notes: str | None = None
+        self.cipher_fault = ""
         self.routes: dict[str, str] = {}
         self._refuse = refuse
         self._gate: Gate | None = None

@@ -12,7 +12,6 @@ DATA/.proxy/      no cluster's folder begins with a dot
 from __future__ import annotations
 
 import json
-import logging
 import os
 import secrets
 import select
@@ -85,7 +84,7 @@ class ProxyProcess:
         self._gate: Gate | None = None
         """Where the proxy accepts clients from other hosts, in fact."""
         self._pulse = 0
-        self._siv_problem: str | None = None
+        self.cipher_fault = ""
         self._admitted: tuple[str, ...] = ()
         self._notes = ""
         self._owners: dict[_Address, PortKey] = {}
@@ -193,11 +192,12 @@ class ProxyProcess:
             }
         )
         self._gate, self._pulse = None, answer.get("pulse", 0)
-        self._note_siv_problem(answer.get("siv_problem"))
+        siv_problem = answer.get("siv_problem")
+        self.cipher_fault = f"AES-SIV cannot be loaded: {siv_problem}" if siv_problem and forwards_datagrams else ""
         if answer["gate"] and gate is not None:
             _, number = answer["gate"]
             certificate = gate.certificate if self._encrypts() else ""
-            reads_siv = self._siv_problem == ""
+            reads_siv = siv_problem == ""
             self._gate = Gate(host=gate.host, port=number, key=gate.key, certificate=certificate, reads_siv=reads_siv)
         # What follows are the same ports for containers, which may lack without harm.
         opened = dict(zip(asked, answer["ports"][: len(asked)], strict=True))
@@ -207,16 +207,6 @@ class ProxyProcess:
         )
         self._numbers.remember(self._statuses)
         return answer
-
-    def _note_siv_problem(self, problem: str | None) -> None:
-        """This is no fault of the proxy, which would count against all its ports."""
-        if problem and problem != self._siv_problem:
-            logging.getLogger("raftyard").warning(
-                "the proxy cannot load AES-SIV, so datagrams between hosts keep the earlier cipher; "
-                "reinstall the package cryptography, and restart the server reason=%s",
-                problem,
-            )
-        self._siv_problem = problem
 
     def _divided(self, ports: tuple[PublishedPort, ...]) -> dict[_Address, PortKey]:
         """The service that gets an address which several request: the one that already has it, otherwise the first.

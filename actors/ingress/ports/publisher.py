@@ -178,6 +178,8 @@ class PortPublisher(Actor):
         """The Host then says which other hosts there are."""
         self._knows_at_ns = self.context.now_ns() + ns_from_s(_HEARD_S)
         self._report_fault = self._proxy.report_fault = FaultReporter(self.context, "proxy").report
+        # This is a part of its own, because a fault of the proxy counts against all its ports.
+        self._report_cipher_fault = FaultReporter(self.context, "cipher").report
         with suppress(ProxyAway):
             self._recall(self._proxy.recall())
         self.context.send(HOST, EngineStarted())
@@ -373,6 +375,7 @@ class PortPublisher(Actor):
         self._timer = None
         if self._is_queued:
             return
+        self._report_cipher_fault(self._proxy.cipher_fault)
         if self._has_problem:
             self._tell()
             return

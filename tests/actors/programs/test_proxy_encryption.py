@@ -187,7 +187,7 @@ def test_datagrams_and_their_answers_can_only_be_read_with_an_earlier_version(
 
 @pytest.mark.parametrize(("without_siv", "first_bytes"), [("", b"\3\4"), ("a", b"\1\2"), ("b", b"\1\2")])
 def test_datagrams_use_aes_siv_if_both_proxies_could_load_it(
-    hosts: ProxyPair, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, caplog, without_siv: str, first_bytes: bytes
+    hosts: ProxyPair, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, without_siv: str, first_bytes: bytes
 ) -> None:
     def serve(name: str, *replicas: socket.socket, **options) -> Gate:
         with monkeypatch.context() as patch:
@@ -205,7 +205,7 @@ def test_datagrams_use_aes_siv_if_both_proxies_could_load_it(
     replica.sendto(*replica.recvfrom(1000))
     wire.sendto(answer := wire.recv(1000), near)
     assert asking.recv(1000) == SECRET and question[:1] + answer[:1] == first_bytes
-    assert ("cannot load AES-SIV" in caplog.text) == bool(without_siv)
+    assert "".join(name for name in "ab" if "AES-SIV" in getattr(hosts, name).cipher_fault) == without_siv
 
 
 def test_a_proxy_without_udp_ports_does_not_load_aes_siv(hosts: ProxyPair) -> None:

@@ -6,7 +6,7 @@ import pytest
 from port_yard import HTTP, PortYard
 
 from raftyard.actors.ingress.ports.serving_replicas import PATIENCE_S
-from raftyard.actors.requests import DescribeMetrics, DescribeService, RemoveService
+from raftyard.actors.requests import DescribeHealth, DescribeMetrics, DescribeService, RemoveService
 
 pytestmark = pytest.mark.slow
 
@@ -100,3 +100,18 @@ def test_a_service_shows_its_ports_and_why_one_is_not_open() -> None:
             {"published": 80, "protocol": "tcp", "target": 80},
             {"published": 443, "protocol": "tcp", "problem": "port 443 is in use"},
         ]
+
+
+def test_a_cipher_that_cannot_be_loaded_is_in_the_status_and_affects_no_port() -> None:
+    def list_problems():
+        return [problem["kind"] for problem in yard.ask(DescribeHealth())["problems"]]
+
+    with PortYard() as yard:
+        yard.proxy.cipher_fault = "AES-SIV cannot be loaded: No module named 'cryptography'"
+        yard.serve(**HTTP)
+        yard.run(40)
+        assert "cipher-missing" in list_problems()
+        assert len(yard.behind()) == 1
+        yard.proxy.cipher_fault = ""
+        yard.run(10)
+        assert "cipher-missing" not in list_problems()
