@@ -20,6 +20,7 @@ from ..state.tables import restarts
 from ..state.tables.services import at_a_time, jobs_under_way
 from ..state.tables.tasks import NO_TASKS, Tasks
 from ..state.values.records import ServiceRecord
+from .unfinished_starts import spared_by_rollback
 
 
 class UpdateStep(msgspec.Struct, frozen=True, kw_only=True):
@@ -85,6 +86,8 @@ def next_step(
     # A replica that failed and waits for its restart counts as in progress. One that cannot be placed delays no
     # others.
     crashed = min(missing, waiting_for_restart(state, record.name, tasks))
+    if spared := spared_by_rollback(state, record, old):
+        old = _in_order(state, record, old - spared, visits)
     return UpdateStep(in_turn=old, at_most=at_once - under_way - crashed, missing=missing - crashed)
 
 

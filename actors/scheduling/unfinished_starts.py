@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from ..causes.kinds import UpdateRolledBack
+from ..causes.stored import decode
 from ..state.machine import ClusterState
 from ..state.specs.volumes import writes_data
+from ..state.tables.tasks import NO_TASKS, Tasks
 from ..state.values.records import ServiceRecord
 from ..state.values.task_states import TaskState
 
@@ -13,3 +16,18 @@ def has_unfinished_start(state: ClusterState, service: ServiceRecord) -> bool:
     if not (service.has_volumes or writes_data(service.spec)):
         return False
     return bool(state.desired_tasks(service.name).on(state.node_table().ready).in_state(TaskState.STARTING))
+
+
+def spared_by_rollback(state: ClusterState, service: ServiceRecord, outdated: Tasks) -> Tasks:
+    """Select the replicas with data that finish their start before an automatic rollback replaces them."""
+    update = service.update
+    # The members of a database with standbys may be waiting for each other.
+    if update is None or update.state != "rollback_started" or service.spec.standbys:
+        return NO_TASKS
+    if not decode(update.message, UpdateRolledBack):
+        return NO_TASKS  # A user has asked for it.
+    spared, stored = outdated.in_state(TaskState.STARTING), state.service_table().known(service.name)
+    for version in spared.version_numbers():
+        if not (service.has_volumes or writes_data(stored.template_at(version))):
+            spared = spared.not_of_version(version)
+    return spared

@@ -10,6 +10,7 @@ from raftyard.actors.requests import (
     ChangeStack,
     DescribeHealth,
     DescribeService,
+    RestartService,
 )
 
 pytestmark = pytest.mark.slow
@@ -117,19 +118,45 @@ def test_a_migration_job_outlasts_the_check_that_it_has_inherited():
         assert (len(yard.engine.starts), yard.ask(DescribeService(service="migrate"))["completed"]) == (1, 1)
 
 
+OWN_DATA = {
+    "volumes": [{"source": "data-{{.Task.Slot}}", "target": "/data"}],
+    "healthcheck": {"test": ["CMD", "true"], "interval_s": 1},
+}
+
+
+def patch(yard, **body):
+    yard.ask(ChangeService(service="web", body=body, is_patch=True))
+
+
 def test_autoscaling_does_not_remove_a_replica_that_imports():
     with EngineYard(nodes=1) as yard:
-        yard.serve(
-            replicas=3,
-            volumes=[{"source": "data-{{.Task.Slot}}", "target": "/data"}],
-            healthcheck={"test": ["CMD", "true"], "interval_s": 1},
-            simulate={"start_s": 25, "usage": {"cpu_milli": 1}},
-        )
-        yard.run(30)
-        yard.engine.kill(yard.system.now_ns)
+        yard.serve(replicas=2, simulate={"start_s": 40, "usage": {"cpu_milli": 1}}, **OWN_DATA)
+        yard.run(45)
+        patch(yard, replicas=3)
         yard.run(3)
         autoscale = {"max": 3, "metric": "cpu_milli", "target": 500, "every_s": 1, "stabilisation_s": {"down": 1}}
-        yard.ask(ChangeService(service="web", body={"autoscale": autoscale}, is_patch=True))
-        yard.run(18)
+        patch(yard, autoscale=autoscale)
+        yard.run(30)
         assert len(yard.running_ids()) == 3
         yard.until_running(1, within_s=60)
+
+
+@pytest.mark.parametrize("hangs", [False, True])
+def test_a_rollback_that_another_replica_has_caused_waits_for_a_migration(hangs):
+    def list_versions():
+        return sorted(replica.version for replica in yard.engine.seen() if replica.state == "running")
+
+    with EngineYard(nodes=1) as yard:
+        yard.serve(replicas=2, update={"parallelism": 2, "failure_action": "rollback"}, **OWN_DATA)
+        yard.run(8)
+        patch(yard, image="web:2", simulate={"start_s": 3_600 if hangs else 30})
+        yard.until(lambda: list_versions() == [2, 2])
+        yard.run(2)
+        yard.engine.kill(yard.system.now_ns)
+        yard.run(15)
+        assert list_versions() == [1, 2]
+        assert "start-overdue" in problems(yard)
+        if hangs:
+            yard.ask(RestartService(service="web"))
+        yard.run(30)
+        assert 2 not in list_versions() and yard.ask(DescribeService(service="web"))["running"] == 2
