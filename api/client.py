@@ -106,10 +106,13 @@ class Client(OutputVerbs):
     def submit(self, body: Mapping[str, Any], *, within: Within = None) -> CallView:
         """Submit a service call."""
         if within is None:
-            return self._ask("POST", "service", body)
-        wait_s = seconds(within)
-        patience_s = wait_s + self.timeout_s
-        return self._ask("POST", "service", body, timeout_s=patience_s, wait="executed", timeout=f"{wait_s:g}s")
+            call: CallView = self._ask("POST", "service", body)
+        else:
+            wait_s = seconds(within)
+            patience_s = wait_s + self.timeout_s
+            call = self._ask("POST", "service", body, timeout_s=patience_s, wait="executed", timeout=f"{wait_s:g}s")
+        self._report_dangers([call])
+        return call
 
     @_taking_mapping("replicas", '{"web": 3}')
     def scale(self, replicas: Mapping[str, int], *, within: Within = None) -> list[ServiceDetail]:
@@ -342,7 +345,7 @@ class Client(OutputVerbs):
     def _report_deployment(self, deployed: StackDetail) -> None:
         """Do nothing, because the caller finds the warnings in the answer. A Yard also logs them."""
 
-    def _report_dangers(self, changed: Sequence[ServiceDetail | StackDetail]) -> None:
+    def _report_dangers(self, changed: Sequence[CallView | ServiceDetail | StackDetail]) -> None:
         """The same for what changes endanger."""
 
     def _patch(self, change: Change, name: str, spec: Spec) -> ServiceDetail:

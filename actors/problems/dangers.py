@@ -111,8 +111,10 @@ def list_call_dangers(state: ClusterState, call: CallPlanRequest) -> list[Danger
     return dangers
 
 
-def list_executed_dangers(state: ClusterState, call: CallRecord) -> list[Danger]:
+def list_stored_call_dangers(state: ClusterState, call: CallRecord) -> list[Danger]:
     """List the data that a service call leaves with several writers. The number before a call is not stored."""
+    if call.executed_index is None:
+        return list_call_dangers(state, CallPlanRequest(services=call.services))
     dangers: list[Danger] = []
     for request in call.services:
         service = state.service_table().find(request.name)

@@ -195,6 +195,8 @@ class Rules(IntEnum):
     A backup counts without its clean-up, and a restore can do without a backup of the present data."""
     EDITS_KEEP_IMAGES = 18
     """An image only changes when the user brings a new one (`services/kept_images.py`)."""
+    CALLS_NOTICE_DATA = 18
+    """The outcome of a service call says if it asks for several replicas of a service with volumes (`machine.py`)."""
     HOSTS_MEASURE_ROOM = 18
     """Hosts tell the leader whether they have the memory for an update (`leader/services/update_room.py`)."""
     UPDATES_RETURN_TO_WHAT_RAN = 18

@@ -21,6 +21,7 @@ from ..server.notices import log_notice
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import (
+        CallView,
         Done,
         NodeFacts,
         ServiceDetail,
@@ -136,7 +137,7 @@ class Verbs(Client, ABC):
             log_notice(f"stack {deployed['name']}: {warning['path']}: {warning['message']}")
         self._report_dangers([deployed])
 
-    def _report_dangers(self, changed: Sequence[ServiceDetail | StackDetail]) -> None:
+    def _report_dangers(self, changed: Sequence[CallView | ServiceDetail | StackDetail]) -> None:
         for answer in changed:
             for danger in answer.get("dangers", ()):
                 log_notice(danger["sentence"])

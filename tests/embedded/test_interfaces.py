@@ -95,6 +95,22 @@ TABLES = {
 }
 
 
+@pytest.mark.parametrize(
+    ("verb", "argument"),
+    [
+        ("scale", {"shop_db": 2}),
+        ("update", {"shop_db": {"replicas": 2}}),
+        ("submit", {"container": {"name": "shop_db", "replicas": 2}}),
+    ],
+)
+def test_a_yard_logs_a_second_writer(caplog, verb, argument):
+    with open_cluster() as yard:
+        yard.deploy({"services": {"db": DB}, "volumes": {"data": None}}, name="shop")
+        getattr(yard, verb)(argument)
+
+    assert caplog.text.count("shop_data gets a second writer") == 1
+
+
 def test_a_rollback_tells_every_interface_what_it_destroys(caplog):
     with open_cluster() as yard:
         yard.deploy({"services": {"web": app("web:1")}}, name="shop")

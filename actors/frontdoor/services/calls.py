@@ -60,7 +60,7 @@ class ServiceCalls(Part):
         if request.wait_s is not None:
             self._wait_for(call.id, answer, promise, request.wait_s)
         elif request.waits_for_log and self._sender.has_leader:
-            self._questions.later(MAX_STORE_S, lambda: promise.keep(answer))
+            self._questions.later(MAX_STORE_S, lambda: promise.keep(self._with_storage(answer)))
         else:
             promise.keep(answer)
         return promise
@@ -146,10 +146,24 @@ class ServiceCalls(Part):
             self._digests.pop(call_id, None)
             promise.fail(_another_call(call_id))
         else:
-            if not is_waited_for:
+            if not is_waited_for and result["code"] == "scales-data":
+                self._answer_with_dangers(_as_stored(accepted), promise)
+            elif not is_waited_for:
                 promise.keep(_as_stored(accepted))
             if result["is_finished"]:
                 self.finished(CallsFinished(calls=(call_id,)))
+
+    def _answer_with_dangers(self, stored: CallView, promise: Promise[CallView]) -> None:
+        def answer(shown: Promise) -> None:
+            if dangers := (shown.value or {}).get("dangers"):
+                stored["dangers"] = dangers
+            promise.keep(stored)
+
+        self._questions.ask_leader(CALL(stored["service_id"])).on_settled(answer)
+
+    def _with_storage(self, accepted: CallView) -> CallView:
+        """Say in the answer to an accepted call whether it is stored by now."""
+        return accepted if accepted["service_id"] in self._held else _as_stored(accepted)
 
     def _wait_for(self, call_id: str, accepted: CallView, promise: Promise[CallView], wait_s: float) -> None:
         self._waiters.setdefault(call_id, []).append((promise, accepted))
@@ -159,7 +173,7 @@ class ServiceCalls(Part):
         """Answer with the call according to the leader or, without a leader, as it was accepted."""
 
         def answer(shown: Promise) -> None:
-            promise.keep(shown.value or (accepted if call_id in self._held else _as_stored(accepted)))
+            promise.keep(shown.value or self._with_storage(accepted))
 
         if not promise.kept:
             self._questions.ask_leader(CALL(call_id)).on_settled(answer)

@@ -9,7 +9,7 @@ from typing import cast
 from ... import responses
 from ...causes.delays import Delay
 from ...messages import Question
-from ...problems.dangers import list_executed_dangers
+from ...problems.dangers import list_stored_call_dangers
 from ...scheduling.placement.comparison import compare
 from ...standbys import sentences
 from ...state import views
@@ -51,7 +51,7 @@ def _describe_call(source: Source, question: Question) -> responses.CallView | N
     if call is None:
         return None
     view = cast(responses.CallView, views.call_view(call, source.address, source.cluster))
-    if dangers := list_executed_dangers(source.state, call):
+    if dangers := list_stored_call_dangers(source.state, call):
         view["dangers"] = dangers
     return view
 

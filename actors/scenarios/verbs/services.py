@@ -74,9 +74,7 @@ class _ServiceChange(StepChange):
             return
         stage, services = self._stage, versions_in(changed)
         for answer in changed:
-            for danger in answer.get("dangers", ()):
-                if danger["kind"] == "second-writer":  # The other dangers are what a scenario is written to try.
-                    stage.warn(f"{self.verb}: {danger['sentence']}")
+            _warn_of_second_writers(stage, self.verb, answer)
         end_ns = stage.now_ns + ns_of(self.left_s)
 
         def is_visible() -> bool:
@@ -106,6 +104,7 @@ class ServiceVerbs(Stage):
             "submit",
             10.0 if within is None else ns_of(within) / 1e9 + 1.0,
         )
+        _warn_of_second_writers(self, "submit", answer)
         call = str(answer["service_id"])
         if within is not None and answer["status"] != "executed":
             raise StepFailed(
@@ -119,6 +118,7 @@ class ServiceVerbs(Stage):
         call = self._request(DescribeCall(call=call_id))
         if call["status"] not in ("executed", "failed"):
             return f"the call is {call['status']}"
+        _warn_of_second_writers(self, "submit", call)
         return describe_starting(map(self.view.service, call["services"]))
 
     def scale(self, replicas: dict[str, int], *, within: str | float | None = None) -> None:
@@ -463,3 +463,10 @@ def _need(verb: str, services: dict[str, Any]) -> None:
 
 def _listed(services: str | list[str]) -> list[str]:
     return [services] if isinstance(services, str) else services
+
+
+def _warn_of_second_writers(stage: Stage, verb: str, answer: Mapping[str, Any]) -> None:
+    """Warn of this danger only. The others are what a scenario is written to try."""
+    for danger in answer.get("dangers", ()):
+        if danger["kind"] == "second-writer":
+            stage.warn(f"{verb}: {danger['sentence']}")

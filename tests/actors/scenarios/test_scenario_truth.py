@@ -187,6 +187,15 @@ def test_a_step_that_creates_a_service_with_the_short_name_of_another_warns(step
     assert re.search("creates the new service db; .* write s_db$", warning)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("within", ["", ", within: 20s"])
+@pytest.mark.parametrize("step", ["scale: {s_db: 2}", "submit: {container: {name: s_db, replicas: 2}}"])
+def test_a_step_that_adds_a_second_writer_warns(step: str, within: str) -> None:
+    [warning] = played(f"{LED}{DATABASE}- {{{step}{within}}}").warnings
+
+    assert "s_db gets a second writer" in warning
+
+
 def test_services_that_only_have_similar_names_cause_no_warning() -> None:
     outcome = played(f"{LED}- {{update: {{my_db: {{replicas: 1}}}}, within: 2s}}\n- update: {{db: {{replicas: 1}}}}")
 

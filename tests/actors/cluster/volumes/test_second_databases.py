@@ -36,6 +36,9 @@ NFS = {"driver_opts": {"type": "nfs", "o": "addr=192.0.2.1", "device": ":/db"}}
         ("mongo", "/data/db", {}, "data"),
         ("redis", "/data", {"command": ["redis-server", "--appendonly", "yes"]}, "data"),
         ("redis", "/data", {"command": ["redis-sentinel", "/etc/sentinel.conf"]}, None),
+        ("redis", "/data", {"command": ["sh", "-ec", "redis-server --appendonly yes"]}, "data"),
+        ("valkey/valkey", "/data", {"command": ["tini", "--", "valkey-server"]}, "data"),
+        ("bitnami/redis", "/bitnami/redis/data", {"command": ["/opt/bitnami/scripts/redis/run.sh"]}, "data"),
         ("shop-db", "/var/lib/mysql", {}, ""),
         ("shop-web", "/home", {}, None),
         ("wordpress", "/var/www/html", {}, None),
@@ -143,6 +146,9 @@ def test_service_calls_and_the_token_of_the_stack_learn_of_the_danger():
         assert plan(scaling, by=Author(name="ci", stacks=("shop",), reads_all=False)) == ["second-writer"]
         with pytest.raises(NotPermitted):
             plan(scaling, by=Author(name="ci", stacks=("blog",), reads_all=False))
+        stored = yard.ask(SubmitServiceCall(body=call))
+        assert (stored["status"], stored["stored"]) == ("spreading pending", True)
+        assert [danger["kind"] for danger in stored["dangers"]] == ["second-writer"]
         executed = yard.ask(SubmitServiceCall(body=call, wait_s=5))
         assert [danger["kind"] for danger in executed.get("dangers", ())] == ["second-writer"]
 
