@@ -85,3 +85,12 @@ def test_stored_kept_and_rejected_images_stay_readable():
     state.restore(b64decode(Path(__file__).with_name("recorded_kept_images.base64").read_text()))
     [lookup] = state.assignments("n0").lookups
     assert (lookup.template.image, lookup.rejected) == ("sha256:1", ("sha256:2",))
+
+
+def test_the_stored_time_of_a_lookup_and_the_images_of_a_removed_service_stay_readable():
+    state = ClusterState()
+    state.restore(b64decode(Path(__file__).with_name("recorded_removed_images.base64").read_text()))
+    spec = read_spec({"image": "web", "force_update": 1}, name="web")
+    apply(state, c.PutService(name="web", spec=spec, looks_up=True))
+    lookups = {lookup.template.service: lookup for lookup in state.assignments("n0").lookups}
+    assert (lookups["web"].rejected, lookups["db"].since_ms) == (("sha256:2",), 1_000)
