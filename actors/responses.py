@@ -855,6 +855,15 @@ class ReleaseView(TypedDict):
     """For a rollback: the release to which it has returned, or 0 if that is unknown."""
 
 
+class ServiceBuild(TypedDict):
+    """The build that a service has, or had when it was removed."""
+
+    image: str
+    force_update: int
+    undone: list[str]
+    """Those that the user has rolled back: the ID of an upload, or else its `force_update`."""
+
+
 class ReleaseList(TypedDict):
     """The releases of a stack, newest first."""
 
@@ -863,6 +872,8 @@ class ReleaseList(TypedDict):
     results: list[ReleaseView]
     rollback_to: NotRequired[int]
     """The release to which a rollback would return."""
+    builds: NotRequired[dict[str, ServiceBuild]]
+    """By service, if a build has been rolled back."""
 
 
 class RestoredVersion(TypedDict):
@@ -885,7 +896,7 @@ class StackRollback(TypedDict):
     changes: NotRequired[dict[str, str]]
     """By service, in words."""
     risks: NotRequired[list[str]]
-    """With `to_release`: what needs `confirm`."""
+    """What needs `confirm`, with `to_release` or after an automatic rollback."""
     expired: NotRequired[list[str]]
     """The services that cannot return, because they were removed more than seven days ago."""
     restored: list[str]

@@ -134,9 +134,16 @@ class Client(OutputVerbs):
         self._report_dangers(changed)
         return self._await_rollout(change, changed)
 
-    def rollback(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
-        """Return services to their newest version that worked and differs from what runs."""
-        return self._act_on_services("rollback", services, within)
+    def rollback(
+        self,
+        services: str | Iterable[str],
+        *,
+        to_release: int | None = None,
+        confirm: bool = False,
+        within: Within = None,
+    ) -> list[ServiceDetail]:
+        """Return services to their newest version that worked and differs from what runs. See `rollback_stack`."""
+        return self._act_on_services("rollback", services, within, _rollback_body(to_release, confirm=confirm))
 
     def restart_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
         """Replace all replicas of services, as in an update."""
@@ -227,8 +234,8 @@ class Client(OutputVerbs):
         """Return stacks to their newest release that worked and differs from what runs, or undo their removal.
 
         `to_release` selects a release. If that changes a credential, or the image, volumes or backups of a service with
-        data, this raises Conflict, unless you `confirm`."""
-        body = None if to_release is None else {"to_release": to_release, "confirm": confirm}
+        data, this raises Conflict, unless you `confirm`. The same applies after a complete automatic rollback."""
+        body = _rollback_body(to_release, confirm=confirm)
         change = self._begin_change("rollback", within)
         changed = [self._send(change, "POST", path_of("stacks", name, "rollback"), body) for name in listed(stacks)]
         for stack in changed:
@@ -380,9 +387,11 @@ class Client(OutputVerbs):
                 matrix.setdefault(source, {})[target] = state
         self._ask("PUT", "connections", matrix)
 
-    def _act_on_services(self, action: str, services: str | Iterable[str], within: Within) -> list[ServiceDetail]:
+    def _act_on_services(
+        self, action: str, services: str | Iterable[str], within: Within, body: dict[str, Any] | None = None
+    ) -> list[ServiceDetail]:
         change = self._begin_change(action, within)
-        changed = [self._send(change, "POST", path_of("services", name, action)) for name in listed(services)]
+        changed = [self._send(change, "POST", path_of("services", name, action), body) for name in listed(services)]
         return self._await_rollout(change, changed)
 
     def _await_rollout(self, change: Change, changed: list[_Change]) -> list[_Change]:
@@ -417,3 +426,10 @@ def _ends(link: str, names: list[str], sign: str) -> tuple[str, str]:
         return link, "all"
     splits = [(sign.join(parts[:at]).strip(), sign.join(parts[at:]).strip()) for at in range(1, len(parts))]
     return next((ends for ends in splits if ends[0] in names and ends[1] in names), splits[0])
+
+
+def _rollback_body(to_release: int | None, *, confirm: bool) -> dict[str, Any] | None:
+    """Omit the defaults, because older servers know neither field."""
+    if to_release is not None:
+        return {"to_release": to_release, "confirm": confirm}
+    return {"confirm": True} if confirm else None

@@ -424,6 +424,14 @@ class Repeat(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_
     every: Duration | None = None
 
 
+class Rollback(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
+    """The rollback `of` a stack or a service. `confirm` accepts the risks of its plan."""
+
+    of: Service
+    to_release: Annotated[int, Meta(ge=1, le=10**9)] | None = None
+    confirm: bool = False
+
+
 class Verb(msgspec.Struct, frozen=True):
     """An action: the type of its argument, its modifiers besides the common ones, and its description."""
 
@@ -476,7 +484,7 @@ VERBS: dict[str, Verb] = {
     "deploy": Verb(Deployment, ("within",), "deploy a stack; `within` waits until all replicas run"),
     "undeploy": Verb(Stacks, ("within",), "remove stacks; `within` waits until their services are gone"),
     "rollback_stack": Verb(
-        Stacks, ("within",), "return stacks to the last release that worked; `within` waits for that"
+        Stacks | Rollback, ("within",), "return stacks to the last release that worked; `within` waits for that"
     ),
     "scale": Verb(
         Replicas,
@@ -487,7 +495,7 @@ VERBS: dict[str, Verb] = {
         Specs, ("within",), "change parts of service specs, or create services; `within` waits until that is complete"
     ),
     "rollback": Verb(
-        Names, ("within",), "return services to their previous spec; `within` waits until that is complete"
+        Names | Rollback, ("within",), "return services to the last version that worked; `within` waits for that"
     ),
     "restart_service": Verb(
         Names, ("within",), "replace all replicas of services, as in an update; `within` waits until that is complete"

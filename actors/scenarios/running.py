@@ -27,6 +27,7 @@ from .format import (
     Read,
     Rebalance,
     Repeat,
+    Rollback,
     Scenario,
     Shares,
     Step,
@@ -302,6 +303,8 @@ def _carry_out(sim: Simulation, step: Step) -> None:
             sim.deploy_project(step.project, **words)
         case "restore", VolumeRestore():
             sim.restore_volume(argument.volume, on=argument.on, accept_loss=argument.accept_loss, **words)
+        case _, Rollback():
+            getattr(sim, verb)(argument.of, to_release=argument.to_release, confirm=argument.confirm, **words)
         case "use_volume", VolumeUse():
             sim.use_volume(argument.volume, argument.node, accept_loss=argument.accept_loss)
         case "break", Breakage():

@@ -21,7 +21,7 @@ from raftyard.server.user_engine import user_engine
 
 from .docker_build import build_with_docker, needs_docker_build, uses_classic_builder
 from .images.delivery import DeliveryOptions, ImageDelivery
-from .images.running import keep_pulled_images, keep_rolled_back_builds
+from .images.running import keep_pulled_images, keep_rolled_back_builds, replace_undone_build
 from .server_facts import deployed_services
 
 _REPORTED_S = 10.0
@@ -49,11 +49,14 @@ def prepare_images(
     built = tuple([name for name in all_built if build and name in services])
     if built:
         _build(sources, document, stack, built, delivery.platform)
-    for same in users.values():
-        if not (build or options.is_preview) and keep_rolled_back_builds(client, stack, same):
+    keeps_builds = not (build or options.is_preview)
+    for image, same in users.items():
+        if keeps_builds and keep_rolled_back_builds(client, stack, same):
             continue
         if not _use_local_image(delivery, same, built):
             _keep_uploaded_image(client, stack, same, is_preview=options.is_preview)
+        elif keeps_builds and replace_undone_build(client, stack, same):
+            options.tell(f"this build of {image} was rolled back; to deploy it again, use `raftyard up --build`")
 
 
 def _use_local_image(delivery: ImageDelivery, services: Mapping[str, Any], built: Collection[str]) -> bool:

@@ -78,6 +78,19 @@ def test_an_old_credential_only_returns_with_a_confirmation(shop, monkeypatch):
     assert [release.get("restores") for release in shop.client.releases("shop")] == [2, 1, None, None]
 
 
+@pytest.mark.parametrize("command", ["rollback", "rollback web"])
+def test_a_script_that_rolls_back_after_a_failed_up_loses_no_good_release(shop, command):
+    shop.run("up")
+    failing = QUICK | {"x-raftyard": {"simulate": {"fails_to_start": True}}}
+    shop.write(web=failing | {"image": "app:3"})
+    shop.run("up", 1)
+
+    assert "already been rolled back" in shop.run(command, 1).stderr
+    assert shop.spec("web")["image"] == "app:2"
+    shop.run(f"{command} --yes")
+    assert shop.spec("web")["image"] == "app:1"
+
+
 @needs_git
 def test_a_commit_is_dirty_if_a_tracked_file_differs(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -83,6 +83,28 @@ def test_a_token_for_a_stack_cannot_publish_a_port_of_the_server(server: Server)
     assert deployed(8080).status_code == 200
 
 
+def test_answers_about_releases_have_no_secrets_and_are_not_for_tokens_of_other_stacks(server: Server) -> None:
+    stack = "/clusters/0/stacks/shop"
+    own, other, reader = server.token("a", "deploy:shop"), server.token("b", "deploy:blog"), server.token("c", "read")
+    for tag in "123":
+        web = {"image": f"web:{tag}", "environment": {"PASSWORD": f"hunter{tag}"}, "secrets": ["key"]}
+        web["command"] = f"serve pg://app:hunter{tag}@db"
+        document = {"services": {"web": web}, "secrets": {"key": {"content": f"hunter{tag}"}}}
+        assert server.ask("secret", "PUT", stack, document).status_code < 300
+        server.run(10)
+    paths = [f"{stack}/releases", f"{stack}/rollback", f"{stack}/rollback?to_release=1"]
+    shown = [server.get(path, token) for path in paths for token in (own, reader, "secret")]
+    paths += ["/clusters/0/services/shop_web/rollback?to_release=1", "/clusters/0/services/shop_web"]
+    shown += [server.get(path, reader) for path in (*paths, "/events?limit=1000")]
+    assert {server.ask(other, "GET", path).status_code for path in paths} <= {403, 404}
+    for token, confirm, status in [(other, True, 403), (reader, True, 403), (own, False, 409), (own, True, 200)]:
+        answer = server.ask(token, "POST", f"{stack}/rollback", {"to_release": 1, "confirm": confirm})
+        assert answer.status_code == status, answer.text
+        shown.append(answer.json)
+    assert "hunter" not in str(shown)
+    assert server.get(paths[0])["results"][0]["author"] == "a"
+
+
 def test_a_token_works_at_once_and_not_after_its_removal(server: Server) -> None:
     viewer = server.token("viewer", "read")
     assert server.ask(viewer, "GET", "/clusters/0/services").status_code == 200

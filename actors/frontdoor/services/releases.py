@@ -149,9 +149,8 @@ class Releases(Part):
         self, choice: RollbackChoice, request: RollBackStack | RollBackService, about: TypedQuestion[T | None]
     ) -> Promise[T]:
         if (risks := choice["plan"].get("risks")) and not request.confirm:
-            raise Conflict(
-                " ".join(risks), hint="nothing was changed; to accept that, repeat the request with `confirm`"
-            )
+            hint = "nothing was changed; to accept that, send `confirm`, or run `raftyard rollback` with --yes"
+            raise Conflict(" ".join(risks), hint=hint)
         command = commands.decode(b64decode(choice["command"]))
         assert isinstance(command, commands.RestoreRelease)
         specs = [(definition.name, definition.spec) for definition in command.services]

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ...errors import InvalidRequest, NotPermitted
 from ...leader.answers.removals import REMOVAL
-from ...leader.answers.rollouts import ROLLOUT, STACK_CHANGE, encode_changes
+from ...leader.answers.rollouts import ROLLOUT, STACK_CHANGE, WITHOUT_ROLLBACK, encode_changes
 from ...messages import PORT_PUBLISHER, Author
 from ...requests import DescribeRemoval, DescribeRollout
 from ...responses import ProblemView, RolloutView, ServiceDetail
@@ -19,7 +19,7 @@ from ...rollouts.removals import RemovalFacts
 from ...rollouts.request_failures import has_errors
 from ...rollouts.verdicts import Rollout, judge_removal
 from ...system import Promise
-from ..base.part import Part, PartContext, handles
+from ..base.part import Part, PartContext, handles, kept
 from ..base.refusals import HOW_TO_PERMIT, check_has_verdicts, unknown_stack
 from ..domains.domains import Domains
 from ..replicas.details import ReplicaDetails
@@ -62,9 +62,12 @@ class Rollouts(Part):
             rollout = self._follow_change(encode_changes(existing.values()))
             return rollout.judge(facts, problems, self._door.context.now(), request.max_monitor_s)
 
-        gathered = self._questions.ask_leader(ROLLOUT(names=encode_changes(request.services)))
-        complete = gathered.then(partial(_hide_other_stacks, request.by)).then(self._add_engine_details)
-        return complete.then(lambda facts: self._find_problems(request.by, facts).then(partial(judge, facts)))
+        def examine(scope: str | None = None) -> Promise[RolloutView]:
+            gathered = self._questions.ask_leader(ROLLOUT(scope, names=encode_changes(request.services)))
+            complete = gathered.then(partial(_hide_other_stacks, request.by)).then(self._add_engine_details)
+            return complete.then(lambda facts: self._find_problems(request.by, facts).then(partial(judge, facts)))
+
+        return examine(WITHOUT_ROLLBACK).then(lambda view: examine() if view["state"] == "failed" else kept(view))
 
     @handles(DescribeRemoval)
     def describe_removal(self, request: DescribeRemoval) -> Promise[RolloutView]:

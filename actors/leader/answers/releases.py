@@ -14,9 +14,10 @@ from ...problems.dangers import list_dangers
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.releases.choice import RollbackRequest
+from ...state.releases.images import list_undone_builds
 from ...state.releases.plans import Rollback
 from ...state.releases.reading import Timeline
-from ...state.releases.wording import describe_release, describe_rollback, list_risks
+from ...state.releases.wording import ALREADY_UNDONE, describe_release, describe_rollback, list_risks
 from ...state.rules import Rules
 from ...state.services.image_lookups import is_local_image
 from ...state.values import commands
@@ -91,6 +92,8 @@ def _describe_plan(state: ClusterState, request: RollbackRequest, rollback: Roll
     }
     if request.to_release is not None:
         plan["risks"] = [*list_risks(state.read_releases(request.stack, request.service), rollback)]
+    elif rollback.follows_fallback:
+        plan["risks"] = [ALREADY_UNDONE]
     if command.is_whole_stack:
         specs = tuple([(definition.name, definition.spec) for definition in command.services])
         deployment = StackPlanRequest(name=command.stack, services=specs, keeps=command.keeps)
@@ -108,7 +111,15 @@ def _list_stack_releases(source: Source, question: Question) -> responses.Releas
     answer: responses.ReleaseList = {"stack": stack, "metadata": {"count": len(views)}, "results": views}
     with suppress(Refused):
         answer["rollback_to"] = source.state.choose_rollback(RollbackRequest(stack)).command.release
+    builds = {name: _describe_build(timeline, name) for name in timeline.versions}
+    if any(build["undone"] for build in builds.values()):
+        answer["builds"] = builds
     return answer
+
+
+def _describe_build(timeline: Timeline, service: str) -> responses.ServiceBuild:
+    spec = timeline.versions[service][-1].spec
+    return {"image": spec.image, "force_update": spec.force_update, "undone": list_undone_builds(timeline, service)}
 
 
 def _describe_release(source: Source, timeline: Timeline, release: Release) -> responses.ReleaseView:

@@ -20,7 +20,7 @@ from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
 from ...state.specs.update_defaults import has_canary
-from ...state.tables.versions import earlier_specs
+from ...state.tables.versions import earlier_specs, previous_template
 from ...state.values import releases
 from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
@@ -29,6 +29,9 @@ from .copies import describe_conversion
 from .kinds import QuestionKind, Source
 from .removals import count_ending
 from .services import add_ages, add_progress, delay_of_update, summarize_service
+
+WITHOUT_ROLLBACK = "without-rollback"
+"""As the `name` of the question about a rollout: do not plan its rollback, which only a failure needs."""
 
 
 class Release(TypedDict):
@@ -58,6 +61,8 @@ def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFa
 
     @cache
     def list_undoable(stack: str, log_index: int) -> list[str]:
+        if question.name == WITHOUT_ROLLBACK:
+            return []
         # Several services only change together in a deployment, which restarts may have followed.
         return source.state.list_undoable(stack, log_index if len(changes) == 1 else 0)
 
@@ -131,7 +136,7 @@ def _gather_facts(
         facts["memory_lack"] = str(lack)
     if record.spec.ports:
         service = state.service_table().known(name)
-        before = service.template if service.previous is None else service.previous[0]
+        before = previous_template(service)
         facts["compared"] = [(service.data_number, service.template), (service.data_number, before)]
     if record.spec.domains:
         nodes = state.node_table()

@@ -17,6 +17,7 @@ from ...state.machine import ClusterState
 from ...state.rules import Rules
 from ...state.services.image_lookups import is_local_image
 from ...state.specs.service import is_temporary, runtime_of
+from ...state.tables.versions import pinned_images
 from ...state.tasks.assignments import template_of_version
 from ...state.values.records import NodeRecord, Template
 from ...state.values.task_states import TaskState
@@ -250,7 +251,7 @@ def _list_resting_images(state: ClusterState) -> list[str]:
         image
         for service in state.service_table()
         if service.spec.is_job or not service.spec.replicas
-        for version, image in service.images
+        for version, image in pinned_images(service).items()
         if version in (service.template, service.next_template)
     ]
 
@@ -262,7 +263,9 @@ def _find_local_images(state: ClusterState, known: Collection[str]) -> dict[str,
     services = state.service_table()
     for service in services:
         local = {
-            version: image for version, image in service.images if image in known or is_local_image(image, service.spec)
+            version: image
+            for version, image in pinned_images(service).items()
+            if image in known or is_local_image(image, service.spec)
         }
         if not local:
             continue

@@ -139,10 +139,21 @@ class ServiceVerbs(Stage):
         change = _ServiceChange(self, "update", within)
         change.follow_rollout([self._patch(change, name, spec) for name, spec in specs.items()])
 
-    def rollback(self, services: str | list[str], *, within: str | float | None = None) -> None:
+    def rollback(
+        self,
+        services: str | list[str],
+        *,
+        to_release: int | None = None,
+        confirm: bool = False,
+        within: str | float | None = None,
+    ) -> None:
         """Return services to the last version that worked. With `within`, wait until their replicas are
-        replaced, and jobs have finished, or raise StepFailed."""
-        self._roll_out("rollback", services, lambda name: RollBackService(service=name), within)
+        replaced, and jobs have finished, or raise StepFailed. `to_release` and `confirm` are as for a `Client`."""
+
+        def request(name: str) -> RollBackService:
+            return RollBackService(service=name, to_release=to_release, confirm=confirm)
+
+        self._roll_out("rollback", services, request, within)
 
     def restart_service(self, services: str | list[str], *, within: str | float | None = None) -> None:
         """Replace all replicas of services, as in an update. With `within`, wait until that is complete, or raise

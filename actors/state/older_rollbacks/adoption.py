@@ -69,7 +69,9 @@ def _adopt_current(
         if target is not None and service.name in target.on_trial:
             deployed[service.name] = _describe_rejected(service) or replace(current[service.name], progress="pending")
     is_rollback = target is not None and target.is_being_restored
-    if _add_release(tables, history, deployed):
+    # The failure or removal that a rollback is undoing was not stored, so nothing may seem to differ.
+    returning = target.on_trial if target is not None and is_rollback else ()
+    if _add_release(tables, history, deployed, returning=returning):
         document, variables = tables.documents.get(services[0].stack, ("", {}))
         rescaled = {
             definition.name: (definition.spec.replicas, current[definition.name].spec.replicas)
@@ -94,8 +96,14 @@ def _adopt_current(
             )
 
 
-def _add_release(tables: ClusterTables, history: ReleaseHistory, versions: dict[str, Version], number: int = 0) -> bool:
-    """Add a release with these versions. Returns False if the newest one has them already."""
+def _add_release(
+    tables: ClusterTables,
+    history: ReleaseHistory,
+    versions: dict[str, Version],
+    number: int = 0,
+    returning: tuple[str, ...] = (),
+) -> bool:
+    """Add a release with these versions. Returns False if the newest one has them already, and none is `returning`."""
     number = number or len(history.releases) + 1
     before = history.versions_in(history.releases[-1]) if history.releases else {}
     changes: dict[str, tuple[str, ...]] = {name: REMOVED for name in before if name not in versions}
@@ -103,8 +111,8 @@ def _add_release(tables: ClusterTables, history: ReleaseHistory, versions: dict[
     for name, version in versions.items():
         old = before.get(name)
         fields = ADDED if old is None else list_differences(old.spec, version.spec, (old.image, version.image))
-        if fields:
-            changes[name] = fields
+        if fields or name in returning:
+            changes[name] = fields or ("restored",)
             history.add_version(name, replace(version, release=number))
             if (service := tables.services.find(name)) is not None:
                 origins.append(find_origin(service, version.number))

@@ -1,6 +1,7 @@
 """Where a rollback goes: to the newest release that worked, and differs from what runs.
 
 A rollback is a release, too. Until it has succeeded, another one continues it. After that, the same rule undoes it.
+After an automatic rollback, it needs a confirmation, or `up || rollback` would give up a good release.
 
 The leader calls `choose_rollback` when somebody asks, through whatever interface. The log only gets the result, so this
 file and `plans.py` can change without new log rules.
@@ -13,9 +14,11 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from ..services.commands import check_version
+from ..services.served import has_way_back
 from ..services.stacks import check_stack_version
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
+from ..tables.versions import previous_template
 from ..values.records import Refused
 from ..values.releases import Release, Version
 from ..values.removals import KEPT_DAYS
@@ -78,7 +81,9 @@ def _choose_for_stack(timeline: Timeline, number: int | None) -> Rollback:
         return _continue_rollback(timeline, newest)
     if target is None:
         raise Refused("invalid", f"{_explain_no_target(timeline)}; deploy the file that you want instead")
-    return plan_stack(timeline, target)
+    is_further_back = target.release is not _list_candidates(timeline)[-1]
+    follows_fallback = is_further_back and timeline.is_undone_automatically()
+    return plan_stack(timeline, target)._replace(follows_fallback=follows_fallback)
 
 
 def _find_target(timeline: Timeline) -> Target | None:
@@ -210,11 +215,13 @@ def _choose_for_service(timeline: Timeline, service: Service, number: int | None
         return plan_service(timeline, service, version)
     for version in reversed(timeline.versions.get(name, ())):
         if _may_return(version) and would_change_services(timeline, {name: version}):
-            return plan_service(timeline, service, version)
+            current = timeline.versions[name][-1]
+            follows_fallback = version is not current and current.is_sound_fallback
+            return plan_service(timeline, service, version)._replace(follows_fallback=follows_fallback)
     is_updating = service.update is not None and service.update.completed_ms is None
-    if is_updating and service.previous is not None and _may_return(timeline.versions[name][-1]):
+    if is_updating and has_way_back(service) and _may_return(timeline.versions[name][-1]):
         # An unfinished restart is all that there is to undo.
-        return plan_numbered_spec(timeline, service, service.previous[0])
+        return plan_numbered_spec(timeline, service, previous_template(service))
     if len(timeline.versions.get(name, ())) <= 1:
         raise Refused("no-earlier", f"{name} has no previous spec")
     raise Refused("no-earlier", f"no earlier version of {name} has worked and differs from what runs")

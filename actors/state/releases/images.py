@@ -1,12 +1,13 @@
-"""The images that hosts keep, so that a rollback gets the one that its version had."""
+"""The images that hosts keep, so that a rollback gets the one that its version had, and the builds that it undid."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from ..specs.service import ServiceSpec
-from ..tables.releases import subject_of
+from ..tables.releases import ReleaseHistory, subject_of
 from ..tables.services import Service
 from ..tables.versions import list_earlier_images, pinned_image
 
@@ -58,3 +59,21 @@ def list_next_rollback_images(tables: ClusterTables, service: Service) -> list[s
             if release is None or all(other.has_worked for other in history.changed_versions(release).values()):
                 break
     return images
+
+
+def list_undone_builds(history: ReleaseHistory, service: str) -> list[str]:
+    """List the builds that the user has rolled back since last deploying another one. An upload is known by its ID, and
+    any other build by its `force_update`."""
+    undone: list[str] = []
+    for before, after in pairwise(history.versions[service]):
+        old, new = _identify_build(before.spec), _identify_build(after.spec)
+        if old == new:
+            continue
+        release = history.find_release(after.release)
+        is_rollback = release is not None and release.restores is not None and not after.is_fallback
+        undone = [build for build in (*undone, old) if build not in ("", new)] if is_rollback else []
+    return undone
+
+
+def _identify_build(spec: ServiceSpec) -> str:
+    return spec.image if spec.image.startswith("sha256:") else str(spec.force_update or "")

@@ -42,6 +42,8 @@ class Rollback(NamedTuple):
     """The services that stay as they are, because no earlier version of them has worked."""
     expired: tuple[str, ...] = ()
     """The services that cannot return."""
+    follows_fallback: bool = False
+    """Whether it undoes what has worked, although the user may mean a failure that has been undone already."""
 
     def continuing(self, rollback: Release) -> Rollback:
         """Mark a return to an unfinished rollback as the continuation of that."""

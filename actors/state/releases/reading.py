@@ -49,10 +49,10 @@ class Timeline(ReleaseHistory):
         return min(outcomes, key=worst_first.index) if outcomes else "worked"
 
     def is_undone_automatically(self) -> bool:
-        """Check whether the newest releases have failed, and automatic rollbacks have left nothing of them."""
+        """Check whether the newest releases have failed, and automatic rollbacks have restored all that worked."""
         failed = takewhile(lambda release: self.judge_release(release) != "worked", reversed(self.releases))
         last_versions = [self.last_version(name) for release in failed for name in release.changes]
-        return bool(last_versions) and all(version and version.is_fallback for version in last_versions)
+        return bool(last_versions) and all(version and version.is_sound_fallback for version in last_versions)
 
 
 def read_stack(tables: ClusterTables, stack: str) -> Timeline:

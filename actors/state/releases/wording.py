@@ -14,6 +14,7 @@ from ..values.removals import Definition
 from .differences import list_differences
 from .plans import Rollback
 
+ALREADY_UNDONE = "The failed release has already been rolled back. This would also undo the one before, which worked."
 MAX_NAMED_VARIABLES = 3
 _FIELD_NAMES = {
     "env": "variables",

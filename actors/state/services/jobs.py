@@ -10,6 +10,7 @@ from ..tables import exit_history, restarts
 from ..tables.exit_history import EXITS_KEPT, Exit
 from ..tables.services import Service, jobs_under_way
 from ..tables.tasks import Tasks
+from ..tables.versions import is_unproven
 from ..values.changes import Change
 from ..values.task_states import TaskState
 from . import served, updates
@@ -26,7 +27,7 @@ def withdraw_waiting_updates(tables: ClusterTables, change: Change, job: Service
         return
     for service in tables.services.unsettled():
         is_waiting = job.name in jobs_under_way(service, tables.services) and service.stack == job.stack
-        is_untried = service.template in service.unproven and served.has_way_back(service)
+        is_untried = is_unproven(service) and served.has_way_back(service)
         if is_waiting and is_untried and not tables.replicas_of(service).of_version(service.template):
             updates.roll_back(service, change, tables.clock_ms, keeps_count=True)
             tables.suspect((service.number,))

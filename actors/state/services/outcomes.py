@@ -32,10 +32,19 @@ def observe_version(tables: ClusterTables, service: Service, version: Version) -
     progress = version.progress
     if progress != "worked" and not service.is_stopped:
         observed = _observe_progress(tables, service)
+        if observed == "worked" and _lacks_evidence(tables, service, version):
+            observed = progress
         # Restarting or trying again takes nothing back before there is a result.
         if progress == "pending" or observed in ("worked", "failed"):
             progress = observed
     return replace(version, progress=progress, runs=_observe_runs(tables, service, version.runs, tables.clock_ms))
+
+
+def _lacks_evidence(tables: ClusterTables, service: Service, version: Version) -> bool:
+    """An update also completes if its service is stopped or scaled to zero, which proves nothing."""
+    if not service.replicas:
+        return version.progress == "failed"
+    return service.update is not None and not service.spec.is_job and not served.is_up(tables, service)
 
 
 def _observe_progress(tables: ClusterTables, service: Service) -> Progress:

@@ -20,7 +20,7 @@ from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
 from ..specs.update_defaults import has_canary, is_undone_without_canary, rollback_policy, update_policy
 from ..tables.services import Service, UpdateStatus, is_completed, with_count_of
 from ..tables.tasks import Tasks
-from ..tables.versions import pinned_image, remember_image
+from ..tables.versions import is_unproven, pinned_image, remember_image
 from ..values.changes import Change
 from ..values.records import Listening, ServiceRecord
 from ..values.task_states import TaskState
@@ -236,12 +236,12 @@ def renew(service: Service, change: Change, tables: ClusterTables, image: str = 
     """Begin an update to the same spec, with this image or the current one."""
     before, completed = (service.template, service.spec), service.completed
     served.remember_if_served(tables, service)
-    keeps_previous, is_unproven = stays_previous(tables, service), service.template in service.unproven
+    keeps_previous, was_unproven = stays_previous(tables, service), is_unproven(service)
     remember_image(service, tables.rules)
     service.renew(change.index, image)
     if not keeps_previous:
         service.previous = before
-    if image or is_unproven:
+    if image or was_unproven:
         served.mark_unproven(tables, service)
     begin(service, change, "updating", tables.clock_ms)
     record_previous(service, tables, before[0], completed)
@@ -251,7 +251,7 @@ def stays_previous(tables: ClusterTables, service: Service) -> bool:
     """Check whether the next update would return to the previous version, because the current one has not taken its
     place."""
     if tables.rules < Rules.UPDATES_RETURN_TO_WHAT_RAN:
-        is_doubtful = service.template in service.unproven or _is_on_trial(service)
+        is_doubtful = is_unproven(service) or _is_on_trial(service)
         is_skipped = tables.rules >= Rules.PAUSED_UPDATES_STOP and has_failed(service)
         return (is_doubtful or is_skipped) and served.has_way_back(service)
     update = service.update

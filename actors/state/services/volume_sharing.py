@@ -18,7 +18,7 @@ from ..specs.service import ServiceSpec
 from ..specs.volumes import SLOT, allows_outsiders, name_of, written_mounts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, ServiceTable
-from ..tables.versions import earlier_specs
+from ..tables.versions import earlier_specs, older_templates
 from ..values.changes import Change
 from ..values.records import Refused
 from ..values.removals import RemovedService
@@ -30,7 +30,7 @@ def declare_volumes(tables: ClusterTables, change: Change, service: Service, spe
     if not (spec.volumes or service.spec.volumes or service.declared_volumes):
         return
     before, names = _declarations(service), written_volumes(spec, service.stack)
-    restorable = [service.spec, *earlier_specs(service).values(), *[older for _, older in service.templates]]
+    restorable = [service.spec, *earlier_specs(service).values(), *older_templates(service).values()]
     restorable += [] if service.previous is None else [service.previous[1]]
     may_return = {name for older in restorable for name in written_volumes(older, service.stack)}
     after = {

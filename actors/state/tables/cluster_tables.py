@@ -41,6 +41,7 @@ from .reserved_room import Returning
 from .services import Service, ServiceTable, jobs_under_way
 from .successors import nodes_of_next
 from .tasks import Task, Tasks, TaskTable
+from .versions import is_unproven
 from .volume_backups import BackupRecord
 from .volumes import VolumeTable
 
@@ -246,7 +247,7 @@ class ClusterTables:
     def _version_to_start(self, service: Service) -> int | None:
         # Replicas are placed by the needs of the current version, so these must be the same.
         previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused else None
-        if previous is not None and previous[0] not in service.unproven and needs_of(previous[1]) == service.needs:
+        if previous is not None and not is_unproven(service, previous[0]) and needs_of(previous[1]) == service.needs:
             return previous[0]
         if not self.rules or not jobs_under_way(service, self.services) or takes_turns(service, self.services):
             return service.template

@@ -27,6 +27,26 @@ def pinned_image(service: Service, template: int | None = None) -> str:
     return dict(service.images).get(service.next_template if template is None else template, "")
 
 
+def pinned_images(service: Service) -> dict[int, str]:
+    """Return the exact images of the templates that are still needed."""
+    return dict(service.images)
+
+
+def older_templates(service: Service) -> dict[int, ServiceSpec]:
+    """Return the replaced templates that replicas may still have, by their numbers."""
+    return dict(service.templates)
+
+
+def previous_template(service: Service) -> int:
+    """Return the template to which a failed update returns, or else the current one."""
+    return service.template if service.previous is None else service.previous[0]
+
+
+def is_unproven(service: Service, template: int | None = None) -> bool:
+    """Check whether a template, by default the current one, has yet to serve."""
+    return (service.template if template is None else template) in service.unproven
+
+
 def earlier_image(service: Service, number: int) -> str:
     """Return the exact image that an earlier spec had. Empty if it is unknown."""
     if image := dict(service.earlier_images).get(number):

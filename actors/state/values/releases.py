@@ -60,6 +60,11 @@ class Version(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     like_compose: bool = False
 
     @property
+    def is_sound_fallback(self) -> bool:
+        """Whether an automatic rollback has returned to this version, and it runs without crashes."""
+        return self.is_fallback and self.has_worked and not self.runs.crashes
+
+    @property
     def has_worked(self) -> bool:
         return self.progress == "worked" and not self.runs.keeps_crashing
 

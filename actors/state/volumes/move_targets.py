@@ -10,6 +10,7 @@ import msgspec
 from ..specs.volumes import SLOT, Located, of_slot
 from ..tables.node_filters import NodeFilters, places_left
 from ..tables.nodes import Room
+from ..tables.versions import older_templates
 from ..tables.volume_places import volumes_at
 from ..values.records import NodeRecord
 
@@ -34,7 +35,7 @@ def connected(tables: ClusterTables, volume: str) -> tuple[str, ...]:
 
 def _used_together(service: Service, known: Collection[str]) -> Iterator[tuple[int, tuple[str, ...]]]:
     """(slot, those of these volumes that its replica mounts). Slot 0 stands for all, if they have the same ones."""
-    for version in dict.fromkeys([service.template, *dict(service.templates)]):
+    for version in dict.fromkeys([service.template, *older_templates(service)]):
         volumes = volumes_at(service, version)
         slots = [0]
         if any(SLOT in name for name in volumes):

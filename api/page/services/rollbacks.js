@@ -8,7 +8,10 @@ import {age} from '../base/words.js';
 const CHOSEN = 'chosen';
 
 /** A rollback that is still under way could succeed while the question is open, and the next one would undo it. */
-const bodyFor = (plan, release = plan.continues ? plan.release : 0) => (release ? {to_release: release, confirm: true} : undefined);
+function bodyFor(plan, release = plan.continues ? plan.release : 0) {
+  if (release) return {to_release: release, confirm: true};
+  return plan.risks ? {confirm: true} : undefined;
+}
 
 function linesOf(plan, stack) {
   const named = (names = [], what) => Object.fromEntries(names.map(name => [name, what]));
@@ -43,7 +46,7 @@ export async function serviceRollback({actions, cluster}, name) {
   const linesFor = value => {
     const version = value === CHOSEN ? chosen : others.find(other => other.version === Number(value));
     const lines = version ? difference(service.spec, version.spec, ['replicas', 'force_update']) : linesOf(plan, service.stack);
-    return [version && imageChange(service, version), ...lines];
+    return [version && imageChange(service, version), ...lines, ...(value === CHOSEN ? plan.risks ?? [] : [])];
   };
   return {title: `Roll ${name} back?`, fields: [{label: 'Version', options, value: CHOSEN}], isCode: true, confirm: `Roll back ${name}`, linesFor,
     requestsFor: value => [actions.rollBack(name, service.version, value === CHOSEN ? bodyFor(plan) : {to_version: Number(value)})]};

@@ -25,7 +25,7 @@ from ..selection import Selection, require_project_name
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackDetail
 
-_with_yes = click.option("-y", "--yes", "is_agreed", is_flag=True, help="Accept the risks of a numbered release.")
+_with_yes = click.option("-y", "--yes", "is_agreed", is_flag=True, help="Accept the risks that the plan names.")
 _with_dry_run = click.option("--dry-run", "is_dry_run", is_flag=True, help="Only show what would change.")
 
 
@@ -181,7 +181,9 @@ def _make_body(plan: Answer, options: RollbackOptions) -> Answer | None:
     # A rollback that is under way could succeed before this request arrives, which would then undo it.
     if release := options.to_release or (plan.get("continues") and plan["release"]):
         return {"to_release": release, "confirm": True}
-    return None if options.to_version is None else {"to_version": options.to_version}
+    if options.to_version is not None:
+        return {"to_version": options.to_version}
+    return {"confirm": True} if options.is_agreed or plan.get("risks") else None
 
 
 def _confirm_risks(plans: Sequence[Answer], options: RollbackOptions) -> None:

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from raftyard.actors.errors import Conflict, NotFound, NotPermitted
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.projects.services import default_image_name
+from raftyard.api.calling.http_client import TooOld
 from raftyard.api.client import Client
 
 from ..server_facts import deployed_services
@@ -58,3 +60,27 @@ def keep_rolled_back_builds(client: Client, stack: str, services: Mapping[str, A
     for name in same:
         keep_build_mark(services[name], deployed[name])
     return True
+
+
+def replace_undone_build(client: Client, stack: str, services: Mapping[str, Any]) -> bool:
+    """Give services their last build if the one on this machine has been rolled back, and return whether it has. Only
+    the releases know that of an upload, or after `down`."""
+    try:
+        known = client.ask("GET", f"stacks/{stack}/releases").get("builds", {})
+    except (Conflict, NotFound, NotPermitted, TooOld):
+        return False
+    builds = {name: known[f"{stack}_{name}"] for name in services if f"{stack}_{name}" in known}
+    undone = [build for name, build in builds.items() if _is_undone(services[name], build)]
+    if not undone:
+        return False
+    for name, service in services.items():
+        build = builds.get(name, undone[0])
+        service["image"] = build["image"]
+        service["x-raftyard"] = (service.get("x-raftyard") or {}) | {"force_update": build["force_update"]}
+    return True
+
+
+def _is_undone(service: Mapping[str, Any], build: Mapping[str, Any]) -> bool:
+    if service["image"] != build["image"]:
+        return service["image"] in build["undone"]  # Another name is a new image.
+    return str((service.get("x-raftyard") or {}).get("force_update")) in build["undone"]

@@ -60,7 +60,7 @@ ARGUMENTS: dict[str, list[Any]] = {
     "restart_service": ["web", ["web", "db"]],
     "stop_service": ["web", ["web", "db"]],
     "start_service": ["web", ["web", "db"]],
-    "rollback_stack": ["shop", ["shop", "blog"]],
+    "rollback_stack": ["shop", ["shop", "blog"], {"of": "shop", "to_release": 2, "confirm": True}],
     "use_volume": [{"volume": "shop_data", "node": "node_1", "accept_loss": True}],
     "run_now": ["mails", ["mails", "reports"]],
     "delete": ["web", ["web", "db"]],

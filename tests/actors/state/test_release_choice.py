@@ -134,6 +134,39 @@ def test_nobody_is_advised_to_undo_what_has_been_undone_automatically(shop):
     assert shop.state.release_of("web", shop.state.service("web").template) == 2
 
 
+@pytest.mark.parametrize("service", ["", "web"])
+@pytest.mark.parametrize("crashes", [0, 1, 3])
+def test_only_a_release_without_crashes_is_protected_after_an_automatic_rollback(shop, service, crashes):
+    shop.deploy(web="2")
+    for _ in range(crashes):
+        shop.crash("web", 12)
+    shop.deploy(web=UNDONE)
+    assert (shop.choose(service).command.release, shop.choose(service).follows_fallback) == (1, not crashes)
+    assert bool(shop.state.list_undoable("shop", 0)) == bool(crashes)
+    shop.do(c.RemoveStack(name="shop"))
+    assert not shop.choose(service).follows_fallback
+
+
+@pytest.mark.parametrize("silence", [lambda shop: edit(shop, replicas=0), NO_RELEASES["stop"]], ids=["scale", "stop"])
+def test_a_failed_release_does_not_work_by_losing_its_replicas(shop, silence):
+    shop.deploy(web="bad")
+    for _ in range(2):
+        silence(shop)
+        shop.finish()
+        shop.deploy(web="bad")
+    shop.deploy(web={"image": "3", "replicas": 1})
+    assert (shop.outcomes()[2], shop.roll_back()) == ("failed", {"web": "1"})
+
+
+def test_an_update_that_completes_while_its_service_is_stopped_has_yet_to_work(shop):
+    shop.begin(web="bad")
+    shop.do(c.StopService(name="web"))
+    shop.finish()
+    shop.deploy(web="bad")
+    shop.deploy(web="3")
+    assert shop.roll_back() == {"web": "1"}
+
+
 def test_a_file_that_asks_for_what_a_failed_release_has_left_is_a_release(shop):
     shop.deploy(web=UNDONE, worker="2")
     for _ in range(2):

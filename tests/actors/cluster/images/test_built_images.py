@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -15,7 +16,9 @@ from raftyard.actors.replicas.images import keeper
 from raftyard.actors.requests import (
     ChangeService,
     ChangeStack,
+    DescribeReleases,
     DescribeService,
+    RemoveStack,
     RestartService,
     RollBackService,
     RollBackStack,
@@ -23,6 +26,7 @@ from raftyard.actors.requests import (
 )
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine
 from raftyard.actors.state.tables.services import EARLIER_KEPT
+from raftyard.projects.images.running import replace_undone_build
 
 pytestmark = pytest.mark.slow
 
@@ -127,6 +131,43 @@ def test_a_rollback_whose_image_turns_out_to_be_gone_stops_no_replica(apart: Sho
     apart.ask(request_)
     apart.run(60)
     assert [replica.id for replica in apart.runner.seen() if replica.state == "running"] == running
+
+
+@pytest.mark.parametrize("request_", [RollBackStack(stack="shop"), RollBackService(service=WEB)])
+@pytest.mark.parametrize("more", [{}, {"volumes": ["/data"]}, {"deploy": {"mode": "global"}}])
+def test_an_image_that_its_registry_cannot_supply_stops_no_replica(shop: Shop, request_: Any, more: Any) -> None:
+    for tag in "12":
+        shop.ask(ChangeStack(stack="shop", body={"services": {"web": {"image": f"app:{tag}"} | more}}))
+        shop.run(10)
+    images, running = shop.engine.images, [one.id for one in shop.engine.seen() if one.state == "running"]
+    del images.present[images.names.pop("app:1")]
+    images.registry.is_away = True
+    shop.ask(request_)
+    shop.run(60)
+    assert [one.id for one in shop.engine.seen() if one.state == "running"] == running != []
+    images.registry.is_away = False
+    shop.ask(request_)
+    shop.until_it_runs(images.registry.newest("app:1"))
+
+
+@pytest.mark.parametrize("is_upload", [False, True])
+def test_a_deployment_without_a_build_skips_the_one_that_was_rolled_back(shop: Shop, is_upload: bool) -> None:
+    def describe(number: int) -> dict[str, Any]:
+        image, mark = (f"sha256:{number}", 0) if is_upload else ("shop-web", number)
+        return {"image": image, "x-raftyard": {"force_update": mark}}
+
+    for number in (1, 2):
+        shop.release(number, describe(number)["image"], has_mark=not is_upload)
+    client: Any = SimpleNamespace(ask=lambda *_: shop.ask(DescribeReleases(stack="shop")))
+    for request in (RollBackStack(stack="shop"), RemoveStack(stack="shop")):
+        shop.ask(request)
+        shop.run(10)
+        services = {"web": describe(2)}
+        assert replace_undone_build(client, "shop", services)
+        assert not replace_undone_build(client, "shop", {"web": describe(3)})
+        shop.ask(ChangeStack(stack="shop", body={"services": services}))
+        shop.run(10)
+        shop.until_it_runs("sha256:1")
 
 
 def test_a_service_without_replicas_keeps_its_previous_build(shop: Shop) -> None:

@@ -1,10 +1,14 @@
 """A rollback returns to what has served, and to nothing else."""
 
+import json
+
 import pytest
 from released_shop import released_shop
 
 from raftyard.actors.requests import DescribeStackRollback, RemoveService, RemoveStack, RollBackService
+from raftyard.actors.scenarios import play, read_scenario
 from raftyard.actors.scenarios.stage import StepFailed
+from raftyard.actors.state.queries.releases import ReleaseQueries
 
 pytestmark = pytest.mark.slow
 
@@ -138,3 +142,18 @@ def test_later_trouble_does_not_count_against_a_release(shop):
     shop.roll_back("worker")
     shop.release(3)
     assert (shop.roll_back()["state"], releases(shop)) == ("succeeded", ({2}, {1}))
+
+
+def test_no_rollback_is_planned_while_a_release_goes_well(shop, monkeypatch):
+    monkeypatch.delattr(ReleaseQueries, "list_undoable")
+    assert shop.release(2)["state"] == "succeeded"
+
+
+@pytest.mark.parametrize(("verb", "name"), [("rollback_stack", "shop"), ("rollback", "shop_web")])
+@pytest.mark.parametrize("confirm", [False, True])
+def test_a_scenario_file_can_name_a_release(verb, name, confirm):
+    stacks = [{"web": {"image": f"web:{tag}", "environment": {"PASSWORD": f"hunter{tag}"}}} for tag in "123"]
+    steps = [{"deploy": {"stack": "shop", "services": services}, "within": "1m"} for services in stacks]
+    steps.append({verb: {"of": name, "to_release": 1, "confirm": confirm}, "within": "1m"})
+    scenario = {"scenario": "back", "version": 1, "cluster": {"nodes": 1}, "steps": steps}
+    assert play(read_scenario(json.dumps(scenario))).passed == confirm

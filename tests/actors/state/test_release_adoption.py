@@ -1,0 +1,53 @@
+"""Whenever the rules begin to record releases, a rollback goes where it would have gone without the upgrade."""
+
+import pytest
+from released_stack import ReleasedStack
+
+from raftyard.actors.state.values import commands as c
+
+UNDONE = {"image": "bad", "update": {"failure_action": "rollback"}}
+STEPS = {
+    "update": lambda shop: shop.begin(web="3", worker="3"),
+    "break": lambda shop: shop.begin(web="bad", worker="3"),
+    "fall-back": lambda shop: shop.begin(web=UNDONE, worker="3"),
+    "rollback": lambda shop: shop.do(c.RollBackStack(name="shop")),
+    "restart": lambda shop: shop.do(c.RestartService(name="web")),
+    "down": lambda shop: shop.do(c.RemoveStack(name="shop")),
+    "wait": ReleasedStack.finish,
+}
+
+
+def upgrade(shop):
+    services = shop.state.services()
+    shop.do(c.PassTime(term=1, clock_ms=shop.state.clock_ms(), rules=c.RULES))
+    assert (shop.state.rules, shop.state.services()) == (c.RULES, services)
+
+
+@pytest.mark.parametrize("service", ["", "web"])
+@pytest.mark.parametrize(
+    ("story", "image"),
+    [
+        ("update upgrade", "2"),
+        ("update upgrade wait", "2"),
+        ("break upgrade wait", "2"),
+        ("break wait upgrade", "2"),
+        ("break wait update upgrade wait", "2"),
+        ("fall-back upgrade wait update wait", "2"),
+        ("fall-back wait upgrade update wait", "2"),
+        ("break wait rollback upgrade", "2"),
+        ("rollback upgrade", "1"),
+        ("rollback upgrade wait", "2"),
+        ("rollback wait upgrade", "2"),
+        ("restart upgrade wait", "1"),
+        ("down wait upgrade", "2"),
+        ("down wait rollback upgrade", "2"),
+    ],
+)
+def test_the_rules_can_change_at_any_moment(story, image, service):
+    shop = ReleasedStack(rules=17)
+    for tag in "12":
+        shop.deploy(web=tag, worker=tag)
+    for step in story.split():
+        assert step != "upgrade" or shop.state.rules == 17
+        (STEPS | {"upgrade": upgrade})[step](shop)
+    assert shop.roll_back(service)["web"] == image
