@@ -128,17 +128,22 @@ def patch(yard, **body):
     yard.ask(ChangeService(service="web", body=body, is_patch=True))
 
 
-def test_autoscaling_does_not_remove_a_replica_that_imports():
+@pytest.mark.parametrize("runtime", ["container", "simulated"], ids=["measured", "not measured yet"])
+def test_autoscaling_does_not_remove_a_replica_that_imports(runtime):
+    def count_replicas():
+        return yard.ask(DescribeService(service="web"))["replicas"]
+
     with EngineYard(nodes=1) as yard:
-        yard.serve(replicas=2, simulate={"start_s": 40, "usage": {"cpu_milli": 1}}, **OWN_DATA)
+        yard.serve(replicas=2, runtime=runtime, simulate={"start_s": 40, "usage": {"cpu_milli": 1}}, **OWN_DATA)
         yard.run(45)
         patch(yard, replicas=3)
         yard.run(3)
         autoscale = {"max": 3, "metric": "cpu_milli", "target": 500, "every_s": 1, "stabilisation_s": {"down": 1}}
         patch(yard, autoscale=autoscale)
         yard.run(30)
-        assert len(yard.running_ids()) == 3
-        yard.until_running(1, within_s=60)
+        assert count_replicas() == 3
+        yard.run(30)
+        assert count_replicas() == 1
 
 
 @pytest.mark.parametrize("hangs", [False, True])
