@@ -14,6 +14,7 @@ from ..specs.kept_settings import keep_in_rollback, request_rollback
 from ..specs.service import ServiceSpec
 from ..specs.volumes import Owner, volumes_of
 from ..tables.cluster_tables import ClusterTables
+from ..tables.pre_start import steps_of
 from ..tables.services import Service, with_count_of
 from ..tables.versions import capture_version, earlier_image, earlier_specs
 from ..values.commands import RestoreRelease
@@ -22,7 +23,7 @@ from ..values.releases import ADDED, REMOVED, Release, Version
 from ..values.removals import Definition, RemovedService
 from .differences import list_differences
 from .guards import Versions, find_owners, keep_passed_guards, with_owners
-from .reading import Timeline, find_last_change, list_services
+from .reading import Timeline, find_last_change, list_services, read_stack
 
 
 class Target(NamedTuple):
@@ -154,7 +155,47 @@ def _plan_update(timeline: Timeline, service: Service, version: Version) -> Roll
         services=(replace(_define(timeline, service.name, version), spec=spec),),
         continues=not changes and _is_falling_back(service),
     )
-    return Rollback(command, changes)
+    rollback = Rollback(command, changes)
+    if service.stack and not spec.pre_start_of and (spec.depends_on or service.spec.depends_on):
+        return _add_steps(read_stack(timeline.tables, service.stack), rollback, version)
+    return rollback
+
+
+def _add_steps(timeline: Timeline, rollback: Rollback, version: Version) -> Rollback:
+    """Let a service return with the `pre_start` steps of that version. Newer ones must not get at its data later."""
+    command = rollback.command
+    steps = _keep_present_settings(timeline, _find_steps(timeline, command.service, version))
+    present = steps_of(timeline.services[command.service], timeline.tables.services)
+    leaving = [step.name for step in present if step.name not in version.spec.depends_on]
+    if not steps and not leaving:
+        return rollback
+    definitions = [_define(timeline, name, step) for name, step in steps.items()]
+    # Like their service, they stay on its present host and networks.
+    placement = command.services[0].spec.placement
+    taken_over = replace(placement.taken_over, ports=False) if placement.taken_over else None
+    placement = replace(placement, taken_over=taken_over)
+    definitions = [replace(step, spec=replace(step.spec, placement=placement)) for step in definitions]
+    concerned = {command.service, *steps, *leaving}
+    command = replace(
+        command,
+        services=(*command.services, *definitions),
+        keeps=tuple([name for name in timeline.services if name not in concerned]),
+        keeps_replicas=(command.service,),
+        has_steps=True,
+    )
+    return Rollback(command, rollback.changes | _list_changes(timeline, steps) | dict.fromkeys(leaving, REMOVED))
+
+
+def _find_steps(timeline: Timeline, service: str, version: Version) -> dict[str, Version]:
+    """Find the newest steps that have worked with this version of a service, or else its first ones."""
+    steps: dict[str, Version] = {}
+    for release in timeline.releases:
+        if release.services.get(service) != version.id:
+            continue
+        for name, step in timeline.versions_in(release).items():
+            if step.spec.pre_start_of == service and (step.has_worked or name not in steps):
+                steps[name] = step
+    return steps
 
 
 def plan_return(tables: ClusterTables, removed: RemovedService) -> Rollback:

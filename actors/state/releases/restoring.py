@@ -32,10 +32,12 @@ def restore_release(tables: ClusterTables, change: Change, command: c.RestoreRel
         _deploy_definitions(tables, change, command)
         change.emit("stack-rolled-back", stack=command.stack)
         return Outcome(services=True, version=version_of_stack(tables.services.of_stack(command.stack)))
-    [definition] = command.services
+    definition = command.services[0]
     service = tables.services.find(definition.name)
     if service is None:
         _bring_back(tables, change, command, definition)
+    elif command.has_steps:
+        _deploy_definitions(tables, change, command)
     elif command.continues:
         updates.go_on(service, change, tables.clock_ms)
         if not service.may_fail:

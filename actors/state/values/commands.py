@@ -492,6 +492,8 @@ class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     variables: dict[str, str] = {}
     """These four are as in PutStack."""
     at_ms: int = 0
+    has_steps: bool = False
+    """Whether the `pre_start` steps of the `service` return or leave with it, as in a deployment."""
 
     @property
     def name(self) -> str:

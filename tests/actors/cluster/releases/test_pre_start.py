@@ -9,7 +9,14 @@ import pytest
 from engine_yard import EngineYard
 
 from raftyard.actors.errors import RaftyardError
-from raftyard.actors.requests import ChangeService, ChangeStack, DescribeService, RestartService
+from raftyard.actors.requests import (
+    ChangeService,
+    ChangeStack,
+    DescribeService,
+    DescribeStack,
+    RestartService,
+    RollBackService,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -71,3 +78,23 @@ def test_a_service_cannot_get_another_image_without_its_steps() -> None:
         spec = shop.ask(DescribeService(service="shop_web"))["spec"]
         with pytest.raises(RaftyardError, match="has pre_start steps"):
             shop.ask(ChangeService(service="shop_web", body=spec | {"image": "shop:2"}))
+
+
+@pytest.mark.parametrize("image", ["missing", "shop:2"])
+@pytest.mark.parametrize(("before", "after"), [(2, 2), (0, 2), (2, 1)])
+def test_a_service_is_rolled_back_with_its_steps_and_nothing_else(image: str, before: int, after: int) -> None:
+    def release(image: str, steps: int, cache: str) -> ChangeStack:
+        web = {"image": image, "restart": "always", "volumes": ["data:/data"], "pre_start": [{"command": "up"}] * steps}
+        services = {"web": web, "cache": {"image": cache, "restart": "always"}}
+        return ChangeStack(stack="shop", body={"services": services, "volumes": {"data": {}}})
+
+    with Shop(nodes=1) as shop:
+        first = shop.watch(release("shop:1", before, "cache:1"))
+        shop.watch(release(image, after, "cache:2"))
+        shop.watch(RollBackService(service="shop_web"))
+
+        services = shop.ask(DescribeStack(stack="shop"))["services"]
+        images = {service["name"]: service["spec"]["image"] for service in services}
+        assert images == dict.fromkeys(first, "shop:1") | {"shop_cache": "cache:2"}
+        assert all(service["running"] + service["completed"] == 1 for service in services)
+        assert not shop.had_two_writers()
