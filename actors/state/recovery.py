@@ -145,10 +145,13 @@ def move_repository(state: ClusterState, former: str, current: VolumeBackup) -> 
 
 
 def rewrite_specs(state: ClusterState, rewrite: Callable[[ServiceSpec], ServiceSpec]) -> None:
-    """Adapt all services to a restored cluster, and their releases, so that no rollback undoes that."""
+    """Adapt all services to a restored cluster, also in releases and removals, so that no rollback undoes that."""
     for service in state._tables.services:
         service.spec = rewrite(service.spec)
     state._tables.releases.rewrite_specs(rewrite)
+    for name, removed in state._tables.removed.items():
+        definition = msgspec.structs.replace(removed.definition, spec=rewrite(removed.definition.spec))
+        state._tables.removed[name] = msgspec.structs.replace(removed, definition=definition)
 
 
 def _to_be_listed(record: BackupRecord, rules: int) -> BackupRecord:

@@ -12,6 +12,7 @@ from raftyard.actors.state.specs.domains import sites_of
 from raftyard.actors.state.specs.service import has_docker_networks, has_docker_ports
 from raftyard.actors.state.specs.update_defaults import has_canary
 from raftyard.actors.state.values import commands as c
+from raftyard.cli.backups.host_access import tie_to_new_host
 
 SERVICES = {
     "web": {"image": "web", "restart": "always", "ports": ["8080:3000", "127.0.0.1:9090:90"], "depends_on": ["app"]},
@@ -284,3 +285,24 @@ def test_a_kept_port_that_is_never_used_is_only_a_warning(facts, kind):
     closed = {"service": "web", "port": 80, "open": 0, "closed": 1, "closed_s": 60.0, "is_taken_over": True}
     [problem] = client_problems([{"kind": "container", "listeners": [closed | facts]}])
     assert problem["kind"] == kind
+
+
+@pytest.mark.parametrize("way_back", ["deployment", "stack", "service"])
+def test_in_a_restored_cluster_a_removed_stack_returns_to_docker_on_the_new_host(way_back):
+    shop = Shop()
+    shop.do(c.RemoveStack(name="shop"))
+    for node in ("n0", "n2"):
+        shop.do(c.RemoveNode(name=node))
+    tie_to_new_host(shop.state)
+
+    if way_back == "deployment":
+        shop.deploy()
+    elif way_back == "stack":
+        shop.do(c.RollBackStack(name="shop"))
+    else:
+        for name in ("shop_app", "shop_web"):
+            shop.do(c.RollBackService(name=name))
+    for _ in range(2):
+        shop.settle()
+        shop.all_run("n1")
+    assert (shop.modes(), shop.networks(), shop.nodes("web")) == (["host", "host"], {True}, {"n1"})
