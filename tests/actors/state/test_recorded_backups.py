@@ -13,3 +13,11 @@ def test_the_gaps_of_backups_and_the_steps_of_a_service_are_remembered():
     assert record.empty == state.volumes.anonymous_paths("shop_data") == (below,)
     assert state.service("blog_web-pre_start-0").spec.pre_start_of == "blog_web"
     state.check()
+
+
+def test_a_step_still_fills_volumes_from_the_image_of_its_service():
+    state = restore("recorded_filled_volumes.base64")
+    step, web = state.service("blog_web-pre_start-0").spec, state.service("blog_web").spec
+    assert step.engine_options.volume_image == web.image == "blog:1"
+    assert [mount.nocopy for mount in (*step.volumes, *web.volumes)] == [True, True]
+    state.check()
