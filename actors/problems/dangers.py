@@ -87,12 +87,14 @@ def list_service_dangers(state: ClusterState, change: ServicePlanRequest) -> lis
     record = state.service(change.name)
     effects = () if record is None else _compare_kept_settings(state, record, change.spec, change.keeps_replicas)
     dangers = [Danger(kind=kind, service=change.name, sentence=sentence) for kind, sentence in effects]
+    stack = "" if record is None else record.stack
     if change.spec.ports:
         old = {change.name: record.spec} if record else {}
-        new = {change.name: state.predict_spec(change.name, change.spec, keeps_replicas=change.keeps_replicas)}
-        dangers += AccessComparison(record.stack if record else "", old, new, _find_our_range(state)).list_dangers()
+        if stack:  # Another of its services may be the one that trusts the visitors.
+            old |= state.recall_stack(stack).services
+        new = old | {change.name: state.predict_spec(change.name, change.spec, keeps_replicas=change.keeps_replicas)}
+        dangers += AccessComparison(stack, old, new, _find_our_range(state)).list_dangers()
     if written_mounts(change.spec):
-        stack = "" if record is None else record.stack
         services = [service for service in state.service_table() if service.stack == stack and service.spec.volumes]
         before = {service.name: service.record() for service in services}
         specs = {service.name: service.spec for service in services} | {change.name: change.spec}

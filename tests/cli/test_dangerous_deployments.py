@@ -117,6 +117,13 @@ def test_a_rollback_names_the_data_that_it_leaves(served):
     assert "shop_other is left behind" in served.run("stack", "rollback", "shop", "--dry-run").stderr
 
 
+def test_the_rollback_of_a_service_names_the_port_that_it_opens(served):
+    for port in ("8080:80", "127.0.0.1:8080:80"):
+        deploy(served, {"web": {"image": "web", "ports": [port]}})
+        served.sleep(10)
+    assert "Port 8080/tcp of shop_web opens" in served.run("service", "rollback", "shop_web").stderr
+
+
 def test_a_forgotten_profile_is_no_danger(served):
     services = web() | {"db": {"image": "db", "volumes": ["data:/data"], "profiles": ["all"]}}
     deploy(served, services, "--profile", "all")

@@ -10,8 +10,8 @@ import msgspec
 
 from ... import responses
 from ...messages import Question
-from ...problems.dangers import list_dangers
-from ...scheduling.preview.plan_requests import StackPlanRequest
+from ...problems.dangers import list_dangers, list_service_dangers
+from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.releases.choice import RollbackRequest
 from ...state.releases.images import list_undone_builds
@@ -97,8 +97,12 @@ def _describe_plan(state: ClusterState, request: RollbackRequest, rollback: Roll
     if command.is_whole_stack:
         specs = tuple([(definition.name, definition.spec) for definition in command.services])
         deployment = StackPlanRequest(name=command.stack, services=specs, keeps=command.keeps)
-        if dangers := [danger for danger in list_dangers(state, deployment) if danger["kind"] != "service-removed"]:
-            plan["dangers"] = dangers
+        dangers = [danger for danger in list_dangers(state, deployment) if danger["kind"] != "service-removed"]
+    else:
+        change = ServicePlanRequest(name=command.service, spec=command.services[0].spec, keeps_replicas=True)
+        dangers = list_service_dangers(state, change) if state.service(command.service) else []
+    if dangers:
+        plan["dangers"] = dangers
     return plan
 
 

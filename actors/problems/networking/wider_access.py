@@ -51,26 +51,46 @@ class AccessComparison:
         moved = f"The ports of {name} move from Docker to Raftyard's proxy: {BEHIND_PROXY}."
         if old and has_docker_ports(old) and list_own_ports(old) and any(port.mode == "ingress" for port in ports):
             yield "direct-ports-removed", moved
-        if old and ports and is_isolated(old) and all(_is_closed(port, old) for port in list_own_ports(old)):
+        if ports and self._were_closed(ports, old):
             yield "port-opened", f"The ports of {name} open, which its internal networks have kept closed."
         if old and has_docker_ports(old) and spec.domains and not old.domains:
             yield "port-opened", f"Firewall rules in DOCKER-USER do not apply to visitors of the new domain of {name}."
-        own_modes: dict[tuple[int, str], set[str]] = {}
-        for port in list_own_ports(old or ServiceSpec()):
-            own_modes.setdefault((port.target, port.protocol), set()).add(port.mode)
+        own_ports: dict[tuple[int, str], list[tuple[str, str]]] = {}
+        if old:
+            for port in list_own_ports(old):
+                own_ports.setdefault(_target_of(port), []).append((port.mode, self._address_of(port, old)))
         for port in ports:
-            earlier, address = self._earlier_ports.get(_number_of(port)), self._address_of(port, spec)
+            own = own_ports.get(_target_of(port))
+            # The service's own past counts first, because after a swap, the number was another's.
+            earlier, address = own or self._earlier_ports.get(_number_of(port)), self._address_of(port, spec)
             if earlier is None or is_loopback(address):
                 continue
-            modes, addresses = {mode for mode, _ in earlier}, {address for _, address in earlier}
-            modes = own_modes.get((port.target, port.protocol), modes)  # After a swap, the number was another's.
+            modes = {mode for mode, _ in earlier}
             if port.mode == "ingress" and "ingress" not in modes:
                 yield "direct-ports-removed", moved
             elif port.mode not in modes:
                 yield "port-opened", f"The ports of {name} move from Raftyard's proxy to Docker, which bypasses ufw."
-            if addresses.isdisjoint(("", "0.0.0.0", "::", address)):
-                where = f"{address or 'the default address'}, instead of only at {min(addresses)}"
-                yield "port-opened", f"Port {port.published}/{port.protocol} of {name} opens at {where}."
+            for past in (earlier, self._earlier_ports.get(_number_of(port), earlier)):
+                addresses = {address for _, address in past}
+                if addresses.isdisjoint(("", "0.0.0.0", "::", address)):
+                    where = f"{address or 'the default address'}, instead of only at {min(addresses)}"
+                    number = port.published or port.target
+                    yield "port-opened", f"Port {number}/{port.protocol} of {name} opens at {where}."
+
+    def _were_closed(self, ports: list[HostPort], old: ServiceSpec | None) -> bool:
+        """Check whether internal networks have kept these ports closed, perhaps under another name of their service."""
+        if old is not None:
+            return _is_sealed(old)
+        return any(f"{port.target}/{port.protocol}" in self._closed_in_removed for port in ports)
+
+    @cached_property
+    def _closed_in_removed(self) -> set[str]:
+        """The closed ports of the services that the change removes, as `expose` has them."""
+        closed: set[str] = set()
+        for name, spec in self._before.items():
+            if name not in self._after and _is_sealed(spec):
+                closed.update(spec.expose, [f"{port.target}/{port.protocol}" for port in list_own_ports(spec)])
+        return closed
 
     @cached_property
     def _earlier_ports(self) -> dict[tuple[int, str], list[tuple[str, str]]]:
@@ -159,6 +179,14 @@ def _list_entrances(spec: ServiceSpec) -> list[str]:
 
 def _is_closed(port: HostPort, spec: ServiceSpec) -> bool:
     return port.mode == "host" and is_isolated(spec)
+
+
+def _is_sealed(spec: ServiceSpec) -> bool:
+    return is_isolated(spec) and all(_is_closed(port, spec) for port in list_own_ports(spec))
+
+
+def _target_of(port: HostPort) -> tuple[int, str]:
+    return port.target or port.published, port.protocol
 
 
 def _number_of(port: HostPort) -> tuple[int, str]:

@@ -200,7 +200,9 @@ def _echo_target(service: Answer) -> None:
     name, plan = service["name"], service.get("rollback", {})
     if "stack" in service and plan.get("release"):
         _echo_plan(name, plan, service["stack"])
-    elif version := service.get("update", {}).get("restored_version"):
+        return
+    echo_dangers(plan.get("dangers", ()))
+    if version := service.get("update", {}).get("restored_version"):
         image = service["spec"].get("image")
         click.echo(f"{name} returns to version {version}" + (f" ({image})" if image else ""))
 

@@ -163,6 +163,39 @@ def test_a_first_domain_or_proxied_port_names_the_trusted_range(server, docker_n
         server.up(write_file(web=web))
 
 
+@pytest.mark.parametrize("docker_networks", [None, True])
+@pytest.mark.parametrize(
+    ("before", "after", "is_danger"),
+    [
+        ({"ports": ["80"], "networks": ["local"]}, {"web": {"ports": ["80"]}}, True),
+        ({"ports": ["127.0.0.1:81:80"]}, {"web": {"ports": ["82:80"]}}, True),
+        ({"ports": ["81:80"], "networks": ["vault"]}, {"renamed": {"ports": ["81:80"]}}, True),
+        ({"ports": ["81:80"]}, {"web": {"ports": ["82:80"]}}, False),
+    ],
+)
+def test_a_port_that_opens_under_another_number_or_name_is_a_danger(server, docker_networks, before, after, is_danger):
+    server.up(write_file(docker_networks, web=before))
+    assert ("port-opened" in server.dangers(write_file(docker_networks, **after))) == is_danger
+
+
+def test_a_change_of_one_service_names_the_range_that_its_stack_trusts(server):
+    server.up(write_file(web={}, app={"environment": {"TRUSTED": "10.0.0.0/8"}}))
+    change = {"name": "shop_web", "patch": {"domains": [{"name": "shop.test"}]}}
+    [danger] = server.ask(DescribePlan(body={"service": change}))["dangers"]
+    assert "shop_app trusts 10.0.0.0/8" in danger["sentence"]
+
+
+def test_hosts_with_older_rules_use_the_findings_of_a_client():
+    web = {"ports": ["81:80"], "x-raftyard": {"direct_ports": True}}
+    findings = {"proxies": ["web"], "ranges": [["app", "/srv/app.conf", "10.0.0.0/8"]]}
+    file = write_file(web=web, app={"ports": ["82:80"]}) | {"x-client-findings": findings}
+    with ClusterHosts(1, rules=17, has_engines=True) as hosts:
+        hosts.until(lambda: hosts.leader("a"))
+        deployed = hosts.ask("a", ChangeStack(stack="shop", body=file))
+    assert [danger["kind"] for danger in deployed["dangers"]] == ["visitors-trusted"]
+    assert deployed["missing_settings"] == {"services": {"web": {"x-raftyard": {"direct_ports": True}}}}
+
+
 def test_a_network_with_other_projects_is_not_replaced(server):
     server.up(write_file(web={}), takes_over=True)
     server.engine.neighbours = {"shop_default": ["edge"]}
