@@ -66,3 +66,17 @@ def test_a_takeover_lists_changes_by_hand_and_an_edited_network_is_reported_unti
     site.run("raftyard down")
     assert "old settings" not in site.run("raftyard up") + site.run("raftyard status")
     assert site.run("docker network inspect site_default --format {{.Internal}}") == "true"
+
+
+def test_a_removed_subnet_or_option_is_reported(site: MovingProject) -> None:
+    networks = {
+        "fixed": {"ipam": {"config": [{"subnet": "172.29.41.0/24"}]}},
+        "local": {"driver_opts": {"com.docker.network.bridge.host_binding_ipv4": "127.0.0.1"}},
+    }
+    write_file(site, {"networks": networks}, web={"networks": [*networks]})
+    assert "old settings" not in site.run("raftyard up --yes") + site.run("raftyard status")
+
+    write_file(site, {"networks": dict.fromkeys(networks)}, web={"networks": [*networks]})
+    site.run("raftyard up --yes")
+    status = site.run("raftyard status")
+    assert all(f"site_{name} of site_web keeps its old settings" in status for name in networks), status

@@ -327,7 +327,7 @@ class DockerRuntime:
             unlinked=find_unlinked_networks(self._list.last_rows, replica),
             network_labels=self.networks.labels(replica),
             outdated_volumes=outdated_volumes,
-            outdated_networks=self._shared.list_outdated_networks(networks),
+            outdated_networks=self._shared.list_outdated_networks(replica.stack, networks),
         )
 
     def _send_request(self, replica: DesiredReplica, request: ContainerRequest) -> str:

@@ -21,7 +21,7 @@ from .copies.labels import is_pointer
 from .endpoints import networks_of
 from .labels import IN_DOCKER_NETWORKS, LABEL
 from .network_names import original_name
-from .networks.checks import has_other_settings
+from .networks.checks import has_other_settings, has_removed_settings, label_stated_settings
 from .networks.connector_request import LABEL as CONNECTOR
 from .networks.podman_networks import create_in_podman
 from .networks.spanning_networks import SpanningNetworks
@@ -84,12 +84,15 @@ class StackResources:
             with self._lock:
                 self._in_use.subtract(names.values())
 
-    def list_outdated_networks(self, networks: Mapping[str, Network]) -> tuple[str, ...]:
+    def list_outdated_networks(self, stack: str, networks: Mapping[str, Network]) -> tuple[str, ...]:
         """List those of these provided networks that exist with other settings, which an engine never changes."""
         outdated = []
         for name, network in networks.items():
             found = self._described.get(name)
-            if found and not network.external and has_other_settings(found, network, is_podman=self._api.is_podman):
+            if not found or network.external:
+                continue
+            differs = has_other_settings(found, network, is_podman=self._api.is_podman)
+            if differs or has_removed_settings(found, network, stack):
                 outdated.append(original_name(name))
         return tuple(outdated)
 
@@ -194,7 +197,7 @@ class StackResources:
                 options = ({} if place is None else self._spanning.options()) | network.driver_opts
                 if here != name:  # The network that it succeeds still has this bridge.
                     options.pop("com.docker.network.bridge.name", None)
-                labels = self._labels(wanted) | network_labels(wanted, here)
+                labels = self._labels(wanted) | network_labels(wanted, here) | label_stated_settings(network)
                 settings: dict[str, Any] = {
                     "options": options,
                     "ipam": _addresses(network) if place is None else place.ipam(network.subnets),

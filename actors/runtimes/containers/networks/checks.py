@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from ipaddress import ip_network
 from typing import Any
+from urllib.parse import quote
 
 from ....state.specs.containers import Network
 from ..client.api import EngineApi
@@ -14,6 +15,7 @@ from ..network_names import original_name
 from .connector_request import LABEL as CONNECTOR
 
 _BRIDGE_NAME = "com.docker.network.bridge.name"
+_STATED = f"{LABEL}stated"
 
 
 def find_neighbours(api: EngineApi, stack: str, names: tuple[str, ...]) -> dict[str, list[str]]:
@@ -37,6 +39,28 @@ def _name_project(row: Mapping[str, Any]) -> str:
     labels = row["Labels"] or {}
     project: str = labels.get(f"{LABEL}stack") or labels.get(f"{COMPOSE}project", "")
     return project or f"the container {(row['Names'] or [row['Id']])[0].lstrip('/')}"
+
+
+def label_stated_settings(network: Network) -> dict[str, str]:
+    """Return the label by which the settings of a file can later be told from the engine's defaults."""
+    stated = _list_stated(network)
+    return {_STATED: " ".join(sorted(stated))} if stated else {}
+
+
+def has_removed_settings(found: Mapping[str, Any], wanted: Network, stack: str) -> bool:
+    """Check whether this stack has created a network with a setting that its file no longer has."""
+    labels = found.get("Labels") or {}
+    return labels.get(f"{LABEL}stack") == stack and not _list_stated(wanted).issuperset(labels.get(_STATED, "").split())
+
+
+def _list_stated(network: Network) -> set[str]:
+    stated = {quote(name) for name in network.driver_opts}
+    if network.enable_ipv6:
+        stated.add("enable_ipv6")
+    for pool in network.subnets:
+        addresses = {"subnet": pool.subnet, "gateway": pool.gateway, "ip_range": pool.ip_range}
+        stated |= {f"{key}={_normalize(value)}" for key, value in addresses.items() if value}
+    return stated
 
 
 def has_other_settings(found: Mapping[str, Any], wanted: Network, *, is_podman: bool) -> bool:
