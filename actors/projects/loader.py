@@ -49,6 +49,7 @@ _HINTS = {
     "no service selected": NOT_ENABLED,
     "refers to undefined (network|volume|secret|config)": "declare it at the top level of the file",
     r"UTF-8 octet|\\xff\\xfe|\\xfe\\xff": "save the file as UTF-8",
+    r"propert(y|ies) .*\b(jobs|pre_start)\b.* not allowed": "this Docker Compose is too old for that key; upgrade it",
     "time.Time": "put the date in quotes",
     r"env file .* not found": "create it, or write it as {path: FILE, required: false}",
     r"label file .* not found": "create it, or remove it from label_file",
