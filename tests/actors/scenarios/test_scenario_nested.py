@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import contextmanager
 
 import pytest
 
@@ -16,6 +17,12 @@ ALWAYS = ("raft", "no-replica-lost", "no-replica-twice", "capacity-never-exceede
 
 @pytest.fixture
 def sim() -> Iterator[Simulation]:
+    with simulate_nested_cluster() as made:
+        yield made
+
+
+@contextmanager
+def simulate_nested_cluster() -> Iterator[Simulation]:
     """Five nodes, and a cluster of three in them with nine replicas."""
     with Simulation(seed=1, always=ALWAYS) as made:
         made.eventually("leader is not None")
@@ -105,13 +112,16 @@ def test_a_service_call_that_a_nested_cluster_only_claims_to_have_executed_is_no
     sim.watch.broken = None  # it has been told
 
 
-def test_a_nested_cluster_that_goes_early_is_judged_by_what_it_did(sim: Simulation):
-    with sim.acting_in(INNER):
-        sim.history.executed["never-made"] = None
-    sim.delete("inner")
-    with pytest.raises(ScenarioFailed, match="never-made was reported as executed"):
+def test_a_nested_cluster_that_goes_early_is_judged_by_what_it_did():
+    def remove_cluster(sim: Simulation) -> None:
+        with sim.acting_in(INNER):
+            sim.history.executed["never-made"] = None
+        sim.delete("inner")
         sim.wait("3s")
-    sim.watch.broken = None  # it has been told
+        pytest.fail("the cluster was not judged when it ended")
+
+    with pytest.raises(ScenarioFailed, match="never-made was reported as executed"), simulate_nested_cluster() as sim:
+        remove_cluster(sim)
 
 
 def test_a_nested_cluster_that_is_made_again_is_judged_by_a_history_of_its_own():
