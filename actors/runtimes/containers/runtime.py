@@ -417,9 +417,9 @@ class DockerRuntime:
             raise EngineConflict(f"container {id[:12]} cannot be inspected: {failure}") from failure
         since_ns = ended_ns(details["State"])
         if not details["State"]["Running"]:
-            if self._api.is_podman:  # It can record the end a few milliseconds before the last line.
-                with suppress(EngineRefused):  # Some logging drivers cannot be read.
-                    since_ns = max([since_ns, *[line.time_ns for line in self.logs(id, since_ns, 1)]])
+            # A line gets its time when the engine reads it, which can be after the end on a busy host.
+            with suppress(EngineRefused):  # Some logging drivers cannot be read.
+                since_ns = max([since_ns, *[line.time_ns for line in self.logs(id, since_ns, 1)]])
             # The connector has to run first, for example after a reboot.
             with refusing(self._api), self._shared.ensured(permitted) as (replica, _):
                 self._start_again(details, replica)
