@@ -6,10 +6,12 @@ import os
 import shlex
 import signal
 import subprocess
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from copy import deepcopy
 from datetime import datetime
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from raftyard.actors.errors import RaftyardError
@@ -25,7 +27,7 @@ from raftyard.actors.runtimes.resource_names import names_in_cluster
 from raftyard.actors.state.specs.direct_ports import is_proxied
 from raftyard.actors.state.specs.service import has_docker_ports
 from raftyard.actors.state.specs.taken_over import BEHIND_PROXY
-from raftyard.api.calling.polling import poll
+from raftyard.api.calling.polling import poll, wait_until
 from raftyard.api.client import Client
 from raftyard.projects.docker_networks import leave_to_docker, uses_docker_networks
 from raftyard.projects.local_engine import LocalEngine
@@ -41,6 +43,7 @@ from .copied_files import describe_copies
 from .dangers import echo_dangers
 from .failing_containers import describe_failing
 from .file_messages import echo_warnings
+from .first_starts import list_first_starts
 from .host_firewall import HostFirewall
 from .network_notes import describe_trusted_ranges
 from .notes import Notes
@@ -167,8 +170,10 @@ class Takeover:
                 notes.tell(note)
 
     @contextmanager
-    def replace_compose(self) -> Iterator[None]:
-        """Stop Compose for the deployment in this block. Any failure, also Ctrl-C, starts its containers again."""
+    def replace_compose(self, timeout_s: float) -> Iterator[None]:
+        """Stop Compose for the deployment in this block. Any failure, also Ctrl-C, starts its containers again, unless
+        an import or a migration outlasts `timeout_s`."""
+        deadline_s = time.monotonic() + timeout_s
         project = ComposeProject(self.engine, self._name, self.containers)
         with signals_raise(), _ignore_hangup():
             try:
@@ -180,8 +185,8 @@ class Takeover:
                     project.release_networks()
                 yield
                 self._check_exits()
-            except BaseException:
-                self._give_back(project)
+            except BaseException as error:
+                self._give_back(project, deadline_s, is_requested=isinstance(error, KeyboardInterrupt))
                 raise
             project.remove()
         for service, path, volume in project.list_unadopted_volumes():
@@ -195,9 +200,17 @@ class Takeover:
             if service["name"] in names and service["given_up"]:
                 raise Failed(f"{service['name']} ran under Docker Compose, but has exited here")
 
-    def _give_back(self, project: ComposeProject) -> None:
+    def _give_back(self, project: ComposeProject, deadline_s: float, *, is_requested: bool) -> None:
         if self._stack is not None and not self._running:
             return  # The stack was serving before, and the next `up` continues from here.
+        if not is_requested and (starting := self._await_first_starts(deadline_s)):
+            _echo(
+                f"the takeover is unfinished: {', '.join(starting)} may still be importing or migrating data, so "
+                f"{self._name} is left running, and the containers of Docker Compose stay stopped\n"
+                "  to continue, repeat this command\n"
+                f"  to interrupt it and go back, run `raftyard down -p {self._name}`, then `docker compose up -d`"
+            )
+            return
         _echo(f"the takeover has failed; returning {self._name} to Docker Compose")
         try:
             self._remove_stack()
@@ -208,6 +221,19 @@ class Takeover:
             return
         if self._running:
             _echo("the containers of Docker Compose are running again")
+
+    def _await_first_starts(self, deadline_s: float) -> list[str]:
+        """Wait for imports and migrations, and return the services that have not finished theirs in time."""
+        try:
+            specs = read_specs(self._name, self._document)
+            list_starting = partial(list_first_starts, self._client, self.engine, self._name, specs)
+            starting, left_s = list_starting(), deadline_s - time.monotonic()
+            if not starting or left_s <= 0:
+                return starting
+            _echo(f"waiting for {', '.join(starting)}, which may be importing or migrating data; Ctrl-C interrupts it")
+            return [] if wait_until(lambda: not list_starting(), left_s) else list_starting()
+        except (KeyboardInterrupt, Failed, RaftyardError):
+            return []  # Without its server or engine, the way back fails, too, and says what to do.
 
     def _remove_stack(self) -> None:
         if stack := find_stack(self._client, self._name):

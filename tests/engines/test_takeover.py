@@ -276,3 +276,43 @@ services:
             notes.run(f"docker exec notes-{service}-1 ls /mine")
     notes.run("raftyard up --force-recreate app")
     notes.run("docker exec notes-app-1 ls /mine", code=1)
+
+
+IMPORTS = """
+  new:
+    image: busybox:1
+    command: sh -c 'until [ -e /data/go ]; do sleep 0.2; done; touch /data/done; sleep 600'
+    healthcheck: {test: "test -e /data/done", interval: 1s, retries: 1}
+    stop_signal: SIGKILL
+    volumes: [./data:/data]
+"""
+
+
+@pytest.mark.release("takeovers")
+@on_docker
+def test_an_import_outlasts_the_time_limit_of_a_takeover(notes: MovingProject) -> None:
+    notes.run("docker compose up -d")
+    assert notes.run(COUNT) == "1"
+    notes.write(COMPOSE + IMPORTS)
+    up = notes.start("raftyard up --yes --wait-timeout 12")
+    assert "is unfinished: new may" in up.communicate()[0]
+    assert up.returncode
+    importing = notes.run("docker ps -q -f name=notes-new")
+    notes.run(f"docker exec {importing} touch /data/go")
+    notes.run("raftyard up --yes")
+    assert (notes.run("docker ps -q -f name=notes-new"), notes.run(COUNT)) == (importing, "2")
+    assert not notes.compose_containers()
+
+
+@pytest.mark.release("takeovers")
+@on_docker
+def test_a_failed_takeover_only_waits_for_the_import_of_a_new_service(notes: MovingProject) -> None:
+    old = "  old: {image: 'busybox:1', command: sleep 600, stop_signal: SIGKILL, volumes: [./old:/data]}"
+    notes.write(COMPOSE + old)
+    notes.run("docker compose up -d")
+    hangs = IMPORTS.replace("new:", "old:").replace("./data", "./old")
+    finishes = IMPORTS.replace("until [ -e /data/go ]; do sleep 0.2; done", "sleep 15")
+    crashes = "  broken: {image: 'busybox:1', command: 'false', restart: always}"
+    notes.write(COMPOSE + hangs + finishes + crashes)
+    assert "running again" in notes.run("raftyard up --yes --wait-timeout 30", code=1)
+    assert notes.run("ls data") == "done"

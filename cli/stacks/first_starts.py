@@ -1,0 +1,58 @@
+"""Finds the starts that a failed takeover must not interrupt (`docs/decisions/interruptions.md`).
+
+An image that has run under Compose has already imported or migrated its data, so it never delays the way back.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from typing import Any
+
+from raftyard.actors.projects.errors import ProjectError
+from raftyard.actors.runtimes.containers.compose_containers import COMPOSE, project_filter
+from raftyard.actors.state.specs.service import ServiceSpec
+from raftyard.actors.state.specs.volumes import writes_data
+from raftyard.api.client import Client
+from raftyard.projects.local_engine import LocalEngine
+
+from ..client.lookups import find_stack
+from .removal import list_stack_containers
+
+
+def list_first_starts(client: Client, engine: LocalEngine, name: str, specs: Mapping[str, ServiceSpec]) -> list[str]:
+    """List the services of a stack that may be importing or migrating on this host. Raises RaftyardError."""
+    stack = find_stack(client, name)
+    if stack is None:
+        return []
+    healthy = Counter({service["name"]: service["running"] for service in stack["services"]})
+    desired = Counter({service["name"]: service["replicas"] for service in stack["services"]})
+    known_images = {
+        (row["Labels"].get(COMPOSE + "service"), _identify_image(engine, row))
+        for row in engine.list_containers(project_filter(name))
+        if "raftyard.service" not in row["Labels"]
+    }
+    starting = set()
+    for row in list_stack_containers(engine, name):
+        full_name = row["Labels"]["raftyard.service"]
+        service = full_name.removeprefix(f"{name}_")
+        if row["State"] != "running" or service not in specs:
+            continue
+        has_data = writes_data(specs[service]) or _has_writable_volume(row)
+        is_unfinished = specs[service].is_job or (has_data and healthy[full_name] < desired[full_name])
+        if is_unfinished and (service, _identify_image(engine, row)) not in known_images:
+            starting.add(service)
+    return sorted(starting)
+
+
+def _has_writable_volume(container: Mapping[str, Any]) -> bool:
+    return any(mount.get("Type") == "volume" and mount.get("RW") for mount in container.get("Mounts") or ())
+
+
+def _identify_image(engine: LocalEngine, container: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the layers of a container's image. Another build of the same files has them, too, but another ID."""
+    try:
+        with engine.docker() as docker:
+            return tuple(docker.inspect_image(container["ImageID"])["RootFS"].get("Layers") or ())
+    except ProjectError:
+        return (container["ImageID"],)
