@@ -68,15 +68,19 @@ def test_a_takeover_lists_changes_by_hand_and_an_edited_network_is_reported_unti
     assert site.run("docker network inspect site_default --format {{.Internal}}") == "true"
 
 
-def test_a_removed_subnet_or_option_is_reported(site: MovingProject) -> None:
+@pytest.mark.parametrize("docker_networks", [True, False])
+def test_a_removed_subnet_or_option_is_applied_or_reported(site: MovingProject, docker_networks: bool) -> None:
+    top = {"x-raftyard": {"docker_networks": docker_networks}}
     networks = {
         "fixed": {"ipam": {"config": [{"subnet": "172.29.41.0/24"}]}},
         "local": {"driver_opts": {"com.docker.network.bridge.host_binding_ipv4": "127.0.0.1"}},
     }
-    write_file(site, {"networks": networks}, web={"networks": [*networks]})
+    write_file(site, top | {"networks": networks}, web={"networks": [*networks]})
     assert "old settings" not in site.run("raftyard up --yes") + site.run("raftyard status")
 
-    write_file(site, {"networks": dict.fromkeys(networks)}, web={"networks": [*networks]})
+    write_file(site, top | {"networks": dict.fromkeys(networks)}, web={"networks": [*networks]})
     site.run("raftyard up --yes")
     status = site.run("raftyard status")
-    assert all(f"site_{name} of site_web keeps its old settings" in status for name in networks), status
+    assert "site_local of site_web keeps its old settings" in status
+    has_old_subnet = "172.29.41." in site.run("raftyard exec site_web.1 ip address")
+    assert ("site_fixed of site_web keeps its old settings" in status) == has_old_subnet
