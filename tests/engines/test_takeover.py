@@ -96,7 +96,7 @@ def test_an_interrupted_takeover_is_undone_and_a_killed_one_can_be_ended(notes: 
     for number in (signal.SIGINT, signal.SIGKILL):
         assert notes.compose_containers() == before
         with notes.start("raftyard up --yes") as up:
-            assert any(" running" in line for line in up.stdout)
+            assert any(re.search(r"\d of \d running", line) for line in up.stdout)
             up.send_signal(number)
             up.communicate()
     for command in commands:
