@@ -187,7 +187,7 @@ def says_executed_at_once(patch: Patch) -> None:
 
 
 def answers_with_another_id(patch: Patch) -> None:
-    plant(patch, "submit", '"service_id": call.id}', '"service_id": call.id[::-1]}')
+    plant(patch, "_describe_accepted", "service_id=call.id,", "service_id=call.id[::-1],")
 
 
 def nodes_stay_down(patch: Patch) -> None:
