@@ -76,6 +76,6 @@ def test_a_new_compose_key_reaches_docker(tmp_path: Path) -> None:
         "stored": {"cgroup_parent": "shop.slice"},
         "warnings": [],
         "sent": "shop.slice",
-        "rules": 17,
+        "rules": 18,
         "needs_admin": ["has cgroup_parent"],
     }
