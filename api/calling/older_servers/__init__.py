@@ -14,5 +14,6 @@ In these other places, a client only does without something:
     cli/stacks/other_names.py               0.1.0          looking for volumes of projects with other names
     cli/stacks/removal.py                   0.1.0          stopping services in order before they are removed
     raftyard/projects/images/delivery.py    0.3.0          uploading images
+    raftyard/projects/images/running.py     0.5.0          skipping a build that was rolled back
     raftyard/projects/server_facts.py       0.1.0          checking permissions and mounts before a deployment
 """
