@@ -48,7 +48,16 @@ def compose_file(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
     specs = {name: msgspec.structs.replace(spec, copies=1) for name, spec in specs.items()}
     resources = WrittenResources()
     services = {name.removeprefix(f"{stack}_"): _service(stack, name, specs, resources) for name in specs}
-    document = {"services": services} | resources.top
+    with_steps = _move_steps_inside(stack, services, specs)
+    for written in (with_steps, services) if with_steps else (services,):
+        if text := _write_exactly(stack, {"services": written} | resources.top, specs):
+            return head + text
+    return ""
+
+
+def _write_exactly(stack: str, document: Mapping[str, Any], specs: Mapping[str, ServiceSpec]) -> str:
+    """Add our fields for what the keys of Compose do not say, and return the text. Empty if it has other specs."""
+    names = {name.removeprefix(f"{stack}_"): name for name in specs}
     for _ in range(2):
         text = dump(_with_dollars(document))
         try:
@@ -56,21 +65,21 @@ def compose_file(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
         except InvalidCall:
             return ""
         if found == dict(specs):
-            return head + (_with_steps_inside(stack, document, specs) or text)
-        for service, (name, spec) in zip(services.values(), specs.items(), strict=True):
-            missing = _missing(_settings(spec), _settings(found[name]))
+            return text
+        for short, service in document["services"].items():
+            missing = _missing(_settings(specs[names[short]]), _settings(found[names[short]]))
             if missing:
                 service[OURS] = missing
     return ""
 
 
-def _with_steps_inside(stack: str, document: Mapping[str, Any], specs: Mapping[str, ServiceSpec]) -> str:
-    """Write the jobs of `pre_start` as steps of their services. Empty if there are none, or that changes a spec."""
+def _move_steps_inside(stack: str, services: dict[str, Any], specs: Mapping[str, ServiceSpec]) -> dict[str, Any]:
+    """Return the services with the jobs of `pre_start` as their steps. Empty if there are none."""
     steps = [name for name, spec in specs.items() if spec.pre_start_of]
     owners = {specs[name].pre_start_of for name in steps}
     if not steps or not owners <= specs.keys() - steps:
-        return ""
-    services = deepcopy(document["services"])
+        return {}
+    services = deepcopy(services)
     for name in sorted(steps, key=lambda name: (len(name), name)):
         short, service = name.removeprefix(f"{stack}_"), services[specs[name].pre_start_of.removeprefix(f"{stack}_")]
         own = {key: value for key, value in services.pop(short).items() if key not in NOT_IN_STEPS}
@@ -78,11 +87,7 @@ def _with_steps_inside(stack: str, document: Mapping[str, Any], specs: Mapping[s
         others = {other: how for other, how in service.pop("depends_on", {}).items() if other != short}
         if others:
             service["depends_on"] = others
-    text = dump(_with_dollars({**document, "services": services}))
-    try:
-        return text if dict(read_stack(stack, text).services) == specs else ""
-    except InvalidCall:
-        return ""
+    return services
 
 
 def _service(stack: str, service: str, specs: Mapping[str, ServiceSpec], resources: WrittenResources) -> dict[str, Any]:
