@@ -43,4 +43,4 @@ def _serve_until_killed(folder: str, further_calls: int) -> float:
 
 
 def _request_replicas(server: Server, replicas: int) -> bytes:
-    return post(f"{SERVICE}?wait=executed", server.port, {"container": {"id": 5, "replicas": replicas}})
+    return post(f"{SERVICE}?wait=executed&timeout=25s", server.port, {"container": {"id": 5, "replicas": replicas}})
