@@ -271,7 +271,7 @@ class Node(Member):
         entries that need no round of the loop."""
         outcome, self._cluster_machine.outcome = self._cluster_machine.outcome, None
         if outcome is not None and (outcome.events or outcome.assignments):
-            self.count_costly_entry()
+            self.count_costly_entry(rows=self.state.count_tasks())
         if self.loop is None:
             return
         if outcome is not None and outcome.queue and (call := outcome.call) and call.executed_index is not None:

@@ -79,6 +79,8 @@ BYTES_PER_COSTLY_ENTRY = 4096
 """A restart applies every entry after the last snapshot again, so costly entries make the next snapshot due early. A
 large state waits for one of them per page of its last snapshot. A commit writes at least a page, too, so these
 snapshots write about as much as the log does at most."""
+ROWS_PER_COSTLY_ENTRY = 10
+"""A state can also have grown far beyond its last snapshot. Encoding it takes time and memory for each row."""
 APPLIED_AT_ONCE_BYTES = 500
 """A larger entry, such as a plan, is applied in a turn of its own, for which heartbeats do not wait."""
 EARLY_LIMIT = 1000
@@ -128,13 +130,15 @@ class Member(Proposer):
         "_bytes_at_snapshot",
         "_committed",
         "_config",
-        "_costly_entries_left",
+        "_costly_entries",
         "_due_bytes",
+        "_due_costly_entries",
         "_due_index",
         "_early",
         "_forgiven",
         "_handlers",
         "_has_failed",
+        "_is_due_early",
         "_is_held",
         "_last_written",
         "_link_policy",
@@ -206,8 +210,8 @@ class Member(Proposer):
         self._bytes_at_snapshot = 0
         self._due_index = self._due_bytes = 0
         """No snapshot can be due before one of these is reached, because they only grow."""
-        self._costly_entries_left = MIN_COSTLY_ENTRIES
-        """After this many more, a snapshot is due in any case."""
+        self._costly_entries, self._due_costly_entries = 0, MIN_COSTLY_ENTRIES
+        self._is_due_early = False
         self._reads = PendingReads()
         self._answering = False
         self._timer: Timer | None = None
@@ -581,7 +585,7 @@ class Member(Proposer):
             self._answer_reads()
         committed = self._committed
         may_be_due = self.applied >= self._due_index or self._bytes_applied >= self._due_bytes
-        if (may_be_due or self._costly_entries_left <= 0) and self._is_snapshot_due():
+        if (may_be_due or self._is_due_early) and self._is_snapshot_due():
             self._take_snapshot()
         if committed and self._taking is None:
             self._applying = True
@@ -645,14 +649,16 @@ class Member(Proposer):
         """Encode a snapshot in steps. Between them, applying must be on hold."""
         return self._sessions.snapshot_slices()
 
-    def count_costly_entry(self) -> None:
-        """Note that the entry that was just applied would noticeably delay a restart."""
-        self._costly_entries_left -= 1
+    def count_costly_entry(self, rows: int) -> None:
+        """Note that the last entry would noticeably delay a restart, and how many rows the state now has."""
+        self._costly_entries += 1
+        self._is_due_early = self._costly_entries >= max(self._due_costly_entries, rows // ROWS_PER_COSTLY_ENTRY)
 
     def _count_from(self, snapshot: Snapshot) -> None:
         """Begin to count towards the snapshot after this one."""
         self._bytes_at_snapshot = self._bytes_applied
-        self._costly_entries_left = max(MIN_COSTLY_ENTRIES, len(snapshot.data) // BYTES_PER_COSTLY_ENTRY)
+        self._costly_entries, self._is_due_early = 0, False
+        self._due_costly_entries = max(MIN_COSTLY_ENTRIES, len(snapshot.data) // BYTES_PER_COSTLY_ENTRY)
 
     def _is_snapshot_due(self) -> bool:
         """Check whether the log has grown enough for a snapshot. A follower that is receiving one would have to start
@@ -661,7 +667,7 @@ class Member(Proposer):
         config, raft = self._config, self.raft
         self._due_index = raft.snapshot_index + config.snapshot_entries
         self._due_bytes = self._bytes_at_snapshot + config.snapshot_bytes
-        if self.applied < self._due_index and self._bytes_applied < self._due_bytes and self._costly_entries_left > 0:
+        if self.applied < self._due_index and self._bytes_applied < self._due_bytes and not self._is_due_early:
             return False
         grown = self.applied - raft.snapshot_index
         if grown <= 0 or self._taking is not None or self._saving or raft.installing:

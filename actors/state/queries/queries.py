@@ -182,6 +182,9 @@ class Queries(ServiceQueries, ReleaseQueries, NodeQueries):
     def cluster(self, id: str) -> ClusterRecord | None:
         return self._clusters.get(id)
 
+    def count_tasks(self) -> int:
+        return len(self._tables.tasks)
+
     def statistics(self) -> dict[str, int]:
         """Numbers for /stats."""
         nodes, services = self._tables.nodes, self._tables.services
@@ -195,7 +198,7 @@ class Queries(ServiceQueries, ReleaseQueries, NodeQueries):
             "replicas": sum(service.replicas for service in services),
             "replicas_placed": sum(service.placed for service in services),
             "replicas_pending": sum(service.pending for service in services),
-            "tasks": len(self._tables.tasks),
+            "tasks": self.count_tasks(),
             "calls_waiting": len(self._queue),
             "clusters": len(self._clusters),
         }

@@ -53,6 +53,17 @@ def test_a_large_state_waits_longer_for_its_next_snapshot(monkeypatch):
         assert snapshot_index(yard) == first > 0
 
 
+def test_a_state_that_has_grown_since_its_last_snapshot_waits_too(monkeypatch):
+    monkeypatch.setattr(member, "MIN_COSTLY_ENTRIES", 20)
+    with DiskYard(seed=1) as yard:
+        yard.ask(ChangeService(service="large", body={"replicas": 200}))
+        monkeypatch.setattr(member, "ROWS_PER_COSTLY_ENTRY", 1)
+        call(yard, 10)
+        assert snapshot_index(yard) == 0
+        call(yard, 60)
+        assert snapshot_index(yard) > 0
+
+
 @pytest.mark.parametrize("seed", [1, 2])
 def test_power_cuts_between_early_snapshots_lose_nothing(monkeypatch, seed):
     monkeypatch.setattr(member, "MIN_COSTLY_ENTRIES", 5)
