@@ -24,6 +24,11 @@ HAS_FAILED = pytest.StashKey[bool]()
 KEEPS_STACKS = pytest.StashKey[bool]()
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if "lab" in item.fixturenames:
+        item.add_marker("lab")
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Tests with new hosts come last, so that the shared ones start only once."""
     items.sort(key=lambda item: "new_hosts" in getattr(item, "fixturenames", ()))

@@ -30,6 +30,7 @@ from benchmarks._hosts import Host
 
 pytestmark = [
     pytest.mark.engines,
+    pytest.mark.story,
     pytest.mark.release("copies-upgrade"),
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(900),

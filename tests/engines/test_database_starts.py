@@ -9,7 +9,7 @@ import pytest
 from moving_project import MovingProject
 from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.release("reboots"), pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("long-engine-tests"), pytest.mark.timeout(400)]
 
 ROOT = Path(__file__).parents[2]
 DUMP = "create table customers (id int);\nselect {sleep}(18);\ncreate table orders (id int);\n"

@@ -19,7 +19,7 @@ from raftyard.actors.dns.plans import RecordSet
 from raftyard.actors.dns.providers import PROVIDERS, read_zone
 from raftyard.actors.state.values.dns import DnsZone
 
-pytestmark = [pytest.mark.engines, pytest.mark.release("dns"), pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("long-engine-tests"), pytest.mark.timeout(300)]
 ONE, TWO = "203.0.113.1", "203.0.113.2"
 
 

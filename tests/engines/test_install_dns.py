@@ -15,7 +15,7 @@ from wheelhouse import pack_requirements
 
 from raftyard.cli.install.wheel import pack_wheel
 
-pytestmark = [pytest.mark.engines, pytest.mark.release("dns"), pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.engines, pytest.mark.release("long-engine-tests"), pytest.mark.timeout(600)]
 ADD = "raftyard dns add shop.test --provider bind --settings-file"
 
 

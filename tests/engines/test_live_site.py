@@ -19,7 +19,7 @@ from waiting import attempts, until
 
 from raftyard.actors.projects.docker_compose import find_compose
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(900), pytest.mark.release("tutorial")]
+pytestmark = [pytest.mark.engines, pytest.mark.story, pytest.mark.timeout(900), pytest.mark.release("tutorial")]
 
 PAGES = ONE_SERVER, THREE_SERVERS = "docs/one-server.md", "docs/tutorial.md"
 PATIENCE_S = 120.0

@@ -94,7 +94,7 @@ def test_a_new_machine_continues_with_the_data_although_a_backup_is_overdue(tmp_
         new.lose()
 
 
-@pytest.mark.release("lost-servers")
+@pytest.mark.release("long-engine-tests")
 def test_a_trial_gets_everything_from_the_repository_and_leaves_it_unchanged(tmp_path: Path) -> None:
     to, old, new = repository_in(tmp_path), Machine(tmp_path / "old"), Machine(tmp_path / "new")
     restic(to, "forget", "latest")

@@ -18,7 +18,7 @@ from rented_servers import PACKAGES, SERVERS, Rented, rented_servers
 from waiting import until
 from yard_process import ROOT
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(1200), pytest.mark.release("lost-servers")]
+pytestmark = [pytest.mark.engines, pytest.mark.story, pytest.mark.timeout(1200), pytest.mark.release("lost-servers")]
 
 PATIENCE_S = 180.0
 FILES = ROOT / "build/engines/shop.tar"

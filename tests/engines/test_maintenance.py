@@ -17,7 +17,7 @@ from yard_process import ROOT
 
 from raftyard.cli.install.wheel import pack_wheel
 
-pytestmark = [pytest.mark.engines, pytest.mark.release("maintenance"), pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.engines, pytest.mark.story, pytest.mark.release("maintenance"), pytest.mark.timeout(1800)]
 RELEASE = "13b3035b"
 PATIENCE_S = 120.0
 SITE = """

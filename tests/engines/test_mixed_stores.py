@@ -20,7 +20,7 @@ from raftyard.actors.runtimes.interface import EngineRefused, WantedImage
 
 pytestmark = [
     pytest.mark.image_store,
-    pytest.mark.release("containerd-store"),
+    pytest.mark.release("containerd-hosts"),
     pytest.mark.engines,
     pytest.mark.timeout(600),
     pytest.mark.skipif("RAFTYARD_ENGINES_ROOT" not in os.environ, reason="needs .ci/newest-engines"),

@@ -38,6 +38,7 @@ from raftyard.actors.copies.leases import PROMISE_MS
 
 pytestmark = [
     pytest.mark.engines,
+    pytest.mark.story,
     pytest.mark.release("copies"),
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(900),

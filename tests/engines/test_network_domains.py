@@ -123,7 +123,7 @@ class Visitor(Thread):
         self.join()
 
 
-@pytest.mark.release("long-engine-tests")
+@pytest.mark.release("long-host-tests")
 @pytest.mark.parametrize("yard", [RENEWED_S * 3 // 2], indirect=True)
 def test_visitors_notice_nothing_of_updates_restarts_new_domains_and_renewed_certificates(
     yard: tuple[list[NetworkHost], Authority],

@@ -19,7 +19,12 @@ from waiting import until
 
 from benchmarks._hosts import Host
 
-pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.timeout(900), pytest.mark.release("takeovers")]
+pytestmark = [
+    pytest.mark.engines,
+    pytest.mark.compose,
+    pytest.mark.timeout(900),
+    pytest.mark.release("long-host-tests"),
+]
 
 FILE = """
 x-server: &server

@@ -69,7 +69,7 @@ def test_acknowledged_changes_survive_when_the_leader_is_cut_off(hosts: list[Net
     wait_for_agreement(hosts, acknowledged)
 
 
-@pytest.mark.release("long-engine-tests")
+@pytest.mark.release("long-host-tests")
 def test_five_hosts_tolerate_one_that_hangs_and_one_that_is_cut_off(tmp_path: Path) -> None:
     skip_without_namespaces()
     with network(tmp_path, 5) as hosts:
@@ -82,7 +82,7 @@ def test_five_hosts_tolerate_one_that_hangs_and_one_that_is_cut_off(tmp_path: Pa
         wait_for_agreement(hosts, acknowledged | create(leader, "api", 2))
 
 
-@pytest.mark.release("long-engine-tests")
+@pytest.mark.release("long-host-tests")
 def test_hosts_return_after_a_power_failure_and_with_an_empty_disk(hosts: list[NetworkHost]) -> None:
     start_cluster(hosts)
     acknowledged = create(hosts[1], "web", 4)

@@ -46,7 +46,7 @@ def go_through(shop: Shop, name: str) -> list[Visit]:
     return failed
 
 
-@pytest.mark.release("long-engine-tests")
+@pytest.mark.release("long-host-tests")
 @pytest.mark.parametrize(
     "events",
     [

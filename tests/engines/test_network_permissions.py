@@ -7,7 +7,7 @@ import pytest
 from moving_project import MovingProject
 from shared_cluster import SharedCluster
 
-pytestmark = [pytest.mark.engines, pytest.mark.release("takeovers")]
+pytestmark = [pytest.mark.engines, pytest.mark.release("long-host-tests")]
 
 COMPOSE = """
 services:

@@ -12,7 +12,7 @@ from released_site import SERVE, ReleasedSite
 from shared_cluster import PATIENCE_S, SharedCluster
 from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("takeovers")]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("long-host-tests")]
 
 DOMAIN = "releases.example.com"
 

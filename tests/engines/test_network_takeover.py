@@ -12,7 +12,7 @@ from waiting import until
 
 from benchmarks._hosts import Host
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("takeovers")]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("long-host-tests")]
 
 COUNT = "redis-cli incr visits"
 

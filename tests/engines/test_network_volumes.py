@@ -184,7 +184,7 @@ def test_databases_move_without_losing_an_acknowledged_write(
         assert all(end < start for (_, end), (start, _) in pairwise(times)), "two at a time"
 
 
-@pytest.mark.release("long-engine-tests")
+@pytest.mark.release("long-host-tests")
 def test_no_failure_of_a_host_loses_an_acknowledged_write(
     cluster: SharedCluster, clients: list[Client]
 ) -> None:

@@ -13,7 +13,7 @@ from waiting import until
 from benchmarks._host_cluster import HostCluster
 from benchmarks._hosts import Host
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("long-engine-tests")]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(600), pytest.mark.release("long-host-tests")]
 
 PATIENCE_S = 120.0
 SQL = ("psql", "-U", "postgres", "-tAc")

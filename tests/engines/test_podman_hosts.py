@@ -16,7 +16,7 @@ from yard_process import ROOT
 from benchmarks._host_cluster import HostCluster
 from benchmarks._hosts import Host
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(300), pytest.mark.release("other-engines")]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(300), pytest.mark.release("long-host-tests")]
 
 PATIENCE_S = 120.0
 NAME = "mixed"

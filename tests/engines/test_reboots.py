@@ -23,6 +23,7 @@ from raftyard.actors.copies.orders import ROUND_S
 
 pytestmark = [
     pytest.mark.engines,
+    pytest.mark.story,
     pytest.mark.release("reboots"),
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(1200),

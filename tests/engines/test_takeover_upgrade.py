@@ -14,7 +14,7 @@ from released_versions import released_command
 from waiting import until
 from yard_process import free_base
 
-pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.release("upgrades"), pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.release("takeovers"), pytest.mark.timeout(600)]
 
 PORT = 16392
 COMPOSE = f"""

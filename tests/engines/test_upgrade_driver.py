@@ -11,7 +11,7 @@ from yard_process import ROOT
 
 from raftyard.actors.runtimes.containers.members import driver_script
 
-pytestmark = [pytest.mark.engines, pytest.mark.timeout(300), pytest.mark.release("major-upgrades")]
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(300), pytest.mark.release("standby-driver")]
 NETWORK = "upgrade-driver"
 LIKE_SQL = "ALTER TABLE ONLY t ALTER COLUMN n SET (pg_attver=1);"
 CONTENT = rf"""

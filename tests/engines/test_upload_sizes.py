@@ -15,7 +15,7 @@ from benchmarks._hosts import Host
 
 pytestmark = [
     pytest.mark.image_store,
-    pytest.mark.release("containerd-store"),
+    pytest.mark.release("containerd-hosts"),
     pytest.mark.engines,
     pytest.mark.timeout(900),
     pytest.mark.skipif(os.environ.get("RAFTYARD_IMAGE_STORE") != "containerd", reason="needs the containerd store"),

@@ -7,7 +7,7 @@
 | `engines`          | `engines`             | .ci/run                        |
 | `campaign`         | `campaign-slice`      | .ci/long release               |
 | `release("STAGE")` | STAGE                 | .ci/long release               |
-| `extended`         | `extended`            | .ci/long                       |
+| `extended`         | `extended`            | .ci/long further               |
 
 A marker on a test or parameter can postpone what the file says. Of two stages of a release, the closer one counts.
 """
