@@ -253,7 +253,7 @@ class WaitsForPool(Wait, frozen=True, kw_only=True):
 
 class WaitsForLease(Wait, frozen=True):
     stack: str
-    sentence = "waiting until it is certain that no other host has taken over {stack}"
+    sentence = "waiting until it is certain that {stack} has not failed over to another host"
 
 
 # -- hosts

@@ -174,9 +174,9 @@ def _review_heirs(facts: PoolFacts, source: PoolStatus) -> Iterator[Decision]:
         doubt = "it cannot be reached" if engine in source.lost else why_no_heirs(facts)
         doubt = f"{facts.name_node(facts.pool.source)} is shutting down" if source.is_shutting_down else doubt
         if target.heir_since and doubt:
-            yield Decision(PoolStep("distrust", engine), f"keep {node} from taking over {facts.pool.stack}", doubt)
+            yield Decision(PoolStep("distrust", engine), f"keep {facts.pool.stack} from failing over to {node}", doubt)
         elif not target.heir_since and not doubt and facts.has_copy(engine, max_age_ms=MAX_LAG_MS):
-            action = f"let {node} take over {facts.pool.stack} if needed"
+            action = f"let {facts.pool.stack} fail over to {node} if needed"
             yield Decision(PoolStep("trust", engine), action, "it has a recent copy")
         elif not target.has_copy and facts.has_copy(engine):
             yield Decision(PoolStep("confirm", engine))

@@ -85,7 +85,7 @@ def _list_weaknesses(volumes: VolumeTable, condition: PoolCondition) -> Iterator
     for copy in [copy for copy in behind if copy.problem]:
         state = "out of date" if copy.exists else "missing"
         state = state if copy.age_ms is None else f"{span(copy.age_ms / 1_000)} old"
-        reason = sentence(copy.problem) + ("" if condition.heirs else " No copy would take over now.")
+        reason = sentence(copy.problem) + ("" if condition.heirs else " No copy is ready for failover.")
         yield problem("copy-behind", stack=stack, volume=volume, node=copy.node, state=state, reason=reason)
     others = [host for engine, host in facts.survey.hosts.items() if engine not in (pool.source, *pool.target_engines)]
     unfit = [host for host in others if host.has_own_data or not host.is_reachable]

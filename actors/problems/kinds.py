@@ -72,7 +72,7 @@ KINDS: Mapping[str, Kind] = {
     ),
     "fence-closed": Kind(
         severity="error",
-        sentence="This host has stopped {stack}, because it cannot reach the host of its copy, which may take over.",
+        sentence="This host has stopped {stack}, because it cannot reach the host that it may fail over to.",
         reason="The stack starts again by itself once this host reaches a leader, unless it runs elsewhere by then.",
         command="raftyard host list",
         about="{stack}",
@@ -338,7 +338,7 @@ KINDS: Mapping[str, Kind] = {
     ),
     "takeover-blocked": Kind(
         severity="error",
-        sentence="{service} waits for its data on {source}, and no copy takes over automatically.",
+        sentence="{service} waits for its data on {source}, and does not fail over automatically.",
         command="raftyard volume inspect {volume}",
         fails_after_s=10,
     ),
@@ -520,7 +520,7 @@ KINDS: Mapping[str, Kind] = {
     "first-copy": Kind(
         severity="notice",
         sentence="The first copy of {stack} is still being made.",
-        reason="It cannot take over until it is complete.",
+        reason="A failover needs a complete copy.",
         command="raftyard volume inspect {volume}",
         about="{stack}",
     ),
@@ -928,7 +928,7 @@ KINDS: Mapping[str, Kind] = {
     "standbys-not-copied": Kind(
         severity="notice",
         sentence="Copies do not include {service}, because it has standbys.",
-        reason="After a takeover, it may refer to files that the other volumes have lost. Without `standbys`, all data "
+        reason="After a failover, it may refer to files that the other volumes have lost. Without `standbys`, all data "
         "would return to the same moment.",
     ),
     "stops-with-host": Kind(severity="notice", sentence="The failure of a single host would {stop} {services}."),

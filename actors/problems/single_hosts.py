@@ -43,7 +43,7 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
         reason += f" The standbys of {some(databases, 'database')} do not cover other volumes."
     stop = "interrupt" if has_copies and not reason else "stop"
     if has_copies:
-        reason += " Services with copies continue elsewhere if `raftyard volume list` shows a copy that takes over."
+        reason += " Services with copies continue elsewhere if `raftyard volume list` shows a copy that is ready."
     return problem(KIND, stop=stop, services=listed, reason=reason)
 
 

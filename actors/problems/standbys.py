@@ -111,7 +111,7 @@ def _missing_standbys(database: Condition) -> ProblemView | None:
     if homeless:
         return problem("standby-without-host", service=name, nodes=nodes, **facts)
     is_down = any(one.why == NodeAway(node=one.node or "", state="down") for one in missing)
-    more = "If a host is permanently lost, remove it, so that another one can take over." if is_down else ""
+    more = "If a host is permanently lost, remove it, so that another one can replace it." if is_down else ""
     return problem("standby-missing", service=name, nodes=nodes, more=more, **facts)
 
 

@@ -131,7 +131,7 @@ def _list_remaining(drain: Drain, facts: DrainProgress, ignored: Collection[str]
             yield {"kind": "takeover", "names": [name], "sentence": f"{name} stays on this host: {reason}"}
             continue
         why = facts.get("copied", {}).get(name)
-        waits = f", and will wait for this host unless a copy can take over by then ({why})" if why else ""
+        waits = f", and will wait for this host unless a copy is ready by then ({why})" if why else ""
         yield {"kind": "data", "names": [name], "sentence": f"{name} stays with its data{waits}"}
     for member in facts["members"]:
         name = member["service"]

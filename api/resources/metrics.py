@@ -108,7 +108,7 @@ class _Collector:
     def _copies(self) -> Iterator[core.Metric]:
         pools = [((one["id"], stack), pool) for one in self._host.clusters for stack, pool in one["pools"].items()]
         safe = [(labels, any(copy["takes_over"] for copy in pool["copies"])) for labels, pool in pools]
-        yield _gauge("copy_takes_over", "Whether a copy of a stack's volumes would take over by itself.", STACK, safe)
+        yield _gauge("copy_takes_over", "Whether a stack would fail over to a copy automatically.", STACK, safe)
         copies = [((*labels, copy["node"]), copy["age_s"]) for labels, pool in pools for copy in pool["copies"]]
         ages = [(labels, age_s) for labels, age_s in copies if age_s is not None]
         yield _gauge("copy_age_seconds", "The age of the data in a copy of a stack's volumes.", (*STACK, "node"), ages)

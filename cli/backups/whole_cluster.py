@@ -111,7 +111,7 @@ def _confirm(*, is_trial: bool, is_sure: bool) -> None:
     click.echo(
         "A trial makes no backups and sends no notifications. Its services and jobs do run, with their real secrets."
         if is_trial
-        else "This server takes over the backups and notifications. If the original still runs, use --trial instead."
+        else "This server continues the backups and notifications. If the original still runs, use --trial instead."
         "\nAny data that it has under the name of a restored volume is backed up, and then replaced."
     )
     if not is_sure and sys.stdin.isatty():

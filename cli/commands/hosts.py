@@ -99,7 +99,7 @@ def _describe_pools(volumes: list[Answer], nodes: set[str]) -> Iterator[str]:
         if any(copy["data"] == "other" and nodes.intersection(copy["nodes"]) for copy in volume["copies"])
     ]
     if replaced:
-        yield f"The writes to {some(replaced, 'volume')} that the takeover has left on that machine are given up."
+        yield f"The writes to {some(replaced, 'volume')} that the failover has left on that machine are given up."
     stacks = {volume["pool"]["stack"] for volume in pooled for copy in pool_copies(volume) if copy["node"] in nodes}
     if stacks:
         yield (

@@ -95,7 +95,7 @@ def shop():
 def test_a_takeover_is_planned_announced_and_reported_until_the_later_writes_are_removed(shop, monkeypatch):
     shop.start_on("node_2")
     [copy] = shop.copies()
-    assert re.search(rf"shop_data .*{copy['node']} +copy, takes over +\d+ seconds?", shop.run("volume list"))
+    assert re.search(rf"shop_data .*{copy['node']} +copy, ready for failover +\d+ seconds?", shop.run("volume list"))
     assert "continues with a copy" in shop.run("plan loss node_2")
     machines = shop.client.ask("GET", "machines")["results"]
     assert [machine["loss"]["interrupts"] for machine in machines] == [[], [], ["shop_db", "shop_web"]]
@@ -124,7 +124,7 @@ def test_the_removal_of_a_replaced_host_names_what_is_given_up_and_what_stays_th
 
     output = shop.run(command)
 
-    assert "The writes to shop_data and shop_files that the takeover has left" in output
+    assert "The writes to shop_data and shop_files that the failover has left" in output
     assert "keeps a pool with the data of shop" in output
     shop.sim.wait(3)
     assert [copy["exists"] for copy in shop.copies()] == [True]
@@ -195,7 +195,7 @@ def test_a_copy_that_falls_behind_is_reported_with_the_reason_but_a_restart_is_n
 
     assert "the disk is full" in shop.wait_for("copy-behind")
     assert "the disk is full" in shop.run("volume inspect shop_data")
-    assert "lagging copy, takes over" in shop.run("volume list")
+    assert "lagging copy, ready for failover" in shop.run("volume list")
     metrics = urlopen(f"{shop.served.url}/metrics").read().decode()
     assert float(re.search(r"raftyard_copy_age_seconds\{.*\} (.*)", metrics)[1]) > 30
 

@@ -304,7 +304,7 @@ def test_the_leadership_is_handed_over_there_and_a_node_that_cannot_lead_is_told
     assert yard.get("/clusters/0/nodes/node_2/stats").body["state"] == "LEADER"
     shown = played(tmp_path, yard, "- cut: node_2->node_1\n- transfer: node_1")
     assert shown.exit_code == 1
-    assert "did not take over in time" in shown.output
+    assert "was not elected in time" in shown.output
 
 
 def test_unsupported_steps_are_reported_for_all_files(yard: YardProcess, tmp_path: Path):

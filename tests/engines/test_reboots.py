@@ -85,7 +85,7 @@ class Shop:
 
     def wait_for_heir(self) -> None:
         first = self.cluster.machines[ADDRESSES[0]]
-        until(lambda: "takes over" in first.run("raftyard volume list").stdout, PATIENCE_S)
+        until(lambda: "ready for failover" in first.run("raftyard volume list").stdout, PATIENCE_S)
 
 
 @pytest.fixture(scope="module")

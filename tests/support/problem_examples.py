@@ -281,7 +281,7 @@ EXAMPLES = {
     "The cluster has no leader, so nothing can be changed.": problem(
         "no-leader", reason="An election is needed."
     ),
-    "This host has stopped shop, because it cannot reach the host of its copy, which may take over.": problem(
+    "This host has stopped shop, because it cannot reach the host that it may fail over to.": problem(
         "fence-closed", stack="shop"
     ),
     "Two nodes claim to lead. The actual leader is node_1.": problem(
@@ -451,7 +451,7 @@ EXAMPLES = {
     "shop_db is about to continue with its copy on node_2, because node_0 is down.": copies(
         "takeover-pending", "shop_db"
     ),
-    "shop_db waits for its data on node_0, and no copy takes over automatically.": copies(
+    "shop_db waits for its data on node_0, and does not fail over automatically.": copies(
         "takeover-blocked", "shop_db"
     ),
     "The volumes of shop cannot be opened on node_2.": copies("pool-closed"),

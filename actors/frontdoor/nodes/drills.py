@@ -113,7 +113,7 @@ class HostOutages(Part):
         hosts, me = self._directory.hosts, self._door.context.name
         hosts.check_controls(self._door.id)
         if not hosts.others:
-            raise Conflict("the cluster has only one host, so nothing could take over", hint="add hosts first")
+            raise Conflict("the cluster has only one host, so nothing could fail over", hint="add hosts first")
         host = resolve_host(self._directory, request.host)
         if host == hosts.me:
             apis = [other.describe_api() for other in hosts.hosts.all if other.id != host and not other.is_worker]

@@ -86,7 +86,7 @@ class LeadershipTransfers(Part):
             case "not leader" | "no leader":
                 return NoLeader(f"{self._directory.address_of(transfer.leader)} no longer leads", retry_after_s=1)
             case _:
-                why = f"{target or 'no other node'} did not take over in time"
+                why = f"{target or 'a new leader'} was not elected in time"
                 hint = "it may be down or isolated, see GET /clusters/{id}/connections; the leader has not changed"
                 return TimedOut(why, hint=hint, command=command_line("link", "list", cluster=self._door.id))
 

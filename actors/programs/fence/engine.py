@@ -39,7 +39,7 @@ def _stop_container(address: str, id: str) -> None:
         Path(STOPPED, id).touch()
     except OSError as error:
         _log(f"cannot record container={id[:12]} reason={error}")
-    _log(f"stopping a replica: another host may take over container={id[:12]}")
+    _log(f"stopping a replica: its stack may fail over container={id[:12]}")
     _request(address, f"POST /containers/{id}/stop?t={GRACE_S}")
 
 

@@ -344,7 +344,7 @@ class EnginePools:
         known = local.note.fenced
         fenced = tuple([replica.key.task for replica in own if replica in running or replica.key.task in known])
         if not set(fenced) <= set(local.note.fenced):
-            self._context.log.warning("stopping replicas: another host may take over stack=%s", order.stack)
+            self._context.log.warning("stopping replicas: the stack may fail over stack=%s", order.stack)
             self._set_note(order.stack, replace(local.note, fenced=fenced))
 
     def _signal_replica(self, id: str, *, is_kill: bool) -> None:

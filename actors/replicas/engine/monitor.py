@@ -264,7 +264,7 @@ class ReplicaMonitor:
             if self._table.tracked.get(key) is tracked:
                 reason = "" if result.problem else without_own_secrets(result.value, "\n", self._table.wanted.get(key))
                 if self._is_fenced(key):
-                    reason = "stopped because its host was cut off, and another one might have taken over"
+                    reason = "stopped because its host was cut off, and the stack might have failed over"
                 elif tracked.was_interrupted:
                     reason = f"ended because the engine or its machine stopped\n{reason}".strip()
                 tracked.end = Ended(task=key.task, exit_code=replica.exit_code, reason=reason)

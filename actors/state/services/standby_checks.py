@@ -33,7 +33,7 @@ def check_standbys(
         elif before is not None and before.has_lost_place:
             why = f"the last primary of {name} has lost its data, so it would start empty without its standbys"
             other = f"continue with one copy: raftyard volume use {before.volume} NODE --accept-loss"
-            raise Refused("busy", f"{why}; wait until one of them has taken over, or {other}")
+            raise Refused("busy", f"{why}; wait until one of them is the primary, or {other}")
     others = [one for one in tables.services if one.name not in specs and one.name not in leaving]
     others = [one for one in others if not is_temporary(one.spec)]
     mounted = {one.name: one.volumes for one in others}

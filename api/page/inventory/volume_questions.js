@@ -24,7 +24,7 @@ export async function restoreQuestion({actions, cluster}, {name, pool, services}
     `Everything written since ${dateOf(backups.find(backup => backup.id === id).time)} will be missing from the volume.`,
     lacksOf(id) && `This backup lacks ${some(lacksOf(id))}, which is not restored.`,
     present === 'discard' ? 'The current data on that host is lost permanently.' : home.includes(node) && 'The current data is backed up first.',
-    pool && !home.includes(node) && `The copies of ${pool.stack} are probably newer than this backup, and will no longer take over.`,
+    pool && !home.includes(node) && `The copies of ${pool.stack} are probably newer than this backup, and will no longer be used for a failover.`,
     own && !own.is_reachable && `${nameOf(own, machines)} is unreachable, but may have newer data. If it is only restarting, wait for it instead.`,
     services.length > 0 && `${some(services)} ${services.length > 1 ? 'are' : 'is'} stopped until the data is back.`,
   ];

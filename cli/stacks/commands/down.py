@@ -112,7 +112,7 @@ def _remove_with_volumes(
                 click.echo(f"{name} deleted on {node}")
         elif name.rpartition(".replaced-")[0] in named:
             command = f"raftyard volume remove {name} --accept-loss"
-            echo_wrapped(f"{name} is kept from a takeover; to delete it: {command}")
+            echo_wrapped(f"{name} is kept from a failover; to delete it: {command}")
 
 
 def _have_containers(client: Client, volumes: Sequence[str], services: set[str]) -> bool:

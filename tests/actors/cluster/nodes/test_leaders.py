@@ -147,10 +147,10 @@ def test_a_transfer_that_comes_to_nothing_says_why_and_the_leader_serves_on(yard
     leader = yard.leader()
     away = next(name for name in yard.names() if name != leader)
     yard.cut((leader, away))
-    with pytest.raises(TimedOut, match=f"{yard.address(away)} did not take over in time"):
+    with pytest.raises(TimedOut, match=f"{yard.address(away)} was not elected in time"):
         yard.ask(TransferRequest(target=away))
     first, second = yard.later(TransferRequest(target=away)), yard.later(TransferRequest())
-    for promise, kind, why in ((second, Conflict, "transfer is in progress"), (first, TimedOut, "did not take over")):
+    for promise, kind, why in ((second, Conflict, "transfer is in progress"), (first, TimedOut, "was not elected")):
         yard.until(lambda: promise.kept)  # noqa: B023 (called at once)
         assert isinstance(promise.error, kind) and why in str(promise.error)
     with pytest.raises(UnknownNode, match="no node 'nobody'"):
