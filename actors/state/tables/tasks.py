@@ -34,6 +34,7 @@ from ..values.number_runs import (
     expand,
     find_bounds,
     pack,
+    positions,
 )
 from ..values.task_states import RUNNING, TaskState
 
@@ -159,7 +160,7 @@ class Tasks:
         """Those on a set of nodes, such as `NodeTable.ready`."""
         if not self.rows.size:
             return self
-        return Tasks(self._table, self.rows[nodes.take(self._table.node[self.rows])])
+        return Tasks(self._table, self.rows[nodes[self.nodes]])
 
     def on_node(self, number: int) -> Tasks:
         return self._matching(self._table.node, number)
@@ -454,12 +455,12 @@ class TaskTable:
         self._end = end
         self._cut_views()
         new = slice(start, end)
-        self.id[new] = np.arange(self.next_id, self.next_id + slots.size)
+        self.id[new] = self.next_id + positions(slots.size)
         self.service[new], self.slot[new], self.node[new] = service, slots, nodes
         self.needs[new], self.version[new], self.updated[new] = needs, version, now_ms
         self.state[new], self.desired[new] = TaskState.ASSIGNED, TaskState.RUNNING
         self.next_id += slots.size
-        return Tasks(self, np.arange(start, end))
+        return Tasks(self, start + positions(slots.size))
 
     def _grow(self, needed: int) -> None:
         room = self._data["id"].size
@@ -553,8 +554,9 @@ class TaskTable:
         low, many = self.between(updates[:, 0], updates[:, 1])
         rows = expand(low, many)
         is_new = (self.node[rows] == node) & (updates[:, 2].repeat(many) > self.state[rows])
-        of = np.arange(len(updates)).repeat(many)
-        news: Ints = updates[np.bincount(of[is_new], minlength=len(updates)) > 0]
+        has_news = np.zeros(len(updates), dtype=bool)
+        has_news[positions(len(updates)).repeat(many)[is_new]] = True
+        news: Ints = updates[has_news]
         return news
 
     def between(self, first: Ints, count: Ints) -> tuple[Ints, Ints]:

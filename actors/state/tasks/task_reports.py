@@ -3,6 +3,8 @@ are recorded, count against an update, and get a time for their restart."""
 
 from __future__ import annotations
 
+from collections import Counter
+
 import msgspec
 import numpy as np
 
@@ -32,7 +34,8 @@ def take_reports(tables: ClusterTables, change: Change, reports: list[tuple[int,
     reported, states = _newer_states(tables.tasks, reports)
     were_running, age_ms = reported.states == RUNNING, tables.clock_ms - reported.updated_ms
     for changed, sign in (((states == RUNNING) & ~were_running, +1), (were_running, -1)):
-        tables.count_running(reported[changed].desired().on(tables.nodes.ready), sign)
+        if replicas := reported[changed].desired():
+            tables.count_running(replicas.on(tables.nodes.ready), sign)
     tables.tasks.set_state(reported, states, tables.clock_ms)
     if tables.volumes.places:
         volume_places.take_report(tables, reported)
@@ -154,9 +157,9 @@ def _were_surplus(tables: ClusterTables, service: Service, ended: Tasks) -> bool
 
 def _counted(numbers: Ints, states: Ints) -> dict[int, dict[str, int]]:
     """The number of tasks in each state, by its name, for each number of a node or service, in ascending order."""
-    keys, counts = np.unique(numbers * _IS_STATE.size + states, return_counts=True)
+    counts = Counter((numbers * _IS_STATE.size + states).tolist())
     found: dict[int, dict[str, int]] = {}
-    for key, count in zip(keys.tolist(), counts.tolist(), strict=True):
+    for key, count in sorted(counts.items()):
         number, state = divmod(key, _IS_STATE.size)
         found.setdefault(number, {})[STATES[state].name] = count
     return found

@@ -5,7 +5,8 @@ A run is (first, count, …): the slots or task IDs first .. first + count - 1 s
 little-endian integers, int32 in plans and int64 in reports.
 
 Most arrays here are short, and every member handles them for every entry. Functions such as `np.diff`, which are
-written in Python, then take several times as long as the methods and operators of an array.
+written in Python, then take several times as long as the methods and operators of an array. Others, such as
+`np.arange`, `take` and `sort`, release the interpreter however short the array is, which costs two thread switches.
 """
 
 from __future__ import annotations
@@ -21,6 +22,13 @@ Mask = npt.NDArray[np.bool_]
 PLAN = np.dtype("<i4")
 REPORT = np.dtype("<i8")
 _EDGE = np.array([True])
+_FIRST_POSITIONS = np.arange(512, dtype=np.int64)
+_FIRST_POSITIONS.flags.writeable = False
+
+
+def positions(size: int) -> Ints:
+    """Return the numbers 0 .. size - 1, which must not be changed."""
+    return _FIRST_POSITIONS[:size] if size <= _FIRST_POSITIONS.size else np.arange(size)
 
 
 def pack(
@@ -52,7 +60,7 @@ def as_lists(data: bytes, width: int, dtype: np.dtype[np.signedinteger]) -> list
 def expand(first: Ints, count: Ints) -> Ints:
     """All numbers in the runs, in order."""
     numbers: Ints = (first + count - count.cumsum()).repeat(count)
-    numbers += np.arange(numbers.size)
+    numbers += positions(numbers.size)
     return numbers
 
 
@@ -68,7 +76,7 @@ def collect(numbers: Ints, *others: Ints) -> Ints:
     """Runs (first, count, other…) of neighbours with equal values in all other columns, in the same order."""
     if not numbers.size:
         return np.zeros((0, 2 + len(others)), dtype=np.int64)
-    columns = np.array((numbers, numbers - np.arange(numbers.size), *others), dtype=np.int64)
+    columns = np.array((numbers, numbers - positions(numbers.size), *others), dtype=np.int64)
     # Within a run, the second column is constant, like the others after it.
     bounds = find_bounds((columns[1:, 1:] != columns[1:, :-1]).any(axis=0))
     runs: Ints = columns.T[bounds[:-1]]
