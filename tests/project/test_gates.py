@@ -1,4 +1,4 @@
-"""Every test belongs to a gate, and the release gate knows which of its stages are stale."""
+"""Every test belongs to a gate, and the release gate can be resumed."""
 
 import json
 import re
@@ -15,14 +15,18 @@ from tiers import CI_STAGES
 pytestmark = pytest.mark.slow
 
 LONG = (ROOT / ".ci/long").read_text()
-RELEASE = " ".join(re.findall(r"^(?:real|simulated)=\(([^)]*)\)", LONG, re.MULTILINE)).split()
+GROUPS = {name: stages.split() for name, stages in re.findall(r'^    \[(\w+)\]="([^"]*)"', LONG, re.MULTILINE)}
+RELEASE = [stage for group in re.search(r"^gate=\((.*)\)", LONG, re.MULTILINE)[1].split() for stage in GROUPS[group]]
 LISTS_TESTS = """
 import json, sys, pytest
 
 class Lister:
     def pytest_collection_finish(self, session):
         from tiers import stage_of
-        rows = [(item.nodeid, stage_of(item), bool(item.get_closest_marker("engines"))) for item in session.items]
+        rows = [
+            (item.nodeid, stage_of(item), *(bool(item.get_closest_marker(name)) for name in ("engines", "lab")))
+            for item in session.items
+        ]
         with open(sys.argv[1], "w") as file:
             json.dump(rows, file)
 
@@ -34,11 +38,13 @@ class Collected(NamedTuple):
     id: str
     stage: str
     needs_engines: bool
+    needs_lab: bool
 
 
 def commands_of(stage: str) -> str:
-    [body] = re.findall(rf"^{stage}\(\) \{{\n(.*?)^\}}", LONG, re.MULTILINE | re.DOTALL)
-    return body
+    own = re.search(rf"^{stage}\(\) \{{\n(.*?)^\}}", LONG, re.MULTILINE | re.DOTALL)
+    usual = "without_engines" if stage in GROUPS["simulated"] else "with_engines"
+    return own[1] if own else usual
 
 
 @pytest.mark.timeout(600)
@@ -51,11 +57,11 @@ def test_a_gate_runs_every_test_except_longer_variants(tmp_path: Path) -> None:
     gated = {test.id.partition("[")[0] for test in tests if test.stage != "extended"}
     assert [test.id for test in tests if test.id.partition("[")[0] not in gated] == []
 
-    later = [test for test in tests if test.stage not in CI_STAGES]
-    for stage in sorted({test.stage for test in later}):
-        assert re.search(rf'with_engines|--stage ("\$stage"|{stage})', commands_of(stage)), f"{stage} runs no tests"
-    for stage in sorted({test.stage for test in later if test.needs_engines}):
-        assert "engine" in commands_of(stage), f"{stage} starts no engines, so its tests would be skipped"
+    for test in [test for test in tests if test.stage in RELEASE]:
+        runner = "with_engines|with_containerd_store" if test.needs_engines else "without_engines"
+        assert re.search(runner, commands_of(test.stage)), f"{test.stage} would not run {test.id}"
+        assert test.id.startswith("tests/engines/") or not test.needs_engines
+        assert test.stage in GROUPS["hosts"] + GROUPS["trials"] or not test.needs_lab, "two labs would run at once"
 
 
 def test_only_markers_decide_when_a_test_runs() -> None:
@@ -66,43 +72,69 @@ def test_only_markers_decide_when_a_test_runs() -> None:
         assert not re.search(r"mark\.skipif\(.*(IS_FULL|RAFTYARD_CAMPAIGN)", file.read_text()), file
 
 
+STORY = """
+import pytest
+pytestmark = pytest.mark.story
+def test_beginning(): pass
+def test_middle(): assert open("code").read() == "fixed"
+def test_end(): pass
+"""
+SINGLE_TESTS = """
+import pytest
+@pytest.fixture
+def checked_afterwards():
+    yield
+    assert open("code").read() == "fixed"
+def test_wrong(): assert open("code").read() == "fixed"
+def test_untidy(checked_afterwards): pass
+def test_right(): pass
+"""
+SMALL_GATE = f"""
+set -euo pipefail
+cd "$(dirname "$0")/.."
+source .ci/gate
+export PYTHONPATH={ROOT}/tests/support PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 PYTEST_ADDOPTS=
+run_stage() {{ {sys.executable} -m pytest -v -p resumed_runs "test_$1.py" "${{resuming[@]}}"; true; }}
+if [ "$1" != frozen ]; then freeze "$1"; exit; fi
+attempt_stages story single other
+judge_stages story single other
+"""
+
+
 class Clone:
-    """A repository with the records of a gate, whose stage `good` passes and whose stage `fickle` can fail."""
+    """A repository with a gate of three stages, of which two fail until its code is fixed."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder = folder
+        self.folder, self.results = folder, folder / "build/gate/build/results"
         (folder / ".ci").mkdir()
-        shutil.copy(ROOT / ".ci/records", folder / ".ci")
-        self.shell("git init -q && touch code")
+        shutil.copy(ROOT / ".ci/gate", folder / ".ci")
+        files = {"test_story.py": STORY, "test_single.py": SINGLE_TESTS, "test_other.py": "def test_other(): pass"}
+        for name, text in (files | {".ci/long": SMALL_GATE, ".gitignore": "build", "code": "wrong"}).items():
+            (folder / name).write_text(text)
         self.commit()
 
-    def shell(self, commands: str) -> subprocess.CompletedProcess[str]:
-        stages = 'good() { true; }; fickle() { [ -z "${BROKEN:-}" ]; true; }'
-        script = f"set -euo pipefail; source .ci/records; {stages}; {commands}"
-        return subprocess.run(["bash", "-c", script], cwd=self.folder, capture_output=True, text=True)
-
     def commit(self) -> None:
-        self.shell("git add -A && git -c user.name=a -c user.email=a@example.com commit -qm change").check_returncode()
+        commands = "git init -q && git add -A && git -c user.name=a -c user.email=a@example.com commit -qm change"
+        subprocess.run(commands, shell=True, cwd=self.folder, check=True)
 
-    def stale(self) -> list[str]:
-        return self.shell("stale_stages good fickle").stdout.split()
+    def run_gate(self, mode: str) -> tuple[int, set[str]]:
+        """Return the exit code, and the tests that ran."""
+        for log in self.results.glob("*.log"):
+            log.unlink()
+        code = subprocess.run(["bash", ".ci/long", mode], cwd=self.folder).returncode
+        logs = "".join(log.read_text() for log in self.results.glob("*.log"))
+        return code, set(re.findall(r"::test_(\w+) (?:PASSED|FAILED)", logs))
 
 
-def test_a_stage_is_stale_until_it_passes_and_after_any_change(tmp_path: Path) -> None:
+def test_the_gate_tests_a_commit_through_its_failures_and_resumes_after_a_fix(tmp_path: Path) -> None:
     clone = Clone(tmp_path)
-    assert clone.stale() == ["good", "fickle"]
+    (tmp_path / "code").write_text("fixed")  # The gate does not see this yet.
+    assert clone.run_gate("release") == (1, {"beginning", "middle", "wrong", "untidy", "right", "other"})
 
-    clone.shell("record_stage good; record_stage fickle")
-    assert clone.stale() == []
-    clone.commit()  # of the records alone
-    assert clone.shell("list_stale good fickle").returncode == 0
-
-    assert clone.shell("BROKEN=1 record_stage fickle").returncode == 1
-    assert clone.stale() == ["fickle"]
-
-    (tmp_path / "code").write_text("changed")
-    assert "not recorded" in clone.shell("record_stage fickle").stdout
     clone.commit()
-    listed = clone.shell("list_stale good fickle")
-    assert listed.returncode == 1
-    assert re.fullmatch(r"good +passed on \w{8}; files changed since: 1\nfickle +has not passed\n", listed.stdout)
+    assert clone.run_gate("resume") == (0, {"beginning", "middle", "end", "wrong", "untidy"})
+    assert clone.run_gate("resume") == (0, set())
+    attempts = [line.split()[1] for line in (clone.results / "summary").read_text().splitlines()]
+    assert attempts == ["FAILED", "FAILED", "passed", "passed", "passed"]
+
+    assert clone.run_gate("release") == (0, {"beginning", "middle", "end", "wrong", "untidy", "right", "other"})
