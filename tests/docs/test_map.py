@@ -9,8 +9,8 @@ import pytest
 ROOT = Path(__file__).parents[2]
 MAP = (ROOT / "actors/README.md").read_text(encoding="utf-8")
 DEPLOYMENT = MAP.partition("## One deployment")[2].partition("\n## ")[0]
-PLACES = re.findall(r"`([\w.]+)`\s+\(`([\w/]+\.py)`\)", DEPLOYMENT)
-"""Each name in the steps is followed by its file."""
+PLACES = re.findall(r"`([\w.]+)`\s+\(`([\w/]+\.py)`\)", MAP)
+"""The names that are followed by their file."""
 
 
 def locate(path: str) -> Path:
@@ -31,14 +31,14 @@ def list_definitions(node: ast.Module | ast.ClassDef) -> set[str]:
 
 
 @pytest.mark.slow
-def test_the_steps_of_a_deployment_name_functions_that_exist() -> None:
+def test_the_map_names_functions_that_exist() -> None:
     defined = {path: list_definitions(ast.parse(locate(path).read_text(encoding="utf-8"))) for _, path in PLACES}
     assert [f"{name} is not in {path}" for name, path in PLACES if name not in defined[path]] == []
 
 
 def test_every_name_in_the_steps_has_its_file() -> None:
     names = {word for word in re.findall(r"`([\w.]+)`", DEPLOYMENT) if not word.endswith((".py", ".yaml"))}
-    assert names and names == {name for name, _ in PLACES}
+    assert names and names <= {name for name, _ in PLACES}
 
 
 def test_every_path_in_the_map_exists() -> None:
