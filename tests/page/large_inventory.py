@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from importlib.metadata import version
 from typing import Any
 
 from large_cluster import LargeCluster
@@ -11,6 +12,7 @@ from raftyard.actors.problems.headline import health_of
 from raftyard.actors.problems.kinds import problem
 
 HOSTS, VOLUMES = 12, 300
+VERSION = version("raftyard")
 LOST = 7
 DAY_S = 86_400
 LONG = "_with_a_name_that_is_much_longer_than_any_column"
@@ -61,7 +63,7 @@ def _machine(i: int) -> dict[str, Any]:
         "engine": "",
         "hostname": "ip-172-31-40-105.eu-central-1.compute.internal" if i == 10 else f"fra-{i + 1}",
         "address": f"10.0.0.{i + 1}",
-        "version": "0.5.0",
+        "version": VERSION,
         "role": "voter" if i < 5 else "worker",
         "nodes": [f"node_{i}"],
         "is_here": i == 0,
