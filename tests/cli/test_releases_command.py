@@ -91,6 +91,13 @@ def test_a_script_that_rolls_back_after_a_failed_up_loses_no_good_release(shop, 
     assert shop.spec("web")["image"] == "app:1"
 
 
+@pytest.mark.parametrize("command", ["rollback", "rollback web"])
+def test_a_rollback_that_fails_does_not_claim_success(shop, command):
+    shop.write(web=QUICK | {"image": "app:3", "x-raftyard": {"simulate": {"fails_to_start": True}}})
+    shop.run("up", 1)
+    assert "rolled back," not in shop.run(f"{command} 2 --yes", 1).stdout
+
+
 @needs_git
 def test_a_commit_is_dirty_if_a_tracked_file_differs(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -146,10 +146,10 @@ def _roll_back_stack(client: Client, name: str, version: int | None, options: Ro
     deployed = client.ask(
         "POST", path, _make_body(plan, options), version=plan["version"] if version is None else version
     )
+    if options.wait_s is not None and (code := follow(client, cast("StackDetail", deployed), options.wait_s)):
+        raise click.exceptions.Exit(code)
     number = f"release {deployed['release']}" if "release" in deployed else f"version {deployed['version']}"
     click.echo(f"stack {name} rolled back, now at {number}")
-    if options.wait_s is not None:
-        raise click.exceptions.Exit(follow(client, cast("StackDetail", deployed), options.wait_s))
 
 
 def roll_back_services(client: Client, names: Sequence[str], options: RollbackOptions) -> None:
@@ -169,7 +169,8 @@ def roll_back_services(client: Client, names: Sequence[str], options: RollbackOp
         service = client.ask(
             "POST", f"services/{name}/rollback", _make_body(plan, options), version=plan.get("version")
         )
-        click.echo(f"{name} rolled back, version {service['version']}")
+        done = "rolled back" if options.wait_s is None else "is rolling back"
+        click.echo(f"{name} {done}, version {service['version']}")
         if not plan:
             _echo_target(service)
         changed.append(service)
