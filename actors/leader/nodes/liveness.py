@@ -15,7 +15,7 @@ from ..ticks import TICK_MS
 
 DOWN_AFTER_MS = 600
 """A worker has missed three messages of the control loop (every 200 ms), or a voter six of Raft's heartbeats (by
-default every 100 ms). Since an election takes less than a second, lost replicas are replaced within two."""
+default every 100 ms). Real hosts then get a grace period before their replicas are replaced: see status.py."""
 SILENT_AFTER_MS = 2_000
 """From then on, plans are made without a node that is in its grace period."""
 NEVER = -1

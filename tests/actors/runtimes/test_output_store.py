@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import random
 import sqlite3
 from pathlib import Path
@@ -186,3 +187,15 @@ def test_nothing_is_stored_for_no_days_and_only_the_owner_reads_the_rest(tmp_pat
     disk.store = disk.opened()
     disk.end(1, "a")
     assert {file.stat().st_mode & 0o777 for file in tmp_path.iterdir()} == {0o600}
+
+
+def test_a_file_of_version_0_6_keeps_its_numbers_cuts_and_engines(tmp_path: Path) -> None:
+    disk = Disk(tmp_path)
+    disk.file.write_bytes(gzip.decompress(Path(__file__).with_name("recorded_output.sqlite.gz").read_bytes()))
+    asked = ReadOutput(ref=1, reply_to="", cluster="0", service="web")
+
+    [run] = disk.store.find(asked, "container")
+
+    assert (run.replica.version, run.replica.number, run.is_cut) == (7, 3, True)
+    assert [line.text for line in disk.store.read_lines(run)] == ["tick"] * 10_000
+    assert disk.store.find(asked, "process") == []
