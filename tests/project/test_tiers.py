@@ -34,7 +34,7 @@ def _usual_seeds(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def run(folder: Path, tests: str, *options: str) -> tuple[int, str]:
-    for name in ("linux_only", "campaign_slices", "quick_limits", "shared_runs", "tiers"):
+    for name in ("linux_only", "campaign_slices", "quick_limits", "resumed_runs", "shared_runs", "tiers"):
         shutil.copy(ROOT / f"tests/support/{name}.py", folder)
     shutil.copy(ROOT / "tests/conftest.py", folder)
     (folder / "pytest.ini").write_text("[pytest]\nmarkers =\n slow\n browser\n campaign\n release\n extended")
