@@ -68,7 +68,7 @@ def imitate(system):
 
 
 def run_python(words):
-    while words[0] in ("-B", "-I", "-P", "-S", "-u"):
+    while words[0] in ("-B", "-E", "-I", "-P", "-S", "-u"):
         words = words[1:]
     sys.argv = words[1:] if words[0] in ("-c", "-m") else words
     if words[0] == "-c":

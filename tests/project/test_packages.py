@@ -64,5 +64,5 @@ def test_the_package_knows_its_version() -> None:
 
 def test_a_clone_finds_its_packages_without_an_editable_installation() -> None:
     code = "from importlib.util import find_spec; print(find_spec('raftyard.cli').origin)"
-    found = subprocess.check_output([sys.executable, "-ESc", code], cwd=ROOT, text=True)
+    found = subprocess.check_output([sys.executable, "-E", "-S", "-c", code], cwd=ROOT, text=True)
     assert found.strip() == str(ROOT / "cli" / "__init__.py")

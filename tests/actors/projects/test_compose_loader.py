@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 import pytest
@@ -636,6 +637,6 @@ def test_copies_in_an_included_file_are_not_silently_dropped(tmp_path: Path) -> 
 def test_a_key_that_the_installed_compose_lacks_is_not_called_a_mistake(tmp_path, monkeypatch, refusal):
     file = tmp_path / "compose.yaml"
     file.write_text("services: {web: {image: web, pre_start: [{command: migrate}]}}\njobs: {report: {image: web}}")
-    monkeypatch.setattr(compose_loader, "reference_loader", lambda: ("sh", "-c", f'echo "{refusal}" >&2; exit 1'))
+    monkeypatch.setattr(compose_loader, "reference_loader", lambda: (sys.executable, "-c", f"exit({refusal!r})"))
     with pytest.raises(WrongFile, match="too old for that key"):
         compose_loader.load(Sources(files=(str(file),)), "shop")

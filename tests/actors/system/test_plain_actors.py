@@ -150,6 +150,7 @@ def test_a_proxy_calls_methods_and_reads_and_writes_attributes(runtime):
     assert not hasattr(till, "context")
 
 
+@pytest.mark.filterwarnings("ignore:asyncio does not follow virtual time")
 def test_futures_can_be_combined_and_awaited(runtime):
     tills = [Till.start().proxy() for _ in range(3)]
     assert pykka.get_all([till.add(123 * n) for n, till in enumerate(tills)]) == [0, 123, 246]
