@@ -88,13 +88,15 @@ def checked_afterwards():
 def test_wrong(): assert open("code").read() == "fixed"
 def test_untidy(checked_afterwards): pass
 def test_right(): pass
+def test_unequipped(): pytest.skip("restic is missing")
 """
 SMALL_GATE = f"""
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source .ci/stages
 source .ci/gate
 export PYTHONPATH={ROOT}/tests/support PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 PYTEST_ADDOPTS=
-run_stage() {{ {sys.executable} -m pytest -v -p resumed_runs "test_$1.py" "${{resuming[@]}}"; true; }}
+run_stage() {{ {sys.executable} -m pytest -v -ra -p resumed_runs "test_$1.py" "${{resuming[@]}}"; true; }}
 if [ "$1" != frozen ]; then freeze "$1"; exit; fi
 attempt_stages story single other
 judge_stages story single other
@@ -107,7 +109,8 @@ class Clone:
     def __init__(self, folder: Path) -> None:
         self.folder, self.results = folder, folder / "build/gate/build/results"
         (folder / ".ci").mkdir()
-        shutil.copy(ROOT / ".ci/gate", folder / ".ci")
+        for script in ("stages", "gate"):
+            shutil.copy(ROOT / ".ci" / script, folder / ".ci")
         files = {"test_story.py": STORY, "test_single.py": SINGLE_TESTS, "test_other.py": "def test_other(): pass"}
         for name, text in (files | {".ci/long": SMALL_GATE, ".gitignore": "build", "code": "wrong"}).items():
             (folder / name).write_text(text)
@@ -138,3 +141,15 @@ def test_the_gate_tests_a_commit_through_its_failures_and_resumes_after_a_fix(tm
     assert attempts == ["FAILED", "FAILED", "passed", "passed", "passed"]
 
     assert clone.run_gate("release") == (0, {"beginning", "middle", "end", "wrong", "untidy", "right", "other"})
+    assert "FAILED" in (clone.results.with_suffix(".old") / "summary").read_text()
+
+
+def test_the_gate_lists_the_tests_that_the_machine_could_not_run(tmp_path: Path, capfd) -> None:
+    Clone(tmp_path).run_gate("release")
+    assert re.findall(r"SKIPPED .*: (.*)", capfd.readouterr().out) == ["restic is missing"]
+
+
+def test_the_gate_refuses_stages_that_it_would_not_run(tmp_path: Path) -> None:
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    refused = subprocess.run(["bash", ".ci/long", "resume", "campaigns"], cwd=tmp_path, capture_output=True, text=True)
+    assert refused.returncode == 2 and "there is no stage 'campaigns'" in refused.stderr
