@@ -11,7 +11,7 @@ from .decisions import FRESH_MS, PoolFacts, list_successors, why_no_takeover
 from .orders import PoolStatus
 
 MAX_AGE_MS = 60_000
-"""An older copy is a problem, even if nothing has failed. So is this time without a copy that would take over."""
+"""An older copy is a problem, even if nothing has failed. So is this time without a copy for a failover."""
 
 
 class Copy(NamedTuple):
@@ -25,7 +25,7 @@ class Copy(NamedTuple):
     problem: str
     """Why it does not keep up."""
     no_takeover: str
-    """Why it would not take over by itself."""
+    """Why it is not ready for an automatic failover."""
 
 
 class PoolCondition(NamedTuple):
@@ -54,7 +54,7 @@ class PoolCondition(NamedTuple):
 
     @property
     def heirs(self) -> list[Copy]:
-        """Those that would take over by themselves, in the order in which they would be chosen."""
+        """Those that are ready for an automatic failover, in the order in which they would be chosen."""
         return [copy for engine in list_successors(self.facts) for copy in self.copies if copy.engine == engine]
 
 
@@ -97,7 +97,7 @@ def _explain_lag(facts: PoolFacts, engine: str, age_ms: int | None, *, is_reacha
 
 
 def list_kept_volumes(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover) -> list[str]:
-    """List the volumes with the writes that a takeover has left behind. An absent host has yet to name them."""
+    """List the volumes with the writes that a failover has left behind. An absent host has yet to name them."""
     suffix, there = kept_suffix(takeover.former_epoch), volumes.found.get(takeover.former_engine, ())
     if kept := sorted([name for name in there if name.endswith(suffix)]):
         return kept
@@ -105,7 +105,7 @@ def list_kept_volumes(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover
 
 
 def is_former_source_away(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover) -> bool:
-    """Check whether the host that a takeover has replaced has yet to set its data aside. Once it has, somebody may
+    """Check whether the host that a failover has replaced has yet to set its data aside. Once it has, somebody may
     create other volumes with the same names there."""
     pool, former, suffix = facts.pool, takeover.former_engine, kept_suffix(takeover.former_epoch)
     is_back = facts.has_copy(former) or (facts.is_reachable(former) and former not in pool.engines)

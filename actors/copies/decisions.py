@@ -34,7 +34,7 @@ class PoolFacts(NamedTuple):
     """Whether the cluster could decide anything without the source."""
     wall_ms: int
     unprotected_ms: int = 0
-    """For how long no target would have taken over, as far as this leader knows."""
+    """For how long no target has been ready for a failover, as far as this leader knows."""
 
     @property
     def has_source(self) -> bool:
@@ -101,11 +101,11 @@ def _list_steps(facts: PoolFacts) -> Iterator[Decision]:
     yield from (Decision(PoolStep("forget", engine)) for engine in pool.retired if facts.finished_status(engine))
 
 
-# -- takeovers
+# -- failovers
 
 
 def why_no_heirs(facts: PoolFacts) -> str:
-    """Say why no target may take over by itself, however good its copy is."""
+    """Say why no automatic failover is allowed, however good the copies are."""
     if not facts.pool.services:
         return "no service uses its volumes"
     if facts.survey.uncovered:
@@ -116,8 +116,8 @@ def why_no_heirs(facts: PoolFacts) -> str:
 
 
 def why_no_takeover(facts: PoolFacts, target: Target) -> str:
-    """Say why a target would not take over from a source whose machine stays silent. This is the only definition of
-    "protected": the takeover, the status, the list of volumes and all previews follow it."""
+    """Say why a target would not replace a source whose machine stays silent. This is the only definition of
+    "protected": the failover, the status, the list of volumes and all previews follow it."""
     node, status = facts.name_node(target.engine), facts.statuses.get(target.engine)
     if status is None or not facts.is_reachable(target.engine):
         return f"{node} does not respond"
@@ -133,7 +133,7 @@ def why_no_takeover(facts: PoolFacts, target: Target) -> str:
 
 
 def list_successors(facts: PoolFacts) -> list[str]:
-    """List the engines that would take over by themselves, beginning with the one that has the newest data."""
+    """List the engines that are ready for an automatic failover, beginning with the one that has the newest data."""
     able = [target.engine for target in facts.pool.targets if not why_no_takeover(facts, target)]
     return sorted(able, key=lambda engine: facts.statuses[engine].newest or _OLDEST, reverse=True)
 

@@ -1,4 +1,4 @@
-"""The fence: a source only runs replicas while each heir has promised not to take over. Times are on each host's clock.
+"""The fence: a source only runs replicas while each heir has promised not to replace it. Times use each host's clock.
 
 The source counts from when it asked, and the heir from when it answered, so delays only shorten a lease. An heir that
 starts counts from its start. A refused connection to its server therefore promises as much as an answer. So does a
@@ -25,7 +25,7 @@ class SourceLeases:
         self._heirs: tuple[str, ...] = ()
         self._renewed_ms: dict[str, int] = {}
         self._confirmed: set[str] = set()
-        """The targets whose servers have answered. Any other may have taken over while this server was down."""
+        """The targets whose servers have answered. Any other may have become the source while this server was down."""
         self._added_ms: dict[str, int] = {}
         self.counting_stalls: set[str] = set()
         """The targets whose frozen servers promise as much as stopped ones."""
@@ -36,7 +36,7 @@ class SourceLeases:
         self._renewed_ms, self._confirmed = dict(self._added_ms), set()
 
     def follow_order(self, targets: Iterable[str], heirs: tuple[str, ...], now_ms: int) -> None:
-        """A new heir needs another snapshot before it can take over, and counts from the arrival of that."""
+        """A new heir needs another snapshot before a failover, and counts from the arrival of that."""
         self._added_ms = {host: self._added_ms.get(host, now_ms) for host in targets}
         self._renewed_ms = {host: self._renewed_ms.get(host, now_ms) for host in self._added_ms}
         self._renewed_ms |= {host: now_ms for host in heirs if host not in self._heirs}
@@ -49,7 +49,7 @@ class SourceLeases:
             self._confirmed.add(host)
 
     def record_refusal(self, host: str, asked_ms: int) -> None:
-        """Extend a lease that is still valid. After its end, the heir may have taken over before its server stopped."""
+        """Extend a lease that is still valid. Later, the heir may have replaced us before its server stopped."""
         if host in self._renewed_ms and 0 <= asked_ms - self._renewed_ms[host] < STOP_MS:
             self._renewed_ms[host] = asked_ms
 

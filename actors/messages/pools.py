@@ -31,7 +31,7 @@ class RenewLease(Message, frozen=True, kw_only=True, gc=False):
 
 
 class LeaseRenewed(Message, frozen=True, kw_only=True, gc=False):
-    """The answer: the target does not take over for some time (`copies/leases.py`)."""
+    """The answer: the target does not replace the source for some time (`copies/leases.py`)."""
 
     request: RenewLease
     counts_stalls: bool = False

@@ -18,7 +18,7 @@ from .lasting import NOTIFIED_S
 from .words import counted, sentence, some, span
 
 MIN_TAKEOVER_S, MAX_TAKEOVER_S = NOTIFIED_S, 86_400
-"""For how long a takeover is reported."""
+"""For how long a failover is reported."""
 RECOVERY_MS = 25_000
 """A little longer than a port without clients remembers a failure."""
 _WITHOUT_DATA = ("volume-away", "volume-left", "volume-lost")
@@ -163,7 +163,7 @@ def _describe_takeover(volumes: VolumeTable, condition: PoolCondition, takeover:
 
 
 def _find_kept_copies(volumes: VolumeTable) -> Iterator[ProblemView]:
-    """Find the replaced data that no recent takeover explains, such as a copy after a restore on another host."""
+    """Find the replaced data that no recent failover explains, such as a copy after a restore on another host."""
     explained = tuple([kept_suffix(one.former_epoch) for pool in volumes.pools.values() for one in pool.takeovers])
     for engine, names in sorted(volumes.found.items()):
         kept = [name for name in names if is_kept_volume(name) and not name.endswith(explained)]
@@ -172,7 +172,7 @@ def _find_kept_copies(volumes: VolumeTable) -> Iterator[ProblemView]:
 
 
 def list_recovering(state: ClusterState, conditions: Sequence[PoolCondition], now_ms: int) -> list[str]:
-    """List the services of stacks that have only just started again after a takeover. `now_ms` is on the cluster clock.
+    """List the services of stacks that have only just started again after a failover. `now_ms` is on the cluster clock.
     The failed requests that their ports remember are from before that."""
     found: list[str] = []
     for pool, facts in [(condition.pool, condition.facts) for condition in conditions]:

@@ -30,7 +30,7 @@ class Activity(TypedDict):
     spreading: NotRequired[list[str]]
     """The services of which a replica is moving to a host that has fewer."""
     recovering: NotRequired[list[str]]
-    """The services whose failed requests a takeover has just ended."""
+    """The services whose failed requests a failover has just ended."""
     domains: NotRequired[tuple[int, int]]
     """How many domains redirect or have a running replica, and how many there are."""
     volumes: NotRequired[tuple[int, int]]

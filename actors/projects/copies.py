@@ -16,7 +16,7 @@ def has_copies(document: Mapping[str, Any]) -> bool:
 
 
 def must_follow_stack(document: Mapping[str, Any], path: RelativePath) -> bool:
-    """Check whether the content of a path is needed on the host that takes over."""
+    """Check whether the content of a path is needed on the new host after a failover."""
     return has_copies(document) and not all(
         _is_anywhere(entry)
         for bind in path.binds

@@ -38,7 +38,7 @@ class Copies(Controller):
         self._useful_ms: dict[tuple[str, str], int] = {}
         """By stack and engine: when each target was last useful, or became a target."""
         self._protected_ms: dict[str, int] = {}
-        """By stack: when a target would last have taken over, or this leader first saw its pool."""
+        """By stack: when a target was last ready for a failover, or this leader first saw its pool."""
         self._surveys: dict[str, Survey] = {}
         self._surveyed_index = 0
 

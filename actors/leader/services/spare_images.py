@@ -236,7 +236,7 @@ def _find_movable_images(state: ClusterState) -> dict[str, _Image]:
 
 
 def _list_for_targets(state: ClusterState) -> Iterator[tuple[str, Template]]:
-    """Yield (node, template) for the hosts with copies of a stack, so that a takeover does not wait for images."""
+    """Yield (node, template) for the hosts with copies of a stack, so that a failover does not wait for images."""
     for pool in state.volume_table().pools.values():
         templates = [
             template for template in map(state.template_to_start, pool.services) if template and template.image

@@ -60,7 +60,7 @@ class PoolKeeper(Actor):
         self._status = self._reported = PoolStatus(stack=stack)
         self._contents = PoolContents()
         self._current_ms: dict[SnapshotId, int] = {}
-        """From the last receiver, because a host that is about to take over has none."""
+        """From the last receiver, because a host that is about to become the source has none."""
         self._sender: SnapshotSender | None = None
         self._receiver: SnapshotReceiver | None = None
         self._timers: dict[type, Timer] = {}

@@ -494,7 +494,7 @@ class Engine(Actor):
         checks: list[StartCheck] = [
             # No user has stopped it, and Docker Compose does not run its service.
             partial(self._habits.check_start, wanted, kept),
-            # With copies, this host is the source, and no other host can have taken over.
+            # With copies, this host is the source, and no failover can have happened.
             partial(self._pools.check_start, wanted),
             # Nobody has deleted its volumes, which the engine would create again, empty.
             partial(check_volumes_exist, self.calls, wanted),

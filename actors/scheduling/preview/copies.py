@@ -1,4 +1,4 @@
-"""Lets copies take over in the preview of a loss or a drain."""
+"""Moves stacks to their copies in the preview of a loss or a drain."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ...state.values.copies import HandoverStep, PoolStep
 from .forecast import Forecast
 
 Heirs = Mapping[str, Sequence[str]]
-"""By stack, the engines that would take over by themselves, the best first."""
+"""By stack, the engines that are ready for an automatic failover, the best first."""
 TAKEOVER = "continues with a copy of its volumes, without the last seconds of writes"
 HANDOVER = "is handed over to the host of its copy, with all writes"
 

@@ -39,7 +39,7 @@ def find_held(volumes: VolumeTable) -> dict[str, str]:
         if pool.handover is not None and pool.source is not None and volumes.nodes.is_reachable(pool.source):
             held |= dict.fromkeys(pool.volumes, "being handed over to another host")
         if pool.is_chosen:
-            held |= dict.fromkeys(pool.volumes, "being taken over by another host")
+            held |= dict.fromkeys(pool.volumes, "failing over to another host")
     return held
 
 

@@ -117,7 +117,7 @@ def _take_over(tables: ClusterTables, change: Change, pool: Pool, step: PoolStep
 
 
 def use_volume_or_copy(tables: ClusterTables, change: Change, command: UseVolume) -> Outcome:
-    """Let a target take over all volumes of a pool. Choosing any other data ends the pool, and a new one begins."""
+    """Make a target the source of a whole pool. Choosing any other data ends the pool, and a new one begins."""
     nodes, volumes, name, node = tables.nodes, tables.volumes, command.name, command.node
     pool, engine = volumes.pool_with(name), nodes.engine_of(nodes.known(node).number)
     if pool is None:

@@ -13,13 +13,13 @@ class Target(msgspec.Struct, frozen=True, kw_only=True):
     engine: str
     has_copy: bool = False
     heir_since: int = 0
-    """The revision since which it is an *heir*: it may take over by itself, so the source stops without it."""
+    """The revision since which it is an *heir*: it may replace the source, which therefore stops without it."""
     handed_over: int = 0
     """Of a former source: the `stopped_since` of its handover, so that it need not keep its data."""
 
 
 class Handover(msgspec.Struct, frozen=True, kw_only=True):
-    """The source stops the stack in order to pass it on. Meanwhile, no copy that may lack writes takes over."""
+    """The source stops the stack in order to pass it on. Meanwhile, no copy that may lack writes replaces it."""
 
     stopped_since: int = 0
     """The revision since which nothing writes, so that snapshots are complete."""
@@ -71,7 +71,7 @@ class Pool(msgspec.Struct, frozen=True, kw_only=True):
     failure: str = ""
     """Why a conversion has failed. The next deployment tries again."""
     successor: str | None = None
-    """The target that is about to take over."""
+    """The target that is about to become the source."""
     is_chosen: bool = False
     """A user has named the successor."""
     is_restoring: bool = False
@@ -128,7 +128,7 @@ class HandoverStep(msgspec.Struct, frozen=True):
 
 
 def kept_suffix(epoch: int) -> str:
-    """Return what is added to the names of volumes whose data of this epoch was replaced by a takeover."""
+    """Return what is added to the names of volumes whose data of this epoch was replaced by a failover."""
     return f".replaced-{epoch}"
 
 
