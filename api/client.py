@@ -146,7 +146,7 @@ class Client(OutputVerbs):
         return self._act_on_services("rollback", services, within, _rollback_body(to_release, confirm=confirm))
 
     def restart_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
-        """Replace all replicas of services, as in an update."""
+        """Restart all replicas of services, as in an update."""
         return self._act_on_services("restart", services, within)
 
     def stop_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:

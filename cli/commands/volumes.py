@@ -99,7 +99,8 @@ def _restore(
     """Restore a volume from a backup, by default the latest one.
 
     This replaces the volume's data, which is backed up first. Services that use the volume stop during the restore,
-    and the command returns once they run again.
+    and the command returns once they run again. Without BACKUP, empty and incomplete backups are skipped if there is
+    another, even a much older one.
     """
     if is_cancelled:
         cancel(client, _path(name), "restore")

@@ -156,7 +156,7 @@ class ServiceVerbs(Stage):
         self._roll_out("rollback", services, request, within)
 
     def restart_service(self, services: str | list[str], *, within: str | float | None = None) -> None:
-        """Replace all replicas of services, as in an update. With `within`, wait until that is complete, or raise
+        """Restart all replicas of services, as in an update. With `within`, wait until that is complete, or raise
         StepFailed."""
         self._roll_out("restart_service", services, lambda name: RestartService(service=name), within)
 
