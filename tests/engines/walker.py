@@ -12,6 +12,8 @@ from pathlib import Path
 from reader import Block, Reader, Told, blocks_of
 from yard_process import ROOT
 
+from raftyard.actors.ingress.domains.haproxy import HAProxy
+
 ENDLESS = "while curl "
 """In the second terminal: runs until a request fails."""
 KILLS_SERVER = "kill -KILL $(cat data/lock)"
@@ -71,6 +73,7 @@ class Walker(Reader):
             with contextlib.suppress(OSError):
                 if str(self.folder).encode() in (process / "cmdline").read_bytes():
                     os.kill(int(process.name), signal.SIGKILL)
+        HAProxy(self.folder / "data").end()  # Its command does not name the folder.
         if self._engine:
             self._run("docker ps --all --quiet | xargs --no-run-if-empty docker rm --force --volumes")
             self._run("docker volume ls --quiet | xargs --no-run-if-empty docker volume rm")
