@@ -278,6 +278,13 @@ def test_every_kind_travels_as_a_value():
     assert [unpack_cause(pack_cause(cause), "") for cause in causes] == causes
 
 
+def test_the_values_that_version_0_6_stores_are_read():
+    overdue = b'{"kind":"StartOverdue","fields":{"problem":"no answer"}}'
+    second = b'{"kind":"SecondDatabase","fields":{"service":"db","volume":"data"}}'
+    assert unpack_cause(overdue, "") == k.StartOverdue("no answer")
+    assert unpack_cause(second, "") == k.SecondDatabase(service="db", volume="data")
+
+
 def test_a_new_kind_needs_no_stored_text(new_kind):
     assert (pack_cause(TIDE), encode(TIDE)) == (PACKED_TIDE, "waiting for the tide: 1 of 3 replicas failed")
     assert unpack_cause(PACKED_TIDE, encode(TIDE)) == TIDE
