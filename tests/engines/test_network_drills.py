@@ -52,9 +52,11 @@ def reaches_database(host: Host) -> bool:
 def test_a_lost_host_is_cut_off_with_its_applications_and_returns_by_itself(
     cluster: SharedCluster, tmp_path: Path
 ) -> None:
-    first, _, lost = cluster.hosts
+    first, *others = cluster.hosts
     cluster.ask(first, "PUT", "stacks/shop", STACK)
     until(lambda: all(map(answers_visitors, cluster.hosts)) and reaches_database(first), PATIENCE_S)
+    # The others join at the same time, so either can be node_2.
+    [lost] = [host for host in others if host.docker("ps", "--quiet", "--filter", "label=raftyard.service=shop_db")]
     file = tmp_path / "drill.scenario.yaml"
     file.write_text(DRILL)
     words = [str(Path(sys.executable).with_name("raftyard")), "scenario", "run", str(file)]
