@@ -16,6 +16,7 @@ from restic_case import RESTIC, repository_in, restic, task
 from waiting import until
 
 from raftyard.actors.runtimes.interface import BackupControl, EngineConflict, EngineRefused
+from raftyard.actors.runtimes.processes import background
 from raftyard.actors.runtimes.processes.volume_backups import VolumeBackups
 from raftyard.actors.runtimes.restic import backup, commands, repository
 from raftyard.actors.runtimes.restic.commands import Limit
@@ -259,6 +260,14 @@ def test_a_restore_that_has_begun_to_replace_data_is_continued_without_the_repos
     volume.as_usual()
     volume.instead("*", FAILS)
     volume.run("restore", is_first=False, snapshot=id, control=BackupControl(is_cancelled=True))
+    assert volume.contents() == {"orders": "a year of orders\n"}
+
+
+def test_a_restore_can_follow_one_whose_watchers_have_yet_to_end(volume: Volume, monkeypatch) -> None:
+    before, after = background._LIFELINE.split(" || ")
+    monkeypatch.setattr(background, "_LIFELINE", f"{before} && exec sleep 10 || {after}")
+    volume.restore()
+    volume.restore()
     assert volume.contents() == {"orders": "a year of orders\n"}
 
 

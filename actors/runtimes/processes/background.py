@@ -73,6 +73,9 @@ class BackgroundCommand:
         with suppress(ProcessLookupError):
             os.killpg(self._process.pid, signal.SIGKILL)
 
+    def has_ended(self) -> bool:
+        return self._process.poll() is not None
+
     def transferred(self) -> int | None:
         total = 0
         for pid in session_members(self._process.pid):

@@ -9,7 +9,7 @@ import signal
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
-from fcntl import LOCK_EX, LOCK_NB, flock
+from fcntl import LOCK_EX, LOCK_NB, LOCK_UN, flock
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -43,7 +43,7 @@ class VolumeBackups:
             place = LocalPlace(task, data, private, lambda: self._pause(place, groups()))
             if task.kind == "restore":
                 data.mkdir(parents=True, exist_ok=True)
-                place.files = (stack.enter_context(_locked(data)),)
+                place.files = (stack.enter_context(_locked(data, place)),)
             return jobs.carry_out(task, place, self._paused.parent)
 
     @contextmanager
@@ -103,7 +103,7 @@ class LocalPlace:
 
 
 @contextmanager
-def _locked(folder: Path) -> Iterator[int]:
+def _locked(folder: Path, place: LocalPlace) -> Iterator[int]:
     """An open file for the programs that change this directory. They hold the lock until they end, also without us."""
     lock = os.open(folder, os.O_RDONLY)
     try:
@@ -114,4 +114,6 @@ def _locked(folder: Path) -> Iterator[int]:
     try:
         yield lock
     finally:
+        if place.command is None or place.command.has_ended():
+            flock(lock, LOCK_UN)  # Closing is not enough: the watcher of a command has the file for a moment longer.
         os.close(lock)
