@@ -332,7 +332,7 @@ class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
     since_ns: int = 0
     tail: int = 1_000
     search: str = ""
-    """Only lines that contain this text, ignoring case."""
+    """Only lines that contain this text, ignoring case and colour codes."""
     slot: int | None = None
     stacks: tuple[str, ...] | None = None
     """Of removed replicas, only those of these stacks."""
@@ -343,6 +343,8 @@ class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
     reading: str = ""
     """A unique name under which further pages can be requested. Without it, there is only one, of a limited size."""
     step: Literal["begin", "continue", "end"] = "begin"
+    until_ns: int | None = None
+    """Only lines up to this time. Hosts before 0.7.0 ignore it."""
 
 
 class ReadOutput(OutputSelection, frozen=True, kw_only=True, gc=False):

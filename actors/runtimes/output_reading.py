@@ -13,14 +13,18 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from operator import itemgetter
 from typing import Any
 
+from ..causes.colours import without_colours
 from ..messages import ReadOutput
 from ..messages.replicas import ALL_LINES, MAX_SHORT_TAIL, OutputPage, empty_output_page
 from .interface import EndedRun, EngineAway, EngineRefused, ObservedReplica, OutputLine, OutputSources
+from .log_rotation import Rotation
 from .output_store import OutputStore
 
 Block = Sequence[OutputLine]
 ReadBlocks = Callable[[str, int, int | None], Iterable[Block]]
 """Reads at least the last lines of a replica after a time, or all. The arguments are those of `Runtime.logs`."""
+FindRotation = Callable[[str], Rotation | None]
+"""Says how the log of a replica is rotated. None if it has lost nothing."""
 
 MAX_PAGE_LINES = 2_000
 MAX_PAGE_CHARACTERS = 256 << 10
@@ -37,8 +41,11 @@ _BLOCK_DONE: _Entry = {"time_ns": 0}
 class OutputReadings:
     """The open readings of a runtime. Several threads can use it, each for another reading."""
 
-    def __init__(self, store: OutputStore | None = None, engine: str = "") -> None:
+    def __init__(
+        self, store: OutputStore | None = None, engine: str = "", find_rotation: FindRotation = lambda _: None
+    ) -> None:
         self._store = store
+        self._find_rotation = find_rotation
         self.engine = engine
         """The name under which the runtime stores output."""
         self._open: dict[int, _Reading] = {}
@@ -48,7 +55,7 @@ class OutputReadings:
         stored = [] if self._store is None else self._store.find(asked, self.engine)
         ended = _select_ended(asked, sources, stored)
         present = () if asked.is_previous else sources.present
-        self._open[number] = _Reading(asked, present, ended, read_blocks, self._store)
+        self._open[number] = _Reading(asked, present, ended, read_blocks, self._find_rotation, self._store)
         return self.next_page(number)
 
     def next_page(self, number: int) -> OutputPage:
@@ -94,13 +101,16 @@ class _Reading:
         present: Sequence[ObservedReplica],
         ended: Sequence[EndedRun],
         read_blocks: ReadBlocks,
+        find_rotation: FindRotation,
         store: OutputStore | None,
     ) -> None:
         self._asked = asked
         self._tail = asked.long_tail or asked.tail
-        self._search = asked.search.lower()
+        self._search = without_colours(asked.search).lower()
+        self._is_filtered = bool(self._search) or asked.until_ns is not None
         self._after = dict(asked.after)
         self._read_blocks = read_blocks
+        self._find_rotation = find_rotation
         self._store = store
         self._page = empty_output_page()
         self._page["ended"] = [[run.replica.slot, run.task] for run in ended]
@@ -143,7 +153,7 @@ class _Reading:
 
         def read(tail: int | None) -> Iterator[Block]:
             nonlocal read_ns
-            for block in self._read_blocks(replica.id, since_ns, tail):
+            for block in self._read_period(replica, since_ns, tail):
                 if block:
                     read_ns = block[-1].time_ns
                 yield block
@@ -165,10 +175,38 @@ class _Reading:
                 return
         self._page["after"] += [[task, read_ns] for task in tasks]
 
+    def _read_period(self, replica: ObservedReplica, since_ns: int, tail: int | None) -> Iterator[Block]:
+        """Read a log at least until the period ends, and report if rotation has deleted the period's beginning."""
+        until_ns = self._asked.until_ns
+        # The last lines of a log, and those that follow them, do not claim to be all.
+        rotation = self._find_rotation(replica.id) if tail is None and self._asked.with_ended else None
+        size = 0
+        for block in self._read_blocks(replica.id, since_ns, tail):
+            if rotation is not None and block:
+                size += rotation.measure_lines(block)
+                if size >= rotation.min_bytes:
+                    self._report_rotation(replica, rotation, since_ns)
+                    rotation = None
+            yield block
+            if rotation is None and until_ns is not None and block and block[-1].time_ns > until_ns:
+                return
+
+    def _report_rotation(self, replica: ObservedReplica, rotation: Rotation, since_ns: int) -> None:
+        until_ns = self._asked.until_ns
+        if until_ns is not None and until_ns < rotation.begun_ns:
+            return
+        first_ns = self._find_first_ns(replica)
+        if first_ns is not None and first_ns > max(since_ns, rotation.begun_ns):
+            self._page["omitted"].append(rotation.describe_loss(_name_of(replica), first_ns))
+
+    def _find_first_ns(self, replica: ObservedReplica) -> int | None:
+        """Return the time of the oldest line that the engine has of a replica."""
+        first_block = next(filter(None, self._read_blocks(replica.id, 0, None)), None)
+        return first_block[0].time_ns if first_block else None
+
     def _read_rotated(self, replica: ObservedReplica, earlier: Sequence[EndedRun]) -> Iterator[_Entry]:
         """Read the stored lines of earlier runs that the engine has dropped from the container's log."""
-        first_block = next(filter(None, self._read_blocks(replica.id, 0, None)), None)
-        first_ns = first_block[0].time_ns if first_block else replica.resumed_ns + 1
+        first_ns = self._find_first_ns(replica) or replica.resumed_ns + 1
         for run in earlier:
             yield from self._read_ended(run, before_ns=first_ns)
             if run.last_ns >= first_ns:
@@ -204,7 +242,7 @@ class _Reading:
             yield from map(self._match, read(None))
         elif self._tail <= MAX_SHORT_TAIL:
             last: deque[OutputLine] = deque(maxlen=self._tail + 1)  # One more shows whether there are earlier ones.
-            for block in read(None if self._search else last.maxlen):
+            for block in read(None if self._is_filtered else last.maxlen):
                 last.extend(self._match(block))
                 yield ()
             yield self._cut(list(last))
@@ -220,7 +258,11 @@ class _Reading:
                 surplus -= len(block)
 
     def _match(self, lines: Block) -> Block:
-        return [line for line in lines if self._search in line.text.lower()] if self._search else lines
+        if (until_ns := self._asked.until_ns) is not None:
+            lines = [line for line in lines if line.time_ns <= until_ns]
+        if self._search:
+            lines = [line for line in lines if self._search in without_colours(line.text).lower()]
+        return lines
 
     def _cut(self, lines: Block) -> Block:
         surplus = max(len(lines) - self._tail, 0)

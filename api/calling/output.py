@@ -82,33 +82,34 @@ class OutputVerbs(HttpClient):
     @overload
     def logs(
         self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
-        previous: bool = False, follow: Literal[False] = False,
+        until: str | datetime | None = None, previous: bool = False, follow: Literal[False] = False,
     ) -> list[LogLine]: ...
 
     @overload
     def logs(
         self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
-        follow: Literal[True],
+        until: str | datetime | None = None, follow: Literal[True],
     ) -> Following[LogLine]: ...
 
     @overload
     def logs(
         self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
-        previous: bool = False, follow: bool,
+        until: str | datetime | None = None, previous: bool = False, follow: bool,
     ) -> Iterable[LogLine]: ...
 
     def logs(
         self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
-        previous: bool = False, follow: bool = False,
+        until: str | datetime | None = None, previous: bool = False, follow: bool = False,
     ) -> Iterable[LogLine]:
         """Return the last `tail` lines of each replica of a service, or of one replica, such as `web.2`. The default is
-        1,000, or "all" with `search` or `since`, which is a duration or a time. What is missing is logged as a
-        warning. `follow` continues with new lines until the service is removed."""
+        1,000, or "all" with `search`, `since` or `until`, which are durations or times. What is missing is logged as a
+        warning. `follow` continues with new lines until the period ends or the service is removed."""
         if previous and follow:
             raise InvalidRequest("previous and follow cannot be combined", hint="ended replicas write nothing")
         service, slot = self._find_service(service)
         since = since.astimezone().isoformat() if isinstance(since, datetime) else since
         query: Answer = {"tail": tail, "since": since, "search": search, "slot": slot, "previous": previous or None}
+        query["until"] = until.astimezone().isoformat() if isinstance(until, datetime) else until
         path = path_of("services", service, "logs")
         if follow:
             return Following(self._follow_logs(path, query))

@@ -54,9 +54,10 @@ VERDICT = WAIT | {"wait": _UNTIL | {"examples": ["5m"], "description": "Wait thi
 LOGS = {
     "tail": {
         "anyOf": [_WHOLE, {"type": "string", "enum": ["all"]}],
-        "description": f"Lines of each replica. The default is {DEFAULT_TAIL}, or all with since or search.",
+        "description": f"Lines of each replica. The default is {DEFAULT_TAIL}, or all with since, until or search.",
     },
     "since": {"type": "string", "examples": ["10m", "2027-01-31T12:00:00Z"]},
+    "until": {"type": "string", "examples": ["5m", "2027-01-31T13:00:00Z"]},
     "follow": {"type": "boolean", "default": False},
     "search": {"type": "string"},
     "previous": {"type": "boolean", "default": False},
@@ -255,11 +256,16 @@ FIELDS = {
 def log_query(
     req: Request, service: str | None, task: int | None, now_ns: int, stacks: tuple[str, ...] | None = None
 ) -> DescribeLogs:
-    """`?tail=100&since=10m&search=TEXT&slot=2&previous=true`; `since` may also be a time: 2027-01-31T12:00:00Z."""
+    """`?tail=100&since=10m&search=TEXT&slot=2&previous=true`; `since` and `until` may also be times."""
     text, search, is_previous = req.get_param("since"), req.get_param("search") or "", _flag(req, "previous")
-    is_narrowed = bool(search) or text is not None
+    until = req.get_param("until")
+    is_narrowed = bool(search) or text is not None or until is not None
     tail = _tail(req, ALL_LINES if is_narrowed else DEFAULT_TAIL)
     since_ns = 0 if text is None else _since_ns(text, now_ns)
+    until_ns = None if until is None else _since_ns(until, now_ns, "until")
+    if until_ns is not None and until_ns < since_ns:
+        hint = "durations count back from now, as in since=1h and until=5m"
+        raise Malformed(f"until={until} is before since={text}", hint)
     if is_followed(req) and not tail:
         since_ns = max(since_ns, now_ns)
     if is_previous and is_followed(req):
@@ -269,6 +275,7 @@ def log_query(
         task=task,
         tail=tail,
         since_ns=since_ns,
+        until_ns=until_ns,
         search=search,
         slot=None if req.get_param("slot") is None else _whole(req, "slot", 0),
         stacks=stacks,
@@ -298,15 +305,15 @@ def _flag(req: Request, name: str) -> bool:
     return text == "true"
 
 
-def _since_ns(text: str, now_ns: int) -> int:
+def _since_ns(text: str, now_ns: int, name: str = "since") -> int:
     if (age_ns := duration_ns(text)) is not None:
         return max(0, now_ns - age_ns)
     try:
         # A plus sign in a query is a space.
         time = datetime.fromisoformat(text.replace(" ", "+"))
     except ValueError:
-        hint = "for example since=10m, or since=2027-01-31T12:00:00Z"
-        raise Malformed(f"since={text} is neither a duration nor a time", hint) from None
+        hint = f"for example {name}=10m, or {name}=2027-01-31T12:00:00Z"
+        raise Malformed(f"{name}={text} is neither a duration nor a time", hint) from None
     time_ns = round((time if time.tzinfo else time.replace(tzinfo=UTC)).timestamp() * 1e9)
     return min(max(0, time_ns), _MAX_TIME_NS)
 

@@ -84,6 +84,7 @@ class _Reading:
 
     def _begin(self, query: DescribeLogs) -> None:
         self.query: DescribeLogs = replace(query, reading=secrets.token_hex(8), step="begin")
+        self._is_period_over = query.until_ns is not None and query.until_ns <= time.time_ns()
 
     def take(self, page: LogLines) -> bytes:
         """Advance past a page, and encode it."""
@@ -95,7 +96,7 @@ class _Reading:
         if page.has_more:
             # A request that was deferred has asked under the name from its first pass.
             self.query = replace(self.query, reading=page.reading, step="continue")
-        elif self.is_followed:
+        elif self.is_followed and not self._is_period_over:
             after, since_ns = {**self.query.after, **page.after}, self.query.since_ns
             if is_missing_logs and self.query.tail < ALL_LINES:
                 since_ns = max(since_ns, self._began_ns)  # Otherwise, a host that returns would send all that it has.

@@ -17,7 +17,7 @@ from msgspec.structs import asdict, replace
 from ...errors import Conflict, InvalidRequest
 from ...leader.answers.tasks import TASKS
 from ...messages import ReadOutput
-from ...messages.replicas import MAX_SHORT_TAIL, OutputPage, empty_output_page
+from ...messages.replicas import ALL_LINES, MAX_SHORT_TAIL, OutputPage, empty_output_page
 from ...requests import DescribeLogs
 from ...system import Promise
 from ..base.part import Part, PartContext, handles, kept
@@ -161,6 +161,8 @@ class Logs(Part):
 
     def _answer(self, request: DescribeLogs, reading: _Reading) -> Promise[dict[str, Any]] | dict[str, Any]:
         lines, replicas = reading.take_due_lines(), reading.replicas + reading.removed
+        if request.until_ns is not None:
+            lines = _cut_off_later_lines(lines, request.until_ns, request.tail, reading)
         if request.is_previous:
             # Each engine only knows which of its own replicas was the last.
             lines = [line for line in lines if reading.last_ended.get(line["slot"]) == line["task"]]
@@ -202,6 +204,16 @@ class Logs(Part):
 
     def _describe_silence(self, host: str) -> str:
         return f"{self._name_host(host)} does not respond, so its logs are missing"
+
+
+def _cut_off_later_lines(
+    lines: list[dict[str, Any]], until_ns: int, tail: int, reading: _Reading
+) -> list[dict[str, Any]]:
+    """Apply the end of the period for hosts before 0.7.0, which have counted their last lines without it."""
+    wanted = [line for line in lines if line["time_ns"] <= until_ns]
+    if len(wanted) < len(lines) and tail < ALL_LINES:
+        reading.omitted["a host has an older version, which counts its last lines from now; read all lines"] = None
+    return wanted
 
 
 def _page_of_older_host(request: DescribeLogs, answer: dict[str, Any], host: str) -> OutputPage:

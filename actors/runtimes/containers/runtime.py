@@ -46,6 +46,7 @@ from ..interface import (
     ReplicaUsage,
     Routing,
 )
+from ..log_rotation import Rotation
 from ..machine_usage import MachineMeter
 from ..output_reading import Block, OutputReadings
 from ..output_store import LINES, OUTPUT, OutputStore
@@ -82,6 +83,7 @@ from .later_tasks import LaterTask, LaterTasks
 from .listening import check_ports
 from .logs.frames import read_logs, stream_logs
 from .logs.podman import PodmanLogs
+from .logs.rotation import read_rotation
 from .networks.checks import find_neighbours
 from .networks.spanning_networks import SpanningNetworks
 from .observation import ReplicaObserver, inspect_state
@@ -157,7 +159,8 @@ class DockerRuntime:
         self._podman_logs = PodmanLogs(self._api)
         self._meter = MachineMeter(self._folder)
         self._output = output or OutputStore(self._folder / OUTPUT)
-        self._readings = OutputReadings(self._output, Path(images).stem.replace("images", "container"))
+        engine = Path(images).stem.replace("images", "container")
+        self._readings = OutputReadings(self._output, engine, self._find_rotation)
         self._gateway: str | None = None
         self._list = ContainerList(self._api, f"{LABEL}home={home}")
         self._seen: tuple[object, tuple[ObservedReplica, ...]] = None, ()
@@ -569,6 +572,12 @@ class DockerRuntime:
                 yield from stream_logs(client, id, since_ns, counts_seconds=self._api.is_podman, has_ended=has_ended)
             else:
                 yield read_logs(client, id, since_ns, tail, counts_seconds=self._api.is_podman, has_ended=has_ended)
+
+    def _find_rotation(self, id: str) -> Rotation | None:
+        if self._api.is_podman:
+            return Rotation(is_certain=True) if self._podman_logs.has_lost_lines(id) else None
+        with refusing(self._api) as client:
+            return read_rotation(client.inspect_container(id))
 
     def keep_output(self, seen: ObservedReplica) -> tuple[OutputLine, ...]:
         return self._output.keep(seen, self.logs(seen.id, 0, LINES + 1), self._readings.engine)

@@ -89,6 +89,12 @@ class ProcessLog:
                 end, marks = 0, []
         replace_file(self._times, b"".join(_MARK.pack(*mark) for mark in [(end, 0), *marks]))
 
+    def has_lost_lines(self) -> bool:
+        """Check whether its oldest part has been removed."""
+        with self._lock:
+            self._try_mark()
+            return self._unstored_marks()[0][0] > 0
+
     def _unstored_marks(self) -> list[tuple[int, int]]:
         """The marks, including the one that could not be written."""
         marks = (self._marks() if self._times.exists() else []) or [(0, 0)]

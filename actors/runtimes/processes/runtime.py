@@ -73,6 +73,7 @@ from ..interface import (
     Routing,
 )
 from ..listening import check_process
+from ..log_rotation import Rotation
 from ..machine_usage import MachineMeter
 from ..oom_scores import unprotected
 from ..output_reading import Block, OutputReadings
@@ -135,7 +136,7 @@ class ProcessRuntime:
         self.pools = None
         self.volumes = VolumeFolders(self._volumes, home, self._volume_users, self._start_in)
         self._output = output or OutputStore(folder / OUTPUT)
-        self._readings = OutputReadings(self._output, "process")
+        self._readings = OutputReadings(self._output, "process", self._find_rotation)
         if os.geteuid() == 0:
             # Processes of other users must be able to reach their own directories.
             for passed in (folder, self._folder, self._volumes):
@@ -479,6 +480,9 @@ class ProcessRuntime:
         else:
             log = self._log(id, self._known(id))
             yield from log.read_blocks(since_ns, has_ended=_state(self._folder / id)[0] == "ended")
+
+    def _find_rotation(self, id: str) -> Rotation | None:
+        return Rotation(is_certain=True) if self._log(id, self._known(id)).has_lost_lines() else None
 
     def keep_output(self, seen: ObservedReplica) -> tuple[OutputLine, ...]:
         return self._output.keep(seen, self.logs(seen.id, 0, LINES + 1), self._readings.engine)

@@ -1,10 +1,9 @@
 // Draws the logs of a service or a stack, with the tools to search them.
 
 import {h} from '../base/draw.js';
-import {isSame, numberOf} from './logs.js';
+import {isSame, numberOf, withoutColours} from './logs.js';
 import {nameInStack, number, plural} from '../base/words.js';
 
-const CODES = /\x1b\[[0-9;?]*[A-Za-z]/g; // colours of terminals
 const PERIODS = [['', 'Any time'], ['900', 'Last 15 minutes'], ['3600', 'Last hour'], ['86400', 'Last 24 hours'], ['604800', 'Last 7 days'], ['from', 'From a time…']];
 const day = new Intl.DateTimeFormat('en-GB', {day: '2-digit', month: 'short'}).format;
 
@@ -84,7 +83,7 @@ const plain = (line, stack, logs) => trees.get(line) ?? trees.set(line, drawLine
 const sourceOf = ({name, version}, stack) => `${nameInStack(name, stack)}${version ? ` v${version}` : ''}`;
 
 function drawLine(line, stack, logs) {
-  const {around, search} = logs, clean = line.text.replace(CODES, ''), written = new Date(line.time);
+  const {around, search} = logs, clean = withoutColours(line.text), written = new Date(line.time);
   const time = h('time', {datetime: line.time}, `${day(written)} ${written.toTimeString().slice(0, 8)}`);
   const chosen = around && isSame(line, around) && {class: 'chosen', onmake: node => requestAnimationFrame(() => node.scrollIntoView({block: 'center'}))};
   return h('div', chosen || null, search ? h('button', {class: 'link', title: 'Show the surrounding lines', onclick: () => logs.showAround(line)}, time) : time,

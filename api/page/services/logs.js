@@ -19,6 +19,8 @@ async function withConnection(use) {
 
 const byTime = (a, b) => (a.time < b.time ? -1 : Number(a.time > b.time));
 
+export const withoutColours = text => text.replace(/\x1b(\[[0-9;:?]{0,64}[A-Za-z]|\(B)/g, '');
+
 export const isSame = (a, b) => a.time === b.time && a.task === b.task && a.text === b.text;
 
 /** 2 for the replica `web.2`, and for its lines. */
@@ -154,7 +156,7 @@ export class Logs {
     if (this.from) return stored;
     const {service, slot} = this.only, text = this.search.toLowerCase();
     const last = stored.at(-1)?.time ?? (this.period && new Date(Date.now() - this.period * 1000).toISOString());
-    const isChosen = line => (!service || line.service === service) && (!slot || numberOf(line) === slot) && (!text || line.text.toLowerCase().includes(text));
+    const isChosen = line => (!service || line.service === service) && (!slot || numberOf(line) === slot) && (!text || withoutColours(line.text).toLowerCase().includes(text));
     return [...stored, ...(this.isPaused ? this.#shown : this.lines).filter(line => line.time > last && isChosen(line))];
   }
 

@@ -50,7 +50,7 @@ def _read_tail(_context: click.Context, _option: click.Parameter, text: str | No
     "--tail",
     metavar="N|all",
     callback=_read_tail,
-    help=f"Number of lines for each replica [default: {DEFAULT_TAIL}; all with --since or --grep, "
+    help=f"Number of lines for each replica [default: {DEFAULT_TAIL}; all with --since, --until or --grep, "
     "or if a project's logs are piped].",
 )
 @click.option(
@@ -58,7 +58,8 @@ def _read_tail(_context: click.Context, _option: click.Parameter, text: str | No
     metavar="TIME",
     help="Show lines since this time, including from ended replicas: 30m, 7d, or 2027-01-31T12:00:00Z.",
 )
-@click.option("--grep", metavar="TEXT", help="Show only lines that contain this text, ignoring case.")
+@click.option("--until", metavar="TIME", help="Show lines up to this time: 5m, or 2027-01-31T13:00:00Z.")
+@click.option("--grep", metavar="TEXT", help="Show only lines that contain this text, ignoring case and colours.")
 @click.option("-p", "--previous", is_flag=True, help="Print the output of the previous replicas.")
 @click.option("-t", "--timestamps", is_flag=True, help="Show timestamps.")
 @click.option("--no-color", is_flag=True, expose_value=False, hidden=True)
@@ -70,6 +71,7 @@ def logs(
     follow: bool,
     tail: int | str | None,
     since: str | None,
+    until: str | None,
     grep: str | None,
     previous: bool,
     timestamps: bool,
@@ -86,8 +88,9 @@ def logs(
     if tail is None:
         # `logs | grep ERROR` has to find what it finds under Compose.
         is_piped = is_project and not is_json and not sys.stdout.isatty()
-        tail = "all" if since or grep or is_piped else DEFAULT_TAIL
+        tail = "all" if since or until or grep or is_piped else DEFAULT_TAIL
     query = {"tail": tail, "since": since, "search": grep, "previous": previous or None, "follow": follow or None}
+    query["until"] = until
     logs = [
         read_log_pages(client, f"services/{service['name']}/logs", query | {"slot": slot})
         for service, slot, _ in matches

@@ -17,6 +17,7 @@ from raftyard.actors.runtimes.interface import (
     OutputSources,
     ReplicaKey,
 )
+from raftyard.actors.runtimes.log_rotation import Rotation
 
 
 @pytest.fixture(autouse=True)
@@ -45,6 +46,7 @@ class Engine:
         self._logs = {seen.id: times for seen, times in logs.items()}
         self._sources = OutputSources(present=tuple(logs), remembered=remembered)
         self.lines_read = 0
+        self.rotation: Rotation | None = None
 
     def _read_blocks(self, id: str, since_ns: int, _tail: int | None) -> Iterator[list[OutputLine]]:
         if isinstance(times := self._logs[id], EngineRefused):
@@ -55,7 +57,7 @@ class Engine:
             yield [line for line in block if line.time_ns > since_ns]
 
     def pages(self, **asked: Any) -> Iterator[Any]:
-        readings = output_reading.OutputReadings()
+        readings = output_reading.OutputReadings(find_rotation=lambda _: self.rotation)
         question = ReadOutput(ref=1, reply_to="", cluster="0", reading="r", **{"tail": ALL_LINES} | asked)
         yield (page := readings.begin(1, question, self._sources, self._read_blocks))
         while page["has_more"]:
@@ -107,3 +109,40 @@ def test_a_log_that_cannot_be_read_is_named_and_hides_no_other() -> None:
 
 def test_a_replica_that_was_just_removed_has_its_stored_lines() -> None:
     assert Engine({replica(1): EngineRefused("gone", is_gone=True)}, ended(1, range(1, 3))).read() == [1, 2]
+
+
+@pytest.mark.parametrize(("tail", "first"), [(ALL_LINES, 1), (2, 19), (8, 13)])
+def test_a_period_ends_before_the_tail_is_counted_and_the_rest_is_not_read(tail: int, first: int) -> None:
+    engine = Engine({replica(1): range(1, 10**9)})
+    assert engine.read(until_ns=20, tail=tail) == list(range(first, 21))
+
+
+def test_a_period_also_ends_the_lines_of_ended_runs() -> None:
+    assert Engine({}, ended(1, range(1, 9))).read(since_ns=2, until_ns=4) == [3, 4]
+
+
+def test_a_search_ignores_colour_codes() -> None:
+    line = OutputLine(time_ns=1, text="sent \x1b[1;32mmail\x1b(B\x1b[m for order 4")
+    engine = Engine({}, EndedRun(replica=replica(1), last_ns=1, lines=(line,)))
+    assert engine.read("text", search="sent mail for") == [line.text]
+    assert engine.read(search="32m") == []
+
+
+@pytest.mark.parametrize(
+    ("rotation", "asked", "is_reported"),
+    [
+        (Rotation(min_bytes=300), {}, True),
+        (Rotation(min_bytes=300), {"search": "nothing", "since_ns": 30}, True),
+        (Rotation(min_bytes=300), {"until_ns": 30}, True),
+        (Rotation(min_bytes=300), {"since_ns": 55}, False),
+        (Rotation(min_bytes=300, begun_ns=40), {"until_ns": 30}, False),
+        (Rotation(min_bytes=3_000), {}, False),
+        (Rotation(begun_ns=60), {}, False),
+    ],
+)
+def test_rotation_is_reported_if_it_concerns_the_period(rotation: Rotation, asked: Any, is_reported: bool) -> None:
+    engine = Engine({replica(1): range(50, 99)})
+    engine.rotation = rotation
+    omitted = [text for page in engine.pages(with_ended=True, **asked) for text in page["omitted"]]
+    note = "the log of web.1 begins at 1970-01-01T00:00:00Z; rotation may have deleted earlier lines"
+    assert omitted == [note] * is_reported

@@ -62,8 +62,17 @@ class PodmanLogs:
             if not current.exists():
                 os.link(file, current)
             elif not os.path.samefile(file, current):
+                is_losing_lines = older.exists()
                 current.replace(older)
                 os.link(file, current)
+                if is_losing_lines:
+                    _mark_of_loss(file).touch()
+
+    def has_lost_lines(self, id: str) -> bool:
+        """Check whether an older file of a container has been deleted."""
+        self.keep(id)
+        file = self._file(id)
+        return file is not None and _mark_of_loss(file).exists()
 
     def can_read(self, id: str) -> bool:
         """Check whether the files of a container can be read here."""
@@ -102,6 +111,10 @@ class PodmanLogs:
 def _names(file: Path) -> tuple[Path, Path]:
     """The second name of the current file, and that of the one before."""
     return file.with_name(f"{file.name}.raftyard"), file.with_name(f"{file.name}.raftyard.1")
+
+
+def _mark_of_loss(file: Path) -> Path:
+    return file.with_name(f"{file.name}.raftyard.rotated")
 
 
 def _rows(file: Path) -> Iterator[bytes]:

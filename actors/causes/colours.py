@@ -1,0 +1,13 @@
+"""Removes the codes with which programs colour their output for a terminal."""
+
+from __future__ import annotations
+
+import re
+
+_CODES = re.compile(r"\x1b(?:\[[0-9;:?]{0,64}[A-Za-z]|\(B)")
+"""Those that move the cursor or erase a line have the same form. `tput sgr0` also selects the character set."""
+
+
+def without_colours(text: str) -> str:
+    """Return the text that a terminal would show."""
+    return _CODES.sub("", text) if "\x1b" in text else text
