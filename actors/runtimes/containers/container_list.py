@@ -10,6 +10,7 @@ from threading import Thread
 from typing import Any
 
 from .client.api import EngineApi, EngineFailure
+from .client.hanging_calls import CallHangs
 from .stale_rows import Row, correct_row, may_be_stale
 
 _POLL_S = 0.95
@@ -69,7 +70,9 @@ class ContainerList:
             return row
         try:
             with self._api.client() as client:
-                return correct_row(row, client.inspect_container(row["Id"]))
+                return correct_row(row, client.inspect_briefly(row["Id"]))
+        except CallHangs:
+            return row
         except EngineFailure as failure:
             return None if failure.status == 404 else row
 

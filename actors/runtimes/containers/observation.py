@@ -12,6 +12,7 @@ from ...state.specs.containers import Healthcheck
 from ..interface import EngineRefused, ObservedReplica, ReplicaKey
 from ..traefik_labels import find_traefik_ports
 from .client.api import EngineApi, EngineFailure
+from .client.hanging_calls import CallHangs
 from .commands.hooks import ContainerHooks, time_to_stop_s
 from .container_list import list_exposed_ports
 from .engine_stops import has_started, started_before
@@ -63,7 +64,10 @@ class ReplicaObserver:
         listed = _listed_progress(row)
         if listed.state != "created" or not _is_whole(row):
             return listed
-        state = inspect_state(self._api, row["Id"])
+        try:
+            state = inspect_state(self._api, row["Id"], is_brief=True)
+        except CallHangs:
+            return listed
         if state is None:
             return None
         return progress_since_created(state, could_start=row["Id"] not in self._failed_starts)
@@ -117,7 +121,10 @@ class ReplicaObserver:
 
     def _has_lost_network(self, id: str, owner: str) -> bool:
         """Check whether the container whose network this one shares has been removed or started again."""
-        own, theirs = inspect_state(self._api, id), inspect_state(self._api, owner)
+        try:
+            own, theirs = inspect_state(self._api, id, is_brief=True), inspect_state(self._api, owner, is_brief=True)
+        except CallHangs:
+            return False
         return own is not None and (theirs is None or started_before(own, theirs))
 
     def address_of(self, row: Row) -> str:
@@ -142,11 +149,13 @@ class ReplicaObserver:
         return networks[joined[0]]["IPAddress"] if joined else "", ports
 
 
-def inspect_state(api: EngineApi, id: str) -> dict[str, Any] | None:
-    """Ask the engine for the `State` of a container. Return None if the container no longer exists."""
+def inspect_state(api: EngineApi, id: str, *, is_brief: bool = False) -> dict[str, Any] | None:
+    """Ask the engine for the `State` of a container. Return None if the container no longer exists.
+    is_brief: raise CallHangs instead of waiting for long."""
     try:
         with api.client() as client:
-            state: dict[str, Any] = client.inspect_container(id)["State"]
+            inspect = client.inspect_briefly if is_brief else client.inspect_container
+            state: dict[str, Any] = inspect(id)["State"]
             return state
     except EngineFailure as failure:
         if failure.status == 404:

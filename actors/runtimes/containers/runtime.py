@@ -56,6 +56,7 @@ from ..resource_names import public_name
 from ..traefik_labels import needs_shown_health
 from .access.checks import AccessChecks
 from .client.api import EngineApi, EngineFailure, Identity, refusing
+from .client.detached_call import DetachedCall
 from .client.turns import ContainerTurns
 from .commands.health import ContainerChecks
 from .commands.hooks import POST_START, ContainerHooks
@@ -105,6 +106,8 @@ from .volumes.adopted import find_hostname
 from .volumes.store import ContainerVolumes
 
 _MAX_TRIES = 5
+_LIST_WAIT_S = 3.0
+"""How long a list waits for the work that goes with it, which usually takes milliseconds."""
 _OF_HOST = ("address already in use", "port is already allocated", "no space left", "read-only file system")
 """Why a start fails although nothing is wrong with the container."""
 
@@ -166,6 +169,8 @@ class DockerRuntime:
         self._seen: tuple[object, tuple[ObservedReplica, ...]] = None, ()
         """The last list of the engine, and the replicas in it."""
         self._seen_later = self._later.known
+        self._telling = DetachedCall("connector-update", _LIST_WAIT_S)
+        self._resuming = DetachedCall("removals", _LIST_WAIT_S)
 
     @property
     def answered_s(self) -> float:
@@ -221,17 +226,25 @@ class DockerRuntime:
             with_rivals = self._rivals.look(client, rows, self._compose_services, finds_strays=not is_polled)
         if is_first:
             self.images.hold_images_of(rows)
-        if not self.networks.tell(with_rivals) and self._is_unchanged(rows):
+        if not self._tell_connector(with_rivals) and self._is_unchanged(rows):
             return self._seen[1]
         self._seen_later = self._later.known
-        if self._api.is_podman:
-            self._resume_removals(rows)
+        if self._api.is_podman and any(row["State"] == "removing" for row in rows):
+            self._resuming.run(partial(self._resume_removals, rows))
         replicas = self._observer.read_replicas([self._later.relabelled(row) for row in rows])
         for replica in replicas:
             if replica.state == "running":
                 self._podman_logs.keep(replica.id)
         self._seen = rows, replicas
         return replicas
+
+    def _tell_connector(self, rows: list[Mapping[str, Any]]) -> bool:
+        """Pass on the list, which can mean starting the connector. Return whether problems may have changed."""
+        if self.networks.addresses is None:
+            return False
+        was_behind, news = self._telling.is_behind, list[bool]()
+        self._telling.run(lambda: news.append(self.networks.tell(rows)))
+        return was_behind or news != [False]
 
     def _is_unchanged(self, rows: list[Mapping[str, Any]]) -> bool:
         """Check whether the last replicas are still true. A container that was only created may have started."""
@@ -255,7 +268,10 @@ class DockerRuntime:
         self._podman_logs.close()
 
     def events(self) -> Iterator[bool]:
-        return (not self._list.is_current() or self.networks.needs_list() for _ in self._list.events())
+        return (self._needs_list() for _ in self._list.events())
+
+    def _needs_list(self) -> bool:
+        return not self._list.is_current() or self._telling.is_behind or self.networks.needs_list()
 
     def find_neighbours(self, stack: str, networks: tuple[str, ...]) -> dict[str, list[str]]:
         addresses = self.networks.addresses

@@ -16,8 +16,11 @@ from docker import APIClient
 from docker.errors import APIError
 
 from ..labels import KEPT_VOLUMES
+from .hanging_calls import HangingCalls
+from .sdk_internals import request
 
 _RANDOM_NAME = re.compile(r"[0-9a-f]{64}")
+_INSPECT_S = 2.0
 
 
 class EngineClient(APIClient):  # type: ignore[misc]
@@ -25,11 +28,24 @@ class EngineClient(APIClient):  # type: ignore[misc]
 
     is_podman = False
 
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self.hanging_tails = HangingCalls(rest_s=300.0)
+        self._hanging_inspections = HangingCalls(rest_s=10.0)
+
     def containers(self, *arguments: Any, **options: Any) -> list[dict[str, Any]]:
         return [_with_networks(row) for row in super().containers(*arguments, **options)]
 
     def inspect_container(self, container: str) -> dict[str, Any]:
         return _with_networks(super().inspect_container(container))
+
+    def inspect_briefly(self, container: str) -> dict[str, Any]:
+        """Inspect a container for a caller that others wait for. Raises CallHangs."""
+        with (
+            self._hanging_inspections.attempt(container),
+            request(self, "GET", "/containers/{}/json", container, timeout=_INSPECT_S) as response,
+        ):
+            return _with_networks(response.json())
 
     def create_container_from_config(self, config: Mapping[str, Any], *arguments: Any, **options: Any) -> Any:
         if self.is_podman:

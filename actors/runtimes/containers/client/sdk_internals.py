@@ -11,6 +11,8 @@ from typing import Any
 
 from .sdk import sdk
 
+_FRAME_HEADER_BYTES = 8
+
 
 @contextmanager
 def request(client: Any, method: str, path: str, *names: str, **options: Any) -> Iterator[Any]:
@@ -26,11 +28,16 @@ def read_json_lines(client: Any, response: Any) -> Iterator[Any]:
     yield from client._stream_helper(response, decode=True)
 
 
-def read_last_output(client: Any, container: str) -> bytes:
+def read_last_output(client: Any, container: str, timeout_s: float) -> bytes:
     """Read the last line of a container without a terminal. The SDK's `logs` would inspect the container first."""
-    with client.send(_prepare_last_output(client, container), timeout=client.timeout, proxies={}) as logs:
+    with client.send(_prepare_last_output(client, container), timeout=timeout_s, proxies={}, stream=True) as logs:
         client._raise_for_status(logs)
-        return bytes(client._get_result_tty(False, logs, False))
+        frames = bytes(logs.raw.read())  # `content` would report a timeout as a lost connection.
+    output = b""
+    while frames:
+        end = _FRAME_HEADER_BYTES + int.from_bytes(frames[4:_FRAME_HEADER_BYTES], "big")
+        output, frames = output + frames[_FRAME_HEADER_BYTES:end], frames[end:]
+    return output
 
 
 @lru_cache(maxsize=4)

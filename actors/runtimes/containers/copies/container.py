@@ -21,6 +21,7 @@ from ...oom_scores import protection
 from ..attached_program import pack_sources
 from ..client.api import EngineApi, refusing
 from ..helper_containers import ensure_image, machine_program
+from ..logs.last_line import read_last_line
 from .requirements import PATH
 
 SOCKET = "socket"
@@ -65,7 +66,7 @@ class PoolContainer:
 
     def read_last_output(self) -> str:
         with refusing(self._api) as client:
-            return str(client.logs(self.name, tail=1).decode(errors="replace").strip())
+            return read_last_line(client, self.name)
 
     def locate_folders(self) -> tuple[str, str]:
         """Return the directories of pools and of ordinary volumes."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import struct
 import time
+from collections import deque
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing
 from datetime import datetime
@@ -15,6 +16,7 @@ from typing import Any
 import msgspec
 
 from ...interface import EngineRefused, OutputLine
+from ..client.hanging_calls import CallHangs, noticing_timeouts
 from ..client.sdk_internals import request
 
 _SECOND = 1_000_000_000
@@ -34,6 +36,10 @@ _MAX_PIECES = 256
 _TRIED_TAILS = (128, 8_192)
 _SCAN_S = 600.0
 """An engine sends nothing while it looks for a time."""
+TAIL_S = 2.0
+"""How long an engine may search for the last lines, before the whole log is read instead."""
+_SILENT_S = 5.0
+"""How long it may then send nothing. The restart of a crashed replica waits for its last lines."""
 
 
 def read_logs(
@@ -132,13 +138,39 @@ def _fetch_since(client: Any, id: str, since_ns: int) -> Iterator[list[Piece]]:
 
 
 def _fetch(client: Any, id: str, since_ns: int, tail: int | None) -> Generator[list[Piece], None, None]:
+    """Yield the pieces after that time, or at least the last `tail` of them. Raises EngineRefused if the log hangs."""
+    try:
+        with noticing_timeouts():
+            if tail is None:
+                yield from _request_pieces(client, id, since_ns, None, _SCAN_S if since_ns > 0 else client.timeout)
+            else:
+                yield from _fetch_tail(client, id, since_ns, tail)
+    except CallHangs as error:
+        raise EngineRefused("the container engine has not sent it in time") from error
+
+
+def _fetch_tail(client: Any, id: str, since_ns: int, tail: int) -> Iterator[list[Piece]]:
+    blocks = _request_pieces(client, id, since_ns, tail, TAIL_S)
+    try:
+        with client.hanging_tails.attempt(id):
+            first = next(blocks, [])
+    except CallHangs:
+        # Docker can still read a truncated log from its start.
+        yield list(deque(chain.from_iterable(_request_pieces(client, id, 0, None, _SILENT_S)), maxlen=tail))
+    else:
+        yield first
+        yield from blocks
+
+
+def _request_pieces(client: Any, id: str, since_ns: int, tail: int | None, timeout_s: float) -> Iterator[list[Piece]]:
     wanted = {"stdout": 1, "stderr": 1, "timestamps": 1, "since": since_ns // _SECOND}
     params = {**wanted, "tail": "all" if tail is None else tail}
-    timeout_s = _SCAN_S if tail is None else client.timeout
     with request(client, "GET", "/containers/{}/logs", id, params=params, stream=True, timeout=timeout_s) as answer:
         # Docker sends each line as a chunk of its own, which `iter_content` would return one by one.
         chunks = iter(partial(answer.raw.read, _READ_BYTES), b"")
         first = next(chunks, b"")
+        if first and (connection := answer.raw.connection) is not None and connection.sock is not None:
+            connection.sock.settimeout(max(timeout_s, client.timeout))  # The log does not hang, but may be slow.
         # With a terminal there are no frames, and each line starts with its time.
         parse = _parse_rows if first[:1].isdigit() else _parse_frames
         yield from parse(chain([first], chunks))

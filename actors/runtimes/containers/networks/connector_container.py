@@ -35,8 +35,10 @@ from ....storage.durable_files import PUBLIC, replace_file
 from ...interface import EngineConflict, EngineRefused
 from ...oom_scores import protection
 from ..client.api import EngineApi, EngineFailure
-from ..client.sdk_internals import read_last_output
+from ..client.detached_call import DetachedCall
+from ..client.hanging_calls import CallHangs
 from ..helper_containers import HelperContainers, ensure_image
+from ..logs.last_line import read_last_line
 from . import connector_request
 from .connector_checks import ConnectorPulse, run_inside
 from .connector_request import ADDRESSES, FOLDER, LABEL, RANKS, SERVICE_RANKS, program_of
@@ -51,6 +53,8 @@ _SOURCE = Path(__file__).parents[3] / "programs" / "connector"
 _AT_ONCE = 8
 """VXLANs without encryption are opened before they are needed, because a container takes longer to start."""
 _START_S, _TUNNELS_S, _LOOK_S = 60.0, 10.0, 0.05
+_REPORT_WAIT_S = 0.25
+"""A report that takes longer is used at the next look."""
 
 
 class ConnectorReport(msgspec.Struct, frozen=True, kw_only=True):
@@ -94,6 +98,19 @@ class ConnectorContainer:
         self._gateway = ""
         """The address of this machine in the connector's own network. Empty if that is on another one."""
         self.firewall = EngineFirewall(self._folder / "rules-seen")
+        self._reading = DetachedCall("connector-report", _REPORT_WAIT_S)
+        self._last_lines: dict[str, str] = {}
+        """The last line that was found in its log, by its life. Empty if the log was emptied before that."""
+
+    @property
+    def is_report_late(self) -> bool:
+        """Whether the last `report` was an earlier one, because its log is slow."""
+        return self._reading.is_behind
+
+    @property
+    def is_report_lost(self) -> bool:
+        """Whether its log was emptied before it was read. It only repeats its report after a change."""
+        return self._last_lines.get(self._life) == ""
 
     @property
     def is_silent(self) -> bool:
@@ -174,12 +191,17 @@ class ConnectorContainer:
 
     def report(self) -> ConnectorReport:
         """What it says about itself."""
-        with self._api.client() as client:
-            lines = read_last_output(client, self._name).decode(errors="replace").splitlines()
+        self._reading.run(self._read_log)
+        line = self._last_lines.get(self._life)
         try:
-            return msgspec.json.decode(lines[-1], type=ConnectorReport) if lines else ConnectorReport()
+            return msgspec.json.decode(line, type=ConnectorReport) if line else ConnectorReport()
         except msgspec.DecodeError:
             return ConnectorReport(problem="its connector has failed, and starts again")
+
+    def _read_log(self) -> None:
+        life = self._life
+        with suppress(EngineRefused), self._api.client() as client:  # A log that hangs says nothing new.
+            self._last_lines = {life: read_last_line(client, self._name) or self._last_lines.get(life, "")}
 
     def leave(self, network: str) -> None:
         """Otherwise, the engine would not remove the network."""
@@ -256,10 +278,14 @@ class ConnectorContainer:
         """When the connector has started. Empty if it does not run, or is one of an older version."""
         try:
             with self._api.client() as client:
-                found = client.inspect_container(self._name)
+                # One that is known to run is not worth a long wait, during which no replica could start.
+                inspect = client.inspect_briefly if self._life else client.inspect_container
+                found = inspect(self._name)
                 state, program = found["State"], found["Config"]["Labels"].get(PROGRAM)
                 runs = state["Running"] and not state["Restarting"]
                 return str(state["StartedAt"]) if runs and program == _program(addresses) else ""
+        except CallHangs:
+            return self._life
         except EngineFailure:
             return ""
 

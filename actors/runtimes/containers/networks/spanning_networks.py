@@ -410,11 +410,14 @@ class SpanningNetworks:
         self._report = self._connector.report()
         if self.api.is_podman and self._lacks_rules() and not lacked_rules:
             self._connector.give_up()  # Podman writes the rules of each network that the next one joins.
+        if self._connector.is_report_lost and self.addresses is not None and self.addresses.has_others():
+            self._connector.give_up()  # Its successor says which of the other hosts still serve.
         self._problem = self._problem_in(self._report, now_s)
         self.hear_serving(self._report.serving)
         lacks_server = any(not one.responds for place in self._joined.values() for one in place.others.values())
         has_fault = self._problem or self._report.no_addresses or self._report.cut_off or self._connector.is_silent
-        self._again_s = now_s + (_SOON_S if has_fault or lacks_server or self.faults.current else _REPORT_S)
+        is_urgent = has_fault or lacks_server or self.faults.current or self._connector.is_report_late
+        self._again_s = now_s + (_SOON_S if is_urgent else _REPORT_S)
 
     def _problem_in(self, told: ConnectorReport, now_s: float) -> str:
         """The problem that the connector has."""
