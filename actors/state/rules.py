@@ -211,3 +211,6 @@ class Rules(IntEnum):
     REPLACEMENTS_ARE_RECORDED = 19
     """The leader decides how the replicas of a service are replaced, and entries carry the result
     (`services/replacements.py`)."""
+    LOST_REPLICAS_RETURN = 19
+    """While an update is held or paused, lost replicas return with the version that ran, even if none is left
+    (`tables/version_that_ran.py`)."""

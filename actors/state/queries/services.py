@@ -24,6 +24,7 @@ from ..tables.kept_settings import complete_spec
 from ..tables.known_stacks import recall_stack
 from ..tables.services import Service, ServiceTable, version_of_stack
 from ..tables.tasks import NO_TASKS
+from ..tables.version_that_ran import as_placed
 from ..tasks import assignments
 from ..tasks.notices import notice_of
 from ..values.needs import Needs, needs_of
@@ -277,7 +278,17 @@ class ServiceQueries:
         version = None if found is None else self._tables.version_to_start(found)
         if found is None or version is None:
             return None
+        if version != found.template and is_in_way_of_step(found, self._tables):
+            version = found.template  # The old replicas end, and do not return.
         return assignments.template_of_version(self._tables.services.all, found, version)
+
+    def find_older_placement(self, service: str) -> ServiceSpec | None:
+        """Return the spec by which additional replicas are placed, if that is not the current one."""
+        found = self._tables.services.find(service)
+        if found is None or found.update is None:
+            return None
+        placed = as_placed(self._tables, found)
+        return None if placed is found else placed.located
 
     def count_stopped(self, service: str) -> int:
         """Count the replicas that wait because somebody has stopped or removed their containers."""

@@ -11,6 +11,7 @@ from ..specs.service import has_docker_networks, wanted_runtime
 from ..tables.cluster_tables import ClusterTables
 from ..tables.pre_start import find_owner, steps_of, stops_for_steps, takes_turns
 from ..tables.services import Service, ServiceTable, has_finished, jobs_under_way
+from ..tables.version_that_ran import BY_STEP
 from ..values.task_states import TaskState
 
 LONGEST_CIRCLE = 50
@@ -32,9 +33,18 @@ def _list_conditions(service: Service, tables: ClusterTables) -> Iterable[tuple[
     jobs = [tables.services.find(name) for name, condition in conditions if condition == "completed"]
     awaited = [job.name for job in jobs if job is not None and job.rerun == "begun" and job.replicas]
     if jobs and takes_turns(service, tables.services):
-        awaited += jobs_under_way(service, tables.services)
-        awaited += [step.name for step in steps_of(service, tables.services) if step.placed]
+        if not _may_return_before_steps(service, tables):
+            awaited += jobs_under_way(service, tables.services)
+        is_opened = service.last_started == BY_STEP and service.is_paused
+        awaited += [step.name for step in steps_of(service, tables.services) if step.placed or is_opened]
     return [(name, "completed") for name in dict.fromkeys(awaited)]
+
+
+def _may_return_before_steps(service: Service, tables: ClusterTables) -> bool:
+    """Check whether the version that ran may start again, because the turn of the steps has not come."""
+    if service.spec.pre_start_of or tables.version_to_start(service) in (None, service.template):
+        return False
+    return not is_in_way_of_step(service, tables)
 
 
 def _unmet_for_step(step: Service, tables: ClusterTables) -> tuple[str, ...]:

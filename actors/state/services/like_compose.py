@@ -15,6 +15,7 @@ from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
 from ..tables.tasks import Tasks
+from ..tables.version_that_ran import is_decided_here
 from ..values.changes import Change
 from ..values.like_compose import KeptSlot, LikeCompose
 from ..values.number_runs import Mask
@@ -69,12 +70,19 @@ def list_kept_slots(tables: ClusterTables, node: int) -> tuple[KeptSlot, ...]:
     engine = tables.nodes.engine_of(node)
     for service in filter(_keeps_containers, tables.services):
         waiting = _find_nodes_with_data(tables, service).items()
-        kept += [(service.name, slot, service.template) for slot, has_data in waiting if has_data[node]]
+        version = _version_of_restarts(tables, service) if waiting else service.template
+        kept += [(service.name, slot, version) for slot, has_data in waiting if has_data[node]]
         starting = tables.replicas_of(service).before(TaskState.RUNNING)
         kept += [
             (service.name, task.slot, task.version) for task in starting if tables.nodes.engine_of(task.node) == engine
         ]
     return tuple(kept)
+
+
+def _version_of_restarts(tables: ClusterTables, service: Service) -> int:
+    """Return the version whose containers are started again. While an update is held, that is the one that ran."""
+    older = tables.version_to_start(service) if is_decided_here(tables, service) and not service.is_paused else None
+    return older or service.template
 
 
 def _find_nodes_with_data(tables: ClusterTables, service: Service) -> dict[int, Mask]:

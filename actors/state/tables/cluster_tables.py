@@ -29,7 +29,7 @@ from ..values.settings import Settings
 from ..values.task_states import TaskState
 from ..values.volume_backups import SshKey
 from ..values.volume_sharing import DeclaredVolume
-from . import restarted_nodes, restarts, volume_places
+from . import restarted_nodes, restarts, version_that_ran, volume_places
 from .databases import DatabaseTable, UpgradeTable
 from .history import HistoryTable
 from .known_stacks import adopt_takeovers
@@ -124,6 +124,8 @@ class ClusterTables:
         self.volumes.lists_volumes = self.rules >= Rules.VOLUMES_ARE_LISTED
         if before < Rules.DIRECTORIES_ARE_DATA <= self.rules:
             volume_places.adopt_directories(self)
+        if before < Rules.LOST_REPLICAS_RETURN <= self.rules:
+            version_that_ran.adopt_starts(self)
 
     def add_service(self, name: str) -> Service:
         """A new service, which follows the rules in effect, and inherits the data of a removed one with its name."""
@@ -234,17 +236,25 @@ class ClusterTables:
         return len(replicas)
 
     def version_to_start(self, service: Service) -> int | None:
-        """The template of additional tasks. While an update is paused, it is that of the previous version. While it
-        waits for a job, it is that of the existing replicas, or None if there are none. Also None if that version has
-        other volumes, because replicas are placed by those of the current one."""
-        version = self._version_to_start(service)
+        """The template of additional tasks. While an update is held or paused, it is the one that ran. None if they
+        have to wait, also if that version has other volumes than those by which they would be placed."""
+        if service.update is None:
+            return service.template
+        if version_that_ran.is_decided_here(self, service):
+            version = version_that_ran.choose_version(self, service)
+        else:
+            version = self._version_to_start(service)
+        if version == service.template:
+            return version
         if version is not None and service.changes_standbys_since(version):
             return service.template  # Members and other replicas never run side by side.
         if version is None or self.rules < Rules.VOLUMES_ARE_RECORDED:
             return version
-        return version if volume_places.volumes_at(service, version) == service.volumes else None
+        placed = version_that_ran.as_placed(self, service)
+        return version if volume_places.volumes_at(service, version) == placed.volumes else None
 
     def _version_to_start(self, service: Service) -> int | None:
+        """The same for jobs, for updates that proceed, and under older rules."""
         # Replicas are placed by the needs of the current version, so these must be the same.
         previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused else None
         if previous is not None and not is_unproven(service, previous[0]) and needs_of(previous[1]) == service.needs:

@@ -138,6 +138,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """The `at_ms` of its last deployment, even if that has changed nothing."""
     restarted_templates: tuple[int, ...] = ()
     """The versions that only differ by restarts in the same containers (`state/tables/restarts_in_place.py`)."""
+    last_started: int = 0
+    """The template that an update has last started, or 0 if none has (`state/tables/version_that_ran.py`)."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""

@@ -15,6 +15,7 @@ from ..tables import exit_history, gpus, restarts, volume_places
 from ..tables.node_filters import within_limit
 from ..tables.services import Service, at_a_time
 from ..tables.tasks import Tasks
+from ..tables.version_that_ran import as_placed
 from ..values.changes import Change
 from ..values.commands import AddReplica, RebalanceMove
 from ..values.needs import Needs
@@ -109,8 +110,9 @@ def _start(
     beyond the desired number."""
     slots = expand(starts[:, 0], starts[:, 1])
     nodes = starts[:, 2].repeat(starts[:, 1])
-    fits = _may_go(tables, service, slots, nodes)
-    needs, masks = service.needs, np.zeros(slots.size, dtype=np.int64)
+    placed_as = service if service.update is None else as_placed(tables, service)
+    fits = _may_go(tables, placed_as, slots, nodes)
+    needs, masks = placed_as.needs, np.zeros(slots.size, dtype=np.int64)
     if devices.size:
         masks = np.repeat(devices, starts[:, 1])
     if needs.gpus:
@@ -136,13 +138,13 @@ def _start(
     if version is None:
         return
     slots, nodes = slots[fits], nodes[fits]
-    kept = _within_capacity(tables, service, nodes, placed)
+    kept = _within_capacity(tables, placed_as, nodes, placed)
     if needs.gpus:
         kept[kept] = gpus.accepted(tables.nodes.room().gpu_free(), needs, nodes[kept], masks[fits][kept])
-    if service.volumes and tables.rules >= Rules.VOLUMES_ARE_RECORDED:
+    if placed_as.volumes and tables.rules >= Rules.VOLUMES_ARE_RECORDED:
         places = zip(slots[kept].tolist(), nodes[kept].tolist(), strict=True)
         claim = standbys.claim if service.spec.standbys else volume_places.claim
-        kept[kept] = [claim(tables, service, slot, node) for slot, node in places]
+        kept[kept] = [claim(tables, placed_as, slot, node) for slot, node in places]
     slots, nodes = slots[kept], nodes[kept]
     updated = _updated(tables, service, lost)
     replaced = lost.in_slots(slots)

@@ -12,7 +12,7 @@ from ..older_rollbacks import deployments
 from ..rules import Rules
 from ..services import host_faults, jobs, like_compose, outcomes, served, updates
 from ..specs.service import restart_of
-from ..tables import exit_history, restarts, volume_places
+from ..tables import exit_history, restarts, version_that_ran, volume_places
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, is_completed
 from ..tables.tasks import Tasks, TaskTable
@@ -37,6 +37,8 @@ def take_reports(tables: ClusterTables, change: Change, reports: list[tuple[int,
         if replicas := reported[changed].desired():
             tables.count_running(replicas.on(tables.nodes.ready), sign)
     tables.tasks.set_state(reported, states, tables.clock_ms)
+    if tables.rules >= Rules.LOST_REPLICAS_RETURN:
+        version_that_ran.record_starts(tables, reported)
     if tables.volumes.places:
         volume_places.take_report(tables, reported)
         volume_move_commands.take_report(tables, change, reported)
@@ -115,6 +117,9 @@ def _record(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints)
         if stopped.any():
             service.set_restarts(restarts.interrupted(service.restarts, slots[stopped], now_ms))
             current &= ~stopped
+    if version_that_ran.is_decided_here(tables, service) and not service.is_paused:
+        _delay_restarts(tables, service, ended, ran_ms)
+        return
     if not current.any():
         return
     slots, succeeded, ran_ms = slots[current], states[current] == TaskState.COMPLETE, ran_ms[current]
@@ -145,6 +150,17 @@ def _record(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints)
         )
         service.set_restarts(known)
         service.recent = recent
+
+
+def _delay_restarts(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints) -> None:
+    """Replicas have ended while an update is held. Their slots get the usual delays, but are never given up, because
+    the new version needs them. `version_that_ran.py` decides whether the old one returns."""
+    policy = restart_of(service.spec, is_real=bool(ended.on(tables.nodes.is_real)))
+    policy = msgspec.structs.replace(policy, condition="any", max_attempts=0)
+    by_itself = ended.states != TaskState.SHUTDOWN
+    rows = restarts.interrupted(service.restarts, ended.slots[~by_itself], tables.clock_ms)
+    slots, succeeded = ended.slots[by_itself], ended.states[by_itself] == TaskState.COMPLETE
+    service.set_restarts(restarts.ended(rows, slots, succeeded, ran_ms[by_itself], policy, False, tables.clock_ms))
 
 
 def _were_surplus(tables: ClusterTables, service: Service, ended: Tasks) -> bool:

@@ -1,0 +1,164 @@
+"""Which version replaces a lost replica while an update is held or paused: the one that ran.
+
+The exception is a service with data that stops first. Once a newer version or its `pre_start` step has opened that
+data, an older program could damage it. `Service.last_started` records who has.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from ..rules import Rules
+from ..specs.update_defaults import update_policy
+from ..specs.volumes import SLOT, starts_first
+from ..values.needs import needs_of
+from ..values.task_states import TaskState
+from . import exit_history, restarts
+from .pre_start import find_owner, stops_for_steps, takes_turns
+from .services import Service, jobs_under_way
+from .tasks import Tasks
+from .versions import is_unproven, older_templates
+
+if TYPE_CHECKING:
+    from .cluster_tables import ClusterTables
+
+BY_STEP = -1
+"""As `Service.last_started`: a `pre_start` step has opened the data, and no replica has started since."""
+
+
+def is_update_held(tables: ClusterTables, service: Service) -> bool:
+    """Check whether no replica of the new version may start yet."""
+    return bool(jobs_under_way(service, tables.services))
+
+
+def is_decided_here(tables: ClusterTables, service: Service) -> bool:
+    """Check whether `choose_version` applies. A job is not repeated with an older version."""
+    if service.update is None or tables.rules < Rules.LOST_REPLICAS_RETURN or service.spec.is_job:
+        return False
+    return service.is_paused or is_update_held(tables, service)
+
+
+def choose_version(tables: ClusterTables, service: Service) -> int | None:
+    """Choose the template of additional replicas. None if they have to wait for the update."""
+    version = find_version_that_ran(tables, service)
+    if service.is_paused:
+        is_placeable = version is not None and (_needs_the_same(service, version) or _is_untouched(tables, service))
+        return version if is_placeable else service.template
+    if version is not None and not has_ended_for_good(service, version):
+        return version
+    if takes_turns(service, tables.services):
+        return service.template  # Its dependencies hold it back until the steps have run.
+    return max(tables.replicas_of(service).not_of_version(service.template).version_numbers(), default=None)
+
+
+def find_version_that_ran(tables: ClusterTables, service: Service) -> int | None:
+    """Find the template that ran before the unfinished update, and may still run on the service's data."""
+    update, last = service.update, service.last_started
+    if update is None or service.previous is None or last == BY_STEP:
+        return None
+    previous, spec = service.previous
+    has_run = bool(spec.replicas) and (update.previous_ran or not is_unproven(service, previous))
+    if has_run and (last in (0, previous) or not _is_data_taken_over(tables, service, previous)):
+        return previous
+    if service.template < previous and last in (0, service.template):
+        return service.template  # The update undoes one that has never started.
+    return last if _was_overtaken_while_running(service, last) else None
+
+
+def _is_data_taken_over(tables: ClusterTables, service: Service, previous: int) -> bool:
+    """Check whether the version that has started last keeps the previous one away from the data."""
+    if not service.is_bound_to_data or starts_first(service.located, update_policy(service)):
+        return False
+    if tables.replicas_of(service).of_version(previous).on(tables.nodes.ready):
+        return False  # Both use it already.
+    # With data for each slot, a paused update leaves every slot with its own version (`plan_execution.py`).
+    has_separate_data = service.replicas > 1 and all(SLOT in name for name in service.volumes)
+    return not (service.is_paused and has_separate_data)
+
+
+def _was_overtaken_while_running(service: Service, version: int) -> bool:
+    """Check whether a version was only denied the end of its monitoring, by the update that is unfinished now."""
+    if service.update is None or version == service.template or version not in older_templates(service):
+        return False
+    ends = exit_history.rows_of(service.history)
+    is_earlier = ends[:, exit_history.AT] <= service.update.started_ms
+    return not (is_earlier & (ends[:, exit_history.VERSION] == version)).any()
+
+
+def has_ended_for_good(service: Service, version: int) -> bool:
+    """Check whether the last replica had this version, and has ended in a way that its policy does not restart."""
+    last = next(iter(exit_history.newest(service.history, 1)), None)
+    if last is None or last.version != version or last.state == TaskState.SHUTDOWN:
+        return False
+    policy = service.spec.restart
+    if last.state == TaskState.COMPLETE and policy.condition != "any":
+        return True
+    has_exited = any(exit.task == last.task and exit.code is not None for exit in service.exits)
+    if has_exited and policy.condition == "none":
+        return True
+    return 0 < policy.max_attempts < restarts.attempts(service.restarts).get(last.slot, 0)
+
+
+def as_placed(tables: ClusterTables, service: Service) -> Service:
+    """Return the service by which additional replicas are placed. That is a copy if they have an older version, which
+    needs other volumes, ports or resources."""
+    if not is_decided_here(tables, service) or not _is_untouched(tables, service):
+        return service
+    version = choose_version(tables, service)
+    if version is None or version == service.template or service.changes_standbys_since(version):
+        return service
+    older = service.template_at(version)
+    reservations = replace(older.reservations, slots=service.size)
+    spec = replace(service.spec, reservations=reservations, ports=older.ports, volumes=older.volumes)
+    return service if spec == service.spec else replace(service, spec=spec)
+
+
+def _needs_the_same(service: Service, version: int) -> bool:
+    older = service.template_at(version)
+    return needs_of(replace(older, reservations=replace(older.reservations, slots=service.size))) == service.needs
+
+
+def _is_untouched(tables: ClusterTables, service: Service) -> bool:
+    """Check that a paused update has given no slot to its version for good, so that all starts have the older one."""
+    if not service.is_paused:
+        return True
+    if tables.replicas_of(service).of_version(service.template):
+        return False
+    has_failed_slots = bool(exit_history.slots_of(service.history, service.template).size)
+    return not has_failed_slots or starts_first(service.located, update_policy(service))
+
+
+def record_starts(tables: ClusterTables, reported: Tasks) -> None:
+    """Record which services have started their current version, or a step, according to these reports."""
+    for number in reported.service_numbers():
+        service = tables.services.all[number]
+        if not service.spec.pre_start_of and (service.update is None or service.last_started == service.template):
+            continue
+        started = reported.of_services([number]).at_least(TaskState.STARTING).before(TaskState.REJECTED)
+        if service.spec.pre_start_of:
+            if started:
+                _record_step(tables, service)
+        elif started.of_version(service.template):
+            service.last_started = service.template
+
+
+def _record_step(tables: ClusterTables, step: Service) -> None:
+    owner = find_owner(step, tables.services)
+    if owner is not None and owner.update is not None and stops_for_steps(owner, tables.services):
+        owner.last_started = BY_STEP
+
+
+def adopt_starts(tables: ClusterTables) -> None:
+    """Older rules have not recorded starts. Unless older replicas remain, assume that the new version has begun."""
+    for service in tables.services:
+        if service.update is None or service.update.completed_ms is not None:
+            continue
+        older = tables.replicas_of(service).not_of_version(service.template)
+        if older:
+            service.last_started = max(tables.replicas_of(service).version_numbers())
+        elif stops_for_steps(service, tables.services):
+            service.last_started = BY_STEP
+        else:
+            service.last_started = service.template
