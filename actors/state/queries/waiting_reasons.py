@@ -25,6 +25,7 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.node_filters import NodeFilters
 from ..tables.services import Service
 from ..tables.tasks import Tasks
+from ..tables.version_that_ran import as_placed
 from ..tasks.notices import notice_of
 from ..values.records import Pending, ServiceRecord
 from ..values.task_states import TaskState
@@ -56,7 +57,7 @@ def _why_pending(service: Service, tables: ClusterTables, now_ms: int | None, *,
     services, and ignores the room that they keep."""
     by = tables.preempted.get(service.number)
     delay = why_held_back(service, tables, now_ms, is_recorded=is_recorded)
-    delay = delay or _why_no_node(service, tables, is_recorded=is_recorded)
+    delay = delay or _why_no_node(as_placed(tables, service), tables, is_recorded=is_recorded)
     return delays.Preempted(by=by, delay=delay) if by else delay
 
 
@@ -88,7 +89,8 @@ def why_held_back(
     database = placed_database(tables.volumes, service.name)
     if database is not None and (found := dict(obstacles(database, tables))):
         return delays.MembersWait(found)
-    away = cannot_start(service, tables) if service.volumes and database is None else None
+    placed = as_placed(tables, service)
+    away = cannot_start(placed, tables) if placed.volumes and database is None else None
     if away is not None:
         is_busy = tables.volumes.moving.is_blocked(away.volume) and not is_recorded
         kind = delays.DataBusy if is_busy else delays.DataAway

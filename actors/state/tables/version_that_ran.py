@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from ..rules import Rules
+from ..specs.service import ServiceSpec
 from ..specs.update_defaults import update_policy
 from ..specs.volumes import SLOT, starts_first
 from ..values.needs import needs_of
@@ -44,7 +45,9 @@ def choose_version(tables: ClusterTables, service: Service) -> int | None:
     """Choose the template of additional replicas. None if they have to wait for the update."""
     version = find_version_that_ran(tables, service)
     if service.is_paused:
-        is_placeable = version is not None and (_needs_the_same(service, version) or _is_untouched(tables, service))
+        if version is None:
+            return service.template
+        is_placeable = needs_of(_spec_of(service, version)) == service.needs or _is_untouched(tables, service)
         return version if is_placeable else service.template
     if version is not None and not has_ended_for_good(service, version):
         return version
@@ -109,15 +112,17 @@ def as_placed(tables: ClusterTables, service: Service) -> Service:
     version = choose_version(tables, service)
     if version is None or version == service.template or service.changes_standbys_since(version):
         return service
-    older = service.template_at(version)
-    reservations = replace(older.reservations, slots=service.size)
-    spec = replace(service.spec, reservations=reservations, ports=older.ports, volumes=older.volumes)
+    older = _spec_of(service, version)
+    spec = replace(service.spec, reservations=older.reservations, ports=older.ports, volumes=older.volumes)
     return service if spec == service.spec else replace(service, spec=spec)
 
 
-def _needs_the_same(service: Service, version: int) -> bool:
-    older = service.template_at(version)
-    return needs_of(replace(older, reservations=replace(older.reservations, slots=service.size))) == service.needs
+def _spec_of(service: Service, version: int) -> ServiceSpec:
+    """Return the template of a version with the size of its replicas, which templates lack."""
+    if service.previous is not None and service.previous[0] == version:
+        return service.previous[1]
+    template = service.template_at(version)
+    return replace(template, reservations=replace(template.reservations, slots=service.size))
 
 
 def _is_untouched(tables: ClusterTables, service: Service) -> bool:
