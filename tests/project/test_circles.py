@@ -17,7 +17,8 @@ ONE_OBJECT = {
     "actors/raft": "core changing elections read_index replication roles snapshots",
     "actors/system": "system actor cell context plain_actors pykka_bridge supervision virtual waits standard_waits "
     "one_clock",
-    "actors/state/tables": "cluster_tables restarted_nodes successors volume_places  services reserved_room",
+    "actors/state/tables": "cluster_tables restarted_nodes successors version_that_ran volume_places "
+    "services reserved_room",
     "actors/state/queries": "queries services waiting_reasons",
 }
 
