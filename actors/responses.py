@@ -452,6 +452,8 @@ class CronView(NextRun):
     runs: int
     left_out: int
     missed: int
+    blocked: NotRequired[int]
+    """How many runs were skipped because the last one had not finished."""
 
 
 class PullView(TypedDict):

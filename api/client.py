@@ -37,6 +37,7 @@ from .calling.drains import DrainReader
 from .calling.explanations import explaining_errors
 from .calling.http_client import Answer
 from .calling.output import OutputVerbs
+from .calling.replicas import REPLICA
 from .calling.rollouts import RolloutReader, read_removal
 
 if TYPE_CHECKING:
@@ -146,8 +147,15 @@ class Client(OutputVerbs):
         return self._act_on_services("rollback", services, within, _rollback_body(to_release, confirm=confirm))
 
     def restart_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
-        """Restart all replicas of services, as in an update."""
-        return self._act_on_services("restart", services, within)
+        """Restart all replicas of services, as in an update, or replace single ones, such as `web.2`. For a cron
+        service, replace the run that is in progress."""
+        change = self._begin_change("restart", within)
+        changed = []
+        for name in listed(services):
+            service, slot = self._find_service(name) if REPLICA.fullmatch(name) else (name, None)
+            body = None if slot is None else {"slot": slot}
+            changed.append(self._send(change, "POST", path_of("services", service, "restart"), body))
+        return self._await_rollout(change, changed)
 
     def stop_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
         """Stop all replicas of services, and keep their specs and data. With `within`, wait until they have ended."""

@@ -862,6 +862,19 @@ KINDS: Mapping[str, Kind] = {
         command=LOGS,
         fails_after_s=0,
     ),
+    "run-hangs": Kind(
+        severity="warning",
+        sentence="A run of {service} has blocked its schedule for {time}.",
+        reason="It has caused {runs} to be skipped.{usual} Set time_limit_s to end such runs automatically. A restart "
+        "replaces this one.",
+        command="raftyard restart {service}",
+    ),
+    "memory-kills": Kind(
+        severity="warning",
+        sentence="{service} keeps running out of memory.",
+        reason="It was killed {times}, most recently because {cause}. {reason}",
+        command="raftyard stats --since 24h",
+    ),
     "out-of-memory": Kind(
         severity="notice", sentence="{service} was killed, because {cause}.", command="raftyard stats"
     ),

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from urllib.parse import quote
 
 from ..responses import HealthView, ProblemView
-from ..state.values.notifications import GRADES, ToldProblem, divide_subject
+from ..state.values.notifications import GRADES, Notifying, ToldProblem, divide_subject
 
 LASTS_S = 60.0
 NOTIFIED_S = 2 * LASTS_S
@@ -71,15 +71,32 @@ class LastingProblems:
         return now_s - last_s >= told.calm_s and cluster_of(told.subject) not in self._unknown
 
 
-def is_well(clusters: Mapping[str, HealthView], heartbeats: Collection[str]) -> bool:
-    """Whether the heartbeats with these names may be sent. Their own failures do not prevent the next attempt."""
-    return all(
-        one["severity"] == "notice"
-        or one["kind"] == "plain-http"
-        or (one["kind"] == "receiver-away" and one.get("about") in heartbeats)
-        for health in clusters.values()
-        for one in health["problems"]
-    )
+def is_well(clusters: Mapping[str, HealthView], known: Notifying) -> bool:
+    """Whether heartbeats may be sent. Their own failures do not prevent the next attempt. Nor does a warning that
+    somebody has been told of, because a monitor that is already alarmed would not report an outage."""
+    heartbeats = [receiver.name for receiver in known.receivers if receiver.is_heartbeat]
+    arrived = _list_arrived(known)
+
+    def is_harmless(problem: ProblemView, cluster: str) -> bool:
+        if problem["severity"] == "notice" or problem["kind"] == "plain-http":
+            return True
+        if problem["kind"] == "receiver-away":
+            return problem.get("about") in heartbeats
+        is_told = all(arrived.get(affected, -1) >= _grade(problem) for affected in _affected_by(problem, cluster))
+        return problem["severity"] == "warning" and is_told
+
+    return all(is_harmless(problem, cluster) for cluster, health in clusters.items() for problem in health["problems"])
+
+
+def _list_arrived(known: Notifying) -> dict[str, int]:
+    """Return the worst grade of everything whose problem has reached a receiver that still answers."""
+    readers = {receiver.name for receiver in known.readers if not receiver.problem}
+    lacking: dict[str, set[str]] = {}
+    for notification in known.waiting:
+        for problem in notification.problems:
+            lacking.setdefault(problem.subject, set()).update(notification.receivers)
+    arrived = [divide_subject(told) for told in known.told if readers - lacking.get(told.subject, set())]
+    return dict(sorted(arrived))
 
 
 def cluster_of(subject: str) -> str:

@@ -36,7 +36,7 @@ from ..state.queries.waiting_reasons import Obstacle, obstacle
 from ..state.specs.directories import is_directory
 from ..state.specs.update_defaults import has_canary
 from ..state.tables import restarts
-from ..state.tables.exit_history import EXITS_KEPT, KEPT, Exit
+from ..state.tables.exit_history import KEPT, Exit
 from ..state.tables.tasks import Tasks
 from ..state.tables.volumes import name_nodes
 from ..state.values.records import ServiceRecord, UpdateStatus
@@ -46,6 +46,8 @@ from .allowing import refused, with_joint_setting
 from .crashes import ENDS, Loop, worst_loop
 from .images import describe_denial, explained, without_answer
 from .kinds import INSPECT, problem
+from .replicas.cron_runs import find_hanging_run
+from .replicas.memory_kills import list_kills
 from .words import counted, has, sentence, some, span
 
 OUTPUT_LINES = 4
@@ -54,7 +56,6 @@ EXPLAINED = 100
 DELAYED_S = 15
 """After this time, a service that waits for its restart is down, although it may have crashed only once."""
 POOL_WAIT_S = 30
-KILL_SHOWN_S = 600
 
 
 class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
@@ -92,6 +93,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """What a node reports about one of its replicas."""
     loop: Loop | None = None
     """Of replicas that keep ending."""
+    attempts: int = 0
+    """How often the replica of that loop has ended in a row, as `ps` counts. The loop only has its last ends."""
     exit: Exit | None = None
     """How the last replica ended, if it did not run or was not restarted."""
     is_rejected: bool = False
@@ -215,6 +218,8 @@ def _loop(service: ServiceFacts) -> Found:
     if loop is None or (service.is_job and not loop.is_crash):
         return None
     times = f"{counted(loop.count, 'time')} within {span(loop.span_ms / 1_000)}"
+    if service.attempts > loop.count:
+        times = f"{service.attempts:,} times, the last {times}"
     kind = "crashing" if loop.is_crash else "ends-repeatedly"
     how = "" if service.exit is None else f", most recently with {_how(service.exit)}"
     found = problem(kind, service=service.name, times=times, exit=how, age_s=service.exit_age_s)
@@ -454,18 +459,16 @@ def service_problems(state: ClusterState, now_ms: int) -> list[ProblemView]:
                 refusals[record.name] = refusal
     joint = with_joint_setting(refusals)
     problems = [one | {"reason": joint[one["service"]].advice} if one["service"] in joint else one for one in problems]
-    return [*problems, *_list_kills(state, now_ms)]
+    crashing = [one["service"] for one in problems if one["kind"] == "crashing"]
+    return [*problems, *list_kills(state, now_ms, crashing), *_list_hanging_runs(state, now_ms)]
 
 
-def _list_kills(state: ClusterState, now_ms: int) -> Iterator[ProblemView]:
-    """Name the services that have run out of memory lately. Once they run again, nothing else would show it."""
+def _list_hanging_runs(state: ClusterState, now_ms: int) -> Iterator[ProblemView]:
     for service in state.service_table():
-        kills = {exit.task: cause for exit in service.exits if (cause := read_kill(exit.reason))}
-        ended = state.history(service.name, EXITS_KEPT) if kills else ()
-        last = next((past for past in ended if past.task in kills), None)
-        if last is not None and (age_s := (now_ms - last.at_ms) / 1_000) < KILL_SHOWN_S:
-            cause = kills[last.task]
-            yield problem("out-of-memory", service=service.name, cause=str(cause), reason=cause.advice, age_s=age_s)
+        if service.cron is None or not service.cron.blocked or not state.running_count(service.name):
+            continue
+        if not service.spec.time_limit_s and (found := find_hanging_run(service.name, service.cron, now_ms)):
+            yield found
 
 
 def still_simulated(services: Iterable[ServiceRecord]) -> Iterator[ProblemView]:
@@ -561,6 +564,7 @@ def _with_ends(facts: ServiceFacts, state: ClusterState, record: ServiceRecord, 
         return facts
     replicas = state.desired_tasks(record.name)
     loop = _worst_loop(state, record, replicas, now_ms)
+    attempts = 0 if loop is None else restarts.attempts(state.restarts(record.name)).get(loop.slot, 0)
     last = newest[0] if newest[0].version >= record.template else None
     is_rejected = last is not None and last.state == TaskState.REJECTED and _is_missing(record, replicas, last.slot)
     exits = state.exits(record.name)
@@ -573,6 +577,7 @@ def _with_ends(facts: ServiceFacts, state: ClusterState, record: ServiceRecord, 
     return msgspec.structs.replace(
         facts,
         loop=loop,
+        attempts=attempts,
         waits_for_restart=has_crashed and slot in restarts.slots_of(state.restarts(record.name), restarts.WAITS),
         is_rejected=is_rejected,
         exit=exit,

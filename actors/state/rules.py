@@ -214,3 +214,7 @@ class Rules(IntEnum):
     LOST_REPLICAS_RETURN = 19
     """While an update is held or paused, lost replicas return with the version that ran, even if none is left
     (`tables/version_that_ran.py`)."""
+    REPLICAS_RESTART_ALONE = 19
+    """A restart can replace a single replica (`services/single_restarts.py`), or the run of a cron service."""
+    RUNS_AND_KILLS_ARE_COUNTED = 19
+    """Services record how long their cron runs take, and when they ran out of memory."""

@@ -127,7 +127,7 @@ OPTIONS = {
     "start": {"--wait-timeout": "write `raftyard start --wait --timeout 60`"},
     "restart": {"-t": _GRACE, "--no-deps": "dependent services only restart if their depends_on says so; omit it"},
     "scale": {"--no-deps": _OMIT},
-    "logs": {"--index": _INDEX, "--until": _UNTIL, "--no-log-prefix": "use --json, which has the text in a field"},
+    "logs": {"--index": _INDEX, "--no-log-prefix": "use --json, which has the text in a field"},
     "events": {"--until": _UNTIL},
     "ps": {
         "--services": "use `raftyard stack inspect STACK -q`",

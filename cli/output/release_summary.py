@@ -50,7 +50,7 @@ def describe_failure(stack: str, rollout: RolloutView) -> Iterator[str]:
         yield from [f"  | {line}" for line in output.split("\n") if line]
         headline = ""
     for problem in rollout["problems"]:
-        if problem["kind"] == "out-of-memory" and problem["service"] not in failed:
+        if problem["kind"] in ("out-of-memory", "memory-kills") and problem["service"] not in failed:
             yield f"{problem['sentence']} {problem['reason']}"
     yield from _align_services(stack, {one["name"]: one["outcome"] for one in rollout["services"] if "outcome" in one})
     if any(verdict.get("cause") == "rolled-back" for verdict in rollout["services"]):

@@ -69,14 +69,18 @@ def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: f
 
     Replicas restart as in a rolling update. After `up`, those that stop first keep their containers and files; use
     `up --force-recreate` for new ones. Stopped services are started.
+
+    NAME can also be one replica, such as web.2, which is replaced, or a cron service, whose run is.
     """
-    matches = selection.resolve_services(client)
+    matches = selection.resolve_services(client, allows_replicas=True)
     changed = _start_services(client, [match.service for match in matches if match.service.get("is_stopped")])
-    for service, _, is_named in matches:
+    for service, slot, is_named in matches:
         is_step = "pre_start_of" in service["spec"]  # As in Compose, a restart does not repeat these.
         if not service.get("is_stopped") and (is_named or (can_restart(service) and not is_step)):
-            changed += map(dict, client.restart_service(service["name"]))
-            click.echo(f"{service['name']} restarts, version {changed[-1]['version']}")
+            name = service["name"] if slot is None else f"{service['name']}.{slot}"
+            changed += map(dict, client.restart_service(name))
+            is_version = changed[-1]["version"] != service["version"]
+            click.echo(f"{name} restarts" + (f", version {changed[-1]['version']}" if is_version else ""))
     for line in selection.list_changed_files(client, [match.service for match in matches]):
         click.echo(f"raftyard: warning: {line}", err=True)
     if is_waiting and changed:

@@ -40,13 +40,13 @@ class Selection(NamedTuple):
         matches = [match for name in self.names for match in self._resolve_name(client, name)]
         return list({(match.service["name"], match.slot): match for match in matches}.values())
 
-    def resolve_services(self, client: Client) -> list[Selected]:
-        """Look up the names for a command that needs whole, existing services."""
+    def resolve_services(self, client: Client, *, allows_replicas: bool = False) -> list[Selected]:
+        """Look up the names for a command that needs existing services, and usually whole ones."""
         matches = self.resolve(client)
         for service, slot, _ in matches:
             if service.keys() == {"name"}:
                 service.update(client.service(service["name"]))  # The server's error says what to do.
-            if slot is not None:
+            if slot is not None and not allows_replicas:
                 raise Invalid(f"{service['name']}.{slot} is a single replica; name its service, {service['name']}")
         return matches
 

@@ -27,6 +27,7 @@ from raftyard.actors.problems.domains import (
 )
 from raftyard.actors.problems.engines import engine_problems
 from raftyard.actors.problems.kinds import problem
+from raftyard.actors.problems.replicas.cron_runs import find_hanging_run
 from raftyard.actors.problems.services import ServiceFacts, problem_of, still_simulated
 from raftyard.actors.problems.single_hosts import single_host_note
 from raftyard.actors.problems.standbys import standby_problems
@@ -39,6 +40,7 @@ from raftyard.actors.state.specs.service import HostPort, ServiceSpec, UpdatePol
 from raftyard.actors.state.tables.exit_history import Exit
 from raftyard.actors.state.tables.services import Service
 from raftyard.actors.state.tables.volume_moves import VolumeMove
+from raftyard.actors.state.values.records import CronStatus
 from raftyard.actors.state.volumes.problems import DataProblem
 
 EXIT = Exit(task=7, slot=1, code=1, reason="exit code 1\nno database")
@@ -441,6 +443,12 @@ EXAMPLES = {
     ),
     "The last update of web failed and was rolled back.": service(
         update="rollback_completed", update_message="1 of 3 replicas failed; rolled back"
+    ),
+    "A run of report has blocked its schedule for 20 minutes.": find_hanging_run(
+        "report", CronStatus(blocked=4, durations_ms=(9_000,)), 1_200_000
+    ),
+    "db keeps running out of memory.": problem(
+        "memory-kills", service="db", times="2 times within 1 hour", cause="its host ran out of memory"
     ),
     "db was killed, because its host ran out of memory.": problem(
         "out-of-memory", service="db", cause="its host ran out of memory", reason="Free some memory on that host."

@@ -185,7 +185,7 @@ class Notifications(Part):
     def _beat(self, known: Notifying, clusters: dict[str, HealthView]) -> None:
         """The heartbeats that are due. One that fails is repeated with the next look."""
         now_s, monitors = self._door.context.now(), [receiver for receiver in known.receivers if receiver.is_heartbeat]
-        if not self._leads() or not is_well(clusters, [receiver.name for receiver in monitors]):
+        if not self._leads() or not is_well(clusters, known):
             return
 
         def done(monitor: Receiver, problem: str) -> None:

@@ -40,6 +40,8 @@ def _cron_view(state: ClusterState, record: ServiceRecord, loop: ControlLoop | N
             "given_up": record.done - record.completed,
             "is_over": record.done == record.replicas,
         }
+        if cron.blocked:
+            value["blocked"] = cron.blocked
     return value
 
 

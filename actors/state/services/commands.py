@@ -42,10 +42,12 @@ from . import (
     updates,
 )
 from .copy_checks import check_copied_once, check_keeps_copies
+from .cron import replace_run
 from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
 from .retries import retry_failures
+from .single_restarts import restart_replica
 from .standby_checks import check_standbys
 from .stopping import start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
@@ -207,17 +209,22 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
     """Replace all replicas without changing anything else."""
     service = tables.services.known(command.name)
     check_version(command.name, service, command.version)
+    # The only replica restarts as its service does, which can start its successor first.
+    is_only = command.slot == 1 == service.spec.replicas == service.replicas and not service.spec.is_global
+    if command.slot is not None and not is_only:
+        restart_replica(tables, change, service, command.slot)
+        return Outcome(services=True, version=service.version)
     if start_replicas(tables, change, service):
         return Outcome(services=True, version=service.version)
     if simulation.is_kept(tables, service):
         restart(tables, change, service)
         return Outcome(services=True, version=service.version)
     if service.spec.is_cron:
-        reason = f"{command.name} runs on a schedule"
-        raise Refused("invalid", f"{reason}; start a run now instead, which POST …/run does")
+        replace_run(tables, change, service)
+        return Outcome(services=True, version=service.version)
     if not service.replicas:
         raise Refused("invalid", f"{command.name} has no replicas; scale it to 1 or more")
-    restart(tables, change, service, in_place=command.in_place)
+    restart(tables, change, service, in_place=command.in_place and command.slot is None)
     return Outcome(services=True, version=service.version)
 
 

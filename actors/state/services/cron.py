@@ -5,15 +5,19 @@ Members do not need to know the time or time zones to agree on this, because the
 
 from __future__ import annotations
 
+from shlex import quote
+
 import msgspec
 
 from ..rules import Rules
-from ..tables import restarts
+from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.services import Service
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import CronStatus, Outcome, Refused
+
+DURATIONS_KEPT = 10
 
 
 def run_due(tables: ClusterTables, change: Change, command: c.RunDue) -> Outcome:
@@ -57,10 +61,20 @@ def run_now(tables: ClusterTables, change: Change, command: c.RunNow) -> Outcome
     left = _unfinished(tables, service)
     if left and service.spec.overlap == "forbid":
         reason = f"{left} of {service.replicas} replicas of the previous run have not finished"
-        raise Refused("overlap", f"{reason}; wait for them, or set overlap to allow or replace")
+        advice = f"wait for them, replace them with `raftyard restart {quote(command.name)}`, or set overlap to allow"
+        raise Refused("overlap", f"{reason}; {advice}")
     service.cron = service.cron or CronStatus()
     _run(tables, change, service, command.now_ms)
     return Outcome(services=True, version=service.version)
+
+
+def replace_run(tables: ClusterTables, change: Change, service: Service) -> None:
+    """Stop the run that is in progress, and start a new one. Raises Refused."""
+    cron = service.cron
+    if cron is None or service.replicas == service.done or tables.rules < Rules.REPLICAS_RESTART_ALONE:
+        reason = f"{service.name} runs on a schedule, and has no run to replace"
+        raise Refused("invalid", f"{reason}; to start one now, run `raftyard service run {quote(service.name)}`")
+    _run(tables, change, service, change.at_ms or cron.decided_ms or 0, replaces=True)
 
 
 def _unfinished(tables: ClusterTables, service: Service) -> int:
@@ -71,17 +85,20 @@ def _unfinished(tables: ClusterTables, service: Service) -> int:
     return 0 if tables.rules >= Rules.FAILING_CRON_RUNS_YIELD and service.spec.overlap == "forbid" and fails else left
 
 
-def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int) -> None:
-    """Start a run, unless an earlier one prevents it."""
+def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int, *, replaces: bool = False) -> None:
+    """Start a run, unless an earlier one prevents it. With `replaces`, that is stopped instead."""
     spec, cron = service.spec, service.cron
     assert cron is not None
     left = _unfinished(tables, service)
-    if left and spec.overlap == "forbid":
-        service.cron = msgspec.structs.replace(cron, left_out=cron.left_out + 1)
+    is_counted = tables.rules >= Rules.RUNS_AND_KILLS_ARE_COUNTED
+    if left and spec.overlap == "forbid" and not replaces:
+        service.cron = msgspec.structs.replace(cron, left_out=cron.left_out + 1, blocked=cron.blocked + is_counted)
         reason = f"{left} of {service.replicas} replicas of the previous run have not finished"
         change.emit("cron-left-out", service=service.name, due_ms=run_ms, reason=reason)
         return
-    if left and spec.overlap == "replace":
+    if is_counted and service.completed and service.done == service.replicas:
+        cron = _with_duration(cron, service)
+    if left and (replaces or spec.overlap == "replace"):
         tables.stop_all(change, service)
         left = 0
     if service.template != service.version:
@@ -90,11 +107,18 @@ def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int) -
     service.set_restarts(restarts.not_done(service.restarts) if left else b"")
     service.set_replicas(left + spec.replicas)
     service.cron = msgspec.structs.replace(
-        cron, run_ms=run_ms, started_ms=tables.clock_ms, runs=cron.runs + 1
+        cron, run_ms=run_ms, started_ms=tables.clock_ms, runs=cron.runs + 1, blocked=0
     )
     tables.suspect((service.number,))
     tables.services.settle(service)
     change.emit("cron-run", service=service.name, due_ms=run_ms, replicas=spec.replicas)
+
+
+def _with_duration(cron: CronStatus, service: Service) -> CronStatus:
+    """Record how long the last run has taken, which has completed."""
+    ended_ms = max([past.at_ms for past in exit_history.newest(service.history, 1)], default=0)
+    durations_ms = (*cron.durations_ms, max(0, ended_ms - cron.started_ms))
+    return msgspec.structs.replace(cron, durations_ms=durations_ms[-DURATIONS_KEPT:])
 
 
 HANDLERS: Handlers = {c.RunDue: run_due, c.RunNow: run_now}

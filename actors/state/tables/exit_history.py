@@ -14,6 +14,7 @@ KEPT = 20_000
 """The maximum number of ended tasks for each service. The oldest are removed first."""
 EXITS_KEPT = 100
 """The maximum number of slots of a service for which the last exit is stored as text."""
+KILLS_KEPT = 20
 FAILURES = 5
 FAULTY_FOR_MS = 300_000
 TASK, SLOT, NODE, VERSION, STATE, AT = range(6)
@@ -26,6 +27,19 @@ class Exit(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     slot: int
     code: int | None = None
     reason: str = ""
+
+
+class MemoryKill(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """A task of this version has run out of memory, at a time on the cluster clock. of_host: its host had none left."""
+
+    version: int
+    at_ms: int
+    of_host: bool = False
+
+
+def with_kill(known: tuple[MemoryKill, ...], new: MemoryKill) -> tuple[MemoryKill, ...]:
+    """The last kills of the same version, oldest first."""
+    return (*[kill for kill in known if kill.version == new.version], new)[-KILLS_KEPT:]
 
 
 def with_exits(known: tuple[Exit, ...], new: tuple[Exit, ...]) -> tuple[Exit, ...]:

@@ -148,11 +148,11 @@ def ended_in_window(
     return _packed(np.concatenate((kept, rows))), restarted.astype("<i8").tobytes()
 
 
-def interrupted(data: bytes, slots: Ints, now_ms: int) -> bytes:
+def interrupted(data: bytes, slots: Ints | list[int], now_ms: int) -> bytes:
     """The rows after tasks in these slots have ended because their engine or machine stopped. They start again
     immediately, which does not count as a restart."""
     known = rows_of(data)
-    rows = np.zeros((slots.size, 5), dtype=np.int64)
+    rows = np.zeros((len(slots), 5), dtype=np.int64)
     rows[:, SLOT], rows[:, SINCE], rows[:, READY], rows[:, KIND] = slots, now_ms, now_ms, WAITS
     if len(known):
         place = np.minimum(np.searchsorted(known[:, SLOT], slots), len(known) - 1)

@@ -21,7 +21,7 @@ from ..values.records import (
 )
 from ..values.volume_sharing import DeclaredVolume
 from . import restarts
-from .exit_history import Exit
+from .exit_history import Exit, MemoryKill
 
 if TYPE_CHECKING:
     from .reserved_room import Returning
@@ -140,6 +140,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """The versions that only differ by restarts in the same containers (`state/tables/restarts_in_place.py`)."""
     last_started: int = 0
     """The template that an update has last started, or 0 if none has (`state/tables/version_that_ran.py`)."""
+    memory_kills: tuple[MemoryKill, ...] = ()
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""

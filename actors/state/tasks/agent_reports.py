@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import msgspec
 
+from ...causes.memory import read_kill
 from ..older_rollbacks import tracking
 from ..rules import Rules
 from ..services import image_lookups
@@ -12,7 +13,7 @@ from ..services.kept_images import record_brought
 from ..services.like_compose import record_hostname, set_stopped
 from ..simulation import stay_simulated as simulation
 from ..tables.cluster_tables import ClusterTables
-from ..tables.exit_history import Exit, with_exits
+from ..tables.exit_history import Exit, MemoryKill, with_exits, with_kill
 from ..tables.services import Service
 from ..tables.volume_places import engine_is_known, image_is_known
 from ..values.changes import Change
@@ -96,6 +97,9 @@ def _take_exit(tables: ClusterTables, change: Change, node: int, ended: Ended) -
     if exit in service.exits:
         return False
     service.exits = with_exits(service.exits, (exit,))
+    if tables.rules >= Rules.RUNS_AND_KILLS_ARE_COUNTED and (cause := read_kill(reason)) is not None:
+        kill = MemoryKill(version=task.version, at_ms=tables.clock_ms, of_host=cause.of_host)
+        service.memory_kills = with_kill(service.memory_kills, kill)
     set_stopped(tables, change, service, slot, is_stopped=ended.is_stopped)
     change.emit(
         "replica-exited", service=service.name, slot=slot, id=ended.task, exit_code=ended.exit_code, reason=reason

@@ -63,6 +63,7 @@ NEWER: dict[str, int] = {
     "Pin.has_volumes": 7,
     "RestartService": 7,
     "RestartService.in_place": 18,
+    "RestartService.slot": int(Rules.REPLICAS_RESTART_ALONE),
     **dict.fromkeys(("StopService", "StartService"), 11),
     "Pin.lookup": 7,
     "Pin.problem": 7,
@@ -399,6 +400,8 @@ class RestartService(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     at_ms: int = 0
     in_place: bool = False
     """Keep the containers, if the service allows that (`state/tables/restarts_in_place.py`)."""
+    slot: int | None = None
+    """Only replace the replica with this number in its name."""
 
 
 class PauseUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="pause-update"):

@@ -129,6 +129,10 @@ class CronStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     runs: int = 0
     left_out: int = 0
     missed: int = 0
+    blocked: int = 0
+    """How many runs were skipped because of the last one."""
+    durations_ms: tuple[int, ...] = ()
+    """Of the completed runs before it, oldest first."""
 
 
 class Lookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

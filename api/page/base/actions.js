@@ -31,6 +31,7 @@ export const actionsOn = cluster => {
     remove: name => own({service: name}, json('DELETE', service(name), undefined, `${name} removed`, {delete: name})),
     change: (name, patch) => followed(`${name} was updated`, json('PATCH', service(name), patch, `${name} is being updated`, {update: {[name]: patch}})),
     pull: name => followed(`${name} has the newest image`, json('PATCH', `${service(name)}?pull=true`, {}, `Checking for a newer image of ${name}`)),
+    restartReplica: (name, slot) => followed(`${name}.${slot} was restarted`, own({service: name}, json('POST', `${service(name)}/restart`, {slot}, `${name}.${slot} is being restarted`))),
     restart: name => followed(`${name} was restarted`, own({service: name}, json('POST', `${service(name)}/restart`, undefined, `${name} is being restarted`))),
     stop: name => own({service: name}, json('POST', `${service(name)}/stop`, undefined, `${name} is being stopped`)),
     start: name => own({service: name}, json('POST', `${service(name)}/start`, undefined, `${name} is being started`)),

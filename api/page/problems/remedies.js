@@ -11,10 +11,18 @@ const toVolume = (app, [volume]) => (app.ui.view === 'data' ? null : ['Open volu
 
 const toHosts = app => (app.ui.view === 'hosts' ? null : ['Hosts', at(app, 'hosts')]);
 
+/** `raftyard restart` names a service, whose run is replaced if it has a schedule, or one of its replicas. */
+function restartNamed(app, [name]) {
+  const service = app.now.services.get(name), [, owner, slot] = /^(.+)\.(\d+)$/.exec(name) ?? [];
+  if (service) return service.mode === 'cron' ? ['Replace run…', () => app.ask.replaceRun(name)] : ['Restart…', () => app.ask.restart([name])];
+  return owner && ['Restart…', () => app.ask.restartReplica(owner, Number(slot))];
+}
+
 /** By the beginning of the command: the text of a button, and where it leads or what it does. */
 const REMEDIES = {
   'service rollback': (app, [name]) => ['Roll back…', () => app.ask.rollBack(name)],
   'service restart': (app, names) => ['Restart…', () => app.ask.restart(names.filter((name, i) => !name.startsWith('--') && names[i - 1] !== '--cluster'))],
+  restart: restartNamed,
   'service update': (app, [name, option, value]) => ({
     '--patch': () => ['Change…', () => app.ask.change(name, JSON.parse(value))],
     '--pull': () => ['Look again', () => app.run(app.actions.pull(name))],
@@ -44,6 +52,6 @@ export function remedy(app, {command = '', service}) {
   if (program !== 'raftyard') return null;
   const found = REMEDIES[noun] ? REMEDIES[noun](app, [verb, ...rest]) : REMEDIES[`${noun} ${verb}`]?.(app, rest);
   if (!found) return null;
-  const [text, does] = found, stack = verb === 'restart' || noun === 'start' ? app.now.services.get(service)?.stack : null;
+  const [text, does] = found, stack = verb === 'restart' || ['start', 'restart'].includes(noun) ? app.now.services.get(service)?.stack : null;
   return typeof does === 'string' ? h('a', {key: 'remedy', class: 'button', href: does}, text) : h('button', changing(app, {key: 'remedy', onclick: does}, stack), text);
 }

@@ -85,6 +85,10 @@ export function questionsFor(app) {
       const lines = names.map(name => `${names.length > 1 ? `${name}: ` : ''}${replacing(services.get(name) ?? {}, wantedOf(name))}`);
       return {title: `Restart ${list(names)}?`, lines, confirm: 'Restart', requests: names.map(actions.restart)};
     }),
+    replaceRun: opens(async name => (
+      {title: `Replace the run of ${name}?`, lines: ['The run that is in progress stops, and a new one starts.'], confirm: 'Replace', requests: [actions.restart(name)]})),
+    restartReplica: opens(async (name, slot) => (
+      {title: `Restart ${name}.${slot}?`, lines: ['This replica stops, and a new one takes its place.'], confirm: 'Restart', requests: [actions.restartReplica(name, slot)]})),
     stop: opens(async name => {
       const services = await allServices(cluster), {mode, domains = []} = services.get(name) ?? {};
       const lines = [`${mode === 'cron' ? 'It does not run' : 'Its replicas stay stopped'} until you start or deploy it again. Its settings and volumes are kept.`,

@@ -3,7 +3,7 @@
 import {h} from '../base/draw.js';
 import {changing} from '../base/frame.js';
 import {stateMark} from './states.js';
-import {age, dateAndTime} from '../base/words.js';
+import {age, dateAndTime, number} from '../base/words.js';
 
 /** {word, level} of the last run. `history` has the replicas that have ended, newest first. */
 function resultOf({is_over: isOver, completed, given_up: givenUp}, history) {
@@ -16,11 +16,13 @@ function resultOf({is_over: isOver, completed, given_up: givenUp}, history) {
 }
 
 export function scheduleView(app, {name, stack, isStopped}, {cron, history = [], spec}) {
-  const {last_run: last, next_run: next, problem} = cron, fact = (title, ...value) => h('span', null, h('span', {class: 'soft'}, title), ' ', value);
+  const {last_run: last, next_run: next, problem} = cron, isBlocked = cron.blocked > 0 && !isStopped && !last.is_over;
+  const fact = (title, ...value) => h('span', null, h('span', {class: 'soft'}, title), ' ', value);
   return h('div', {key: 'schedule', class: 'progress schedule', role: 'group', 'aria-label': 'schedule'},
     fact('Schedule', h('code', null, spec.schedule), ` (${spec.time_zone ?? 'UTC'})`),
     fact('Last run', last ? [stateMark(resultOf(last, history)), `, started ${age(last.age_s)} ago`] : 'none yet'),
-    fact('Next run', isStopped ? 'none while it is stopped' : next ? dateAndTime(Date.parse(next)) : problem ?? 'unknown'),
+    fact('Next run', isStopped ? 'none while it is stopped' : isBlocked ? `none until the last one ends (${number(cron.blocked)} skipped)` : next ? dateAndTime(Date.parse(next)) : problem ?? 'unknown'),
     h('span', {class: 'space'}),
-    !isStopped && h('button', changing(app, {onclick: () => app.run(app.actions.runNow(name))}, stack), 'Run now'));
+    isBlocked && h('button', changing(app, {key: 'replace', onclick: () => app.ask.replaceRun(name)}, stack), 'Replace run…'),
+    !isStopped && !isBlocked && h('button', changing(app, {onclick: () => app.run(app.actions.runNow(name))}, stack), 'Run now'));
 }

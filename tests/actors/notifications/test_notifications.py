@@ -221,6 +221,33 @@ def test_heartbeats_are_sent_while_all_is_well() -> None:
             yard.ask(AddReceiver(url="ntfy://example.com/topic", is_heartbeat=True))
 
 
+def test_a_warning_only_stops_heartbeats_until_it_has_reached_somebody_and_an_error_always_does() -> None:
+    monitor, chat = Receiver(), Receiver()
+    with Yard(nodes=1, sender=Both(monitor=monitor, chat=chat)) as yard:
+
+        def count_beats(for_s: float) -> int:
+            before = monitor.beats
+            yard.run(for_s)
+            return monitor.beats - before
+
+        yard.begin()
+        yard.ask(AddReceiver(url="https://monitor.test/ping", is_heartbeat=True))
+        yard.ask(AddReceiver(url="https://chat.test/hook"))
+        chat.problem = "it answers with status 500"
+        change(yard, "report", mode="cron", schedule="*/5 * * * * *")
+        yard.run(80)
+        assert yard.ask(DescribeHealth())["level"] == "warning"
+        assert count_beats(90) == 0
+
+        chat.problem = ""
+        yard.until(lambda: chat.got, 120)
+        assert count_beats(65) >= 2
+
+        change(yard, reservations={"gpus": 1})
+        yard.run(15)
+        assert count_beats(2 * MINUTE_S) == 0
+
+
 def test_a_monitor_that_does_not_answer_is_a_problem_until_it_does(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(notifications, "REPORTED_AFTER_S", 15)
     monitor = Receiver()

@@ -9,6 +9,7 @@ from raftyard.actors.responses import HealthView, ProblemView
 from raftyard.actors.state import ClusterState
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.values import commands as c
+from raftyard.actors.state.values.notifications import Notifying, Receiver
 
 CRASHING = problem("crashing", service="web", times="3 times within 1 minute", exit="")
 AWAY = problem("nodes-unreachable", nodes=("node_1", "node_2"), what="2 nodes are unreachable", running="")
@@ -145,6 +146,7 @@ def test_what_an_older_version_has_told_is_not_repeated_and_mutes_nothing() -> N
 
 def test_heartbeats_stop_for_warnings_but_not_for_their_own_failures() -> None:
     away = problem("receiver-away", receiver="monitor")
-    assert is_well({"0": health(away, problem("plain-http"))}, ["monitor"])
-    assert not is_well({"0": health(away)}, ["other"])
-    assert not is_well({"0": health(), "big": health(BACKUP)}, ["monitor"])
+    monitor, other = [Notifying(receivers=(Receiver(name=n, url="", is_heartbeat=True),)) for n in ("monitor", "other")]
+    assert is_well({"0": health(away, problem("plain-http"))}, monitor)
+    assert not is_well({"0": health(away)}, other)
+    assert not is_well({"0": health(), "big": health(BACKUP)}, monitor)

@@ -17,7 +17,6 @@ from docker.errors import APIError
 
 from ..labels import KEPT_VOLUMES
 from .hanging_calls import HangingCalls
-from .sdk_internals import request
 
 _RANDOM_NAME = re.compile(r"[0-9a-f]{64}")
 _INSPECT_S = 2.0
@@ -41,11 +40,9 @@ class EngineClient(APIClient):  # type: ignore[misc]
 
     def inspect_briefly(self, container: str) -> dict[str, Any]:
         """Inspect a container for a caller that others wait for. Raises CallHangs."""
-        with (
-            self._hanging_inspections.attempt(container),
-            request(self, "GET", "/containers/{}/json", container, timeout=_INSPECT_S) as response,
-        ):
-            return _with_networks(response.json())
+        with self._hanging_inspections.attempt(container):
+            response = self._get(self._url("/containers/{0}/json", container), timeout=_INSPECT_S)
+        return _with_networks(self._result(response, True))
 
     def create_container_from_config(self, config: Mapping[str, Any], *arguments: Any, **options: Any) -> Any:
         if self.is_podman:

@@ -9,8 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-
-from .sdk import sdk
+from importlib import import_module
 
 
 class CallHangs(Exception):
@@ -22,7 +21,7 @@ def noticing_timeouts() -> Iterator[None]:
     """Raise CallHangs instead of the errors that would mean that the whole engine is away."""
     try:
         yield
-    except (sdk("requests").ReadTimeout, sdk("urllib3.exceptions").ReadTimeoutError) as error:
+    except (import_module("requests").ReadTimeout, import_module("urllib3.exceptions").ReadTimeoutError) as error:
         raise CallHangs from error
 
 

@@ -1,0 +1,1 @@
+"""Problems of replicas that run, or run again."""
