@@ -10,10 +10,19 @@ from collections.abc import Iterator, Sequence
 from hashlib import sha256
 from pathlib import Path
 
-from ...programs.proxy.agreed import GROUPS, SOURCES
 from ...state.specs.domains import wildcard_of
 from ...state.specs.service import Domain
-from .haproxy_routes import PLAIN, ROUTES, backend_of, description_of, usual_spelling
+from .haproxy_forwarding import FRESH, Way, relay_sections, to_proxy, to_relay
+from .haproxy_routes import (
+    PLAIN,
+    PLAIN_RELAYED,
+    ROUTES,
+    backend_of,
+    description_of,
+    is_plain,
+    is_relayed,
+    usual_spelling,
+)
 from .web_server import Route
 
 AS_WILDCARD = "regsub(^[a-z0-9_-]+[.],*.)"
@@ -21,7 +30,6 @@ AS_WILDCARD = "regsub(^[a-z0-9_-]+[.],*.)"
 MOST_ATTEMPTS = 20
 """Of passwords from one address within ten seconds. Each takes milliseconds, or more."""
 _APR1 = "$apr1$"
-_PROTOCOLS = {"http": "", "https": " ssl verify none sni var(txn.host) alpn h2,http/1.1", "grpc": " proto h2"}
 _TABLES = """\
 backend logins
   stick-table type binary len 32 size 100k expire 10m
@@ -29,15 +37,18 @@ backend attempts
   stick-table type ipv6 size 100k expire 10s store http_req_rate(10s)"""
 
 
-def backends_of(routes: Sequence[Route], visitor: str) -> str:
-    """`visitor` is the expression for the address of the visitor."""
-    own = [route for route in routes if backend_of(route) != PLAIN]
+def backends_of(routes: Sequence[Route], visitor: str, relay: str) -> str:
+    """`visitor` is the expression for the address of the visitor, and `relay` the address of the relay."""
+    own = [route for route in routes if not is_plain(route)]
     divided = [one.domain for one in own if one.path or (one.settings is not None and one.settings.match == "exact")]
     with_paths = {*divided, *map(wildcard_of, divided)}
-    lines = [f"backend {PLAIN}", *_forwarding(1), "  server port 0.0.0.0"]
+    lines = [*_twins(PLAIN, [*_forwarding(1)], Way(), ""), *_twins(PLAIN_RELAYED, [*_forwarding(1)], Way(), relay)]
     lines += _user_lists([route.settings for route in own if route.settings is not None])
     for route in own:
-        lines += _backend(route, visitor, has_paths=route.domain in with_paths)
+        rules = [*_rules(route, visitor, has_paths=route.domain in with_paths)]
+        lines.append(description_of(route))
+        lines += _twins(backend_of(route), rules, _way_of(route), relay if is_relayed(route) else "")
+    lines += relay_sections(relay, [way for route in own if is_relayed(route) and (way := _way_of(route))])
     return "\n".join(lines) + "\n"
 
 
@@ -46,10 +57,23 @@ def answer(status: int, text: str) -> str:
     return f'http-request return status {status} content-type text/plain string "{text}\\n"'
 
 
-def _backend(route: Route, visitor: str, *, has_paths: bool) -> Iterator[str]:
+def _way_of(route: Route) -> Way | None:
+    """None for a redirect."""
     settings = route.settings or Domain(name=route.domain)
-    yield description_of(route)
-    yield f"backend {backend_of(route)}"
+    return None if settings.redirect else Way(settings.protocol, settings.sticky)
+
+
+def _twins(name: str, rules: Sequence[str], way: Way | None, relay: str) -> Iterator[str]:
+    """A backend, and its twin for unsafe methods. They pass the `relay` unless that is empty."""
+    for is_fresh in (False, True):
+        yield f"backend {name}{FRESH if is_fresh else ''}"
+        yield from rules
+        if way is not None:
+            yield from to_relay(relay, way) if relay else to_proxy(way, is_fresh=is_fresh)
+
+
+def _rules(route: Route, visitor: str, *, has_paths: bool) -> Iterator[str]:
+    settings = route.settings or Domain(name=route.domain)
     yield "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower"
     if route.is_strict:
         yield from _strictness(route, has_paths=has_paths)
@@ -65,32 +89,14 @@ def _backend(route: Route, visitor: str, *, has_paths: bool) -> Iterator[str]:
         yield from _redirect(settings)
     else:
         yield from _forwarding(4)
-        yield from _servers(settings)
 
 
 def _forwarding(field: int) -> Iterator[str]:
-    """To the address in this field of the map. A request is only repeated if nothing can happen twice."""
+    """Forward to the address in this field of the map, and the next one."""
     host, port = f"var(txn.to),field({field},|)", f"var(txn.to),field({field + 1},|)"
     yield f"  {answer(503, 'No replica is running.')} if {{ {port} -m str 0 }}"
     yield f"  http-request set-dst {host}"
     yield f"  http-request set-dst-port {port}"
-    yield "  retries 3"
-    yield "  retry-on conn-failure empty-response"
-    yield "  http-request disable-l7-retry unless { method GET HEAD OPTIONS }"
-
-
-def _servers(settings: Domain) -> Iterator[str]:
-    options = _PROTOCOLS[settings.protocol]
-    if not settings.sticky:
-        yield f"  server port 0.0.0.0{options}"
-        return
-    yield "  balance roundrobin"
-    yield "  cookie raftyard-sticky insert indirect nocache httponly secure"
-    if settings.protocol != "http":
-        # The proxy cannot move these connections when their group gets another replica.
-        yield "  option http-server-close"
-    for group in range(1, GROUPS + 1):
-        yield f"  server group{group} 0.0.0.0 source {SOURCES}{group} cookie {group}{options}"
 
 
 def _redirect(settings: Domain) -> Iterator[str]:

@@ -9,6 +9,7 @@ from hashlib import sha256
 import msgspec
 
 from .haproxy_backends import AS_WILDCARD, answer, backends_of, scripts_of
+from .haproxy_forwarding import FRESH, IS_SAFE
 from .haproxy_readiness import ASKS_READY, BACKEND, READINESS
 from .haproxy_routes import ROUTES
 from .web_server import Route
@@ -38,6 +39,8 @@ def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool
     """The text of the configuration file. The control socket has another name in each version of it, so that a new
     process can take over from an old one."""
     rules = [*_look_up(routes), *(_behind_proxies(addresses) if addresses.trusted_proxies else _directly(addresses))]
+    rules.append(f"use_backend %[var(txn.to),field(3,|)]{FRESH} unless {IS_SAFE} or {{ {ASKS_READY} }}")
+    visitor = "var(txn.visitor)" if addresses.trusted_proxies else "src"
     text = _CONFIG.format(
         # After it has opened its ports, HAProxy needs no privileges.
         user="  uid 65534\n  gid 65534\n" if is_root else "",
@@ -46,9 +49,16 @@ def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool
         http="\n".join(_bind(host, addresses.http_port) for host in addresses.hosts),
         https="\n".join(f"{_bind(host, addresses.https_port)} {_TLS}" for host in addresses.hosts),
         rules="\n".join(f"  {rule}" for rule in rules),
-        backends=BACKEND + backends_of(routes, "var(txn.visitor)" if addresses.trusted_proxies else "src"),
+        backends=BACKEND + backends_of(routes, visitor, _relay_address(addresses)),
     )
     return text.replace("CONTROL", f"control-{sha256(text.encode()).hexdigest()[:12]}", 1)
+
+
+def _relay_address(addresses: WebAddresses) -> str:
+    """An abstract socket, because HAProxy cannot enter its folder once it has given up its privileges. The name stays
+    when the configuration changes, so that the next process relays for the one that it has replaced."""
+    place = f"{addresses.hosts} {addresses.https_port}"
+    return f"abns@raftyard-relay-{sha256(place.encode()).hexdigest()[:12]}"
 
 
 def _bind(host: str, port: int) -> str:

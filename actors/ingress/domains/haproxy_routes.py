@@ -17,14 +17,27 @@ from .web_server import Route
 
 ROUTES = "routes"
 PLAIN = "ports"
-"""The backend of all routes without settings."""
+"""The backend of routes without settings."""
+PLAIN_RELAYED = "ports-relayed"
+"""That of those among them that pass the relay."""
 _DESCRIBED = "# route "
+
+
+def is_relayed(route: Route) -> bool:
+    """Whether the proxy cannot answer in place of a replica, see `haproxy_forwarding.py`. It does not understand other
+    protocols, only recognizes HAProxy over IPv4, and is not on the way to ACME proofs, whose names begin with `_`."""
+    is_http = route.settings is None or route.settings.protocol == "http"
+    return not is_http or ":" in route.host or route.domain.startswith("_")
+
+
+def is_plain(route: Route) -> bool:
+    return route.settings is None and not route.is_strict
 
 
 def backend_of(route: Route) -> str:
     """The name changes with the settings, so a process with other settings cannot serve the route."""
-    if route.settings is None and not route.is_strict:
-        return PLAIN
+    if is_plain(route):
+        return PLAIN_RELAYED if is_relayed(route) else PLAIN
     return f"site-{sha256(description_of(route).encode()).hexdigest()[:24]}"
 
 
@@ -50,7 +63,7 @@ def map_of(routes: Iterable[Route]) -> str:
 
 def _lines(route: Route) -> Iterator[str]:
     address, backend = f"{route.host}|{route.port}", backend_of(route)
-    value = f"{address}|{PLAIN}" if backend == PLAIN else f"|0|{backend}|{address}"
+    value = f"{address}|{backend}" if is_plain(route) else f"|0|{backend}|{address}"
     yield from (f"{route.domain}{route.path}{end} {value}\n" for end in _ends(route))
     if route.is_strict:
         yield f"~{usual_spelling(route)} |0||{usual_spelling(route)}\n"

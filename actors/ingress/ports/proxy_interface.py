@@ -57,6 +57,8 @@ class PublishedPort(Message, frozen=True, kw_only=True, gc=False):
     """Each backend with the number of its service, and its template."""
     is_cut_off: bool = False
     """Whether its replicas here may be unable to reach what they need, see `ObservedReplica`."""
+    names: tuple[tuple[Backend, str], ...] = ()
+    """Each backend with the name of its replica, such as web.2."""
 
 
 class PortStatus(Message, frozen=True, kw_only=True, gc=False):

@@ -267,6 +267,7 @@ class ProxyProcess:
             "preferred": 0 if self._wanted_gate is None else preferred_number(_name(port)),
             "protocol": port.port.protocol,
             "replicas": [(backend.host, backend.port, backend.proxy_protocol) for backend in port.backends],
+            "names": [(backend.host, backend.port, name) for backend, name in port.names],
             "name": _full_name(port),
             "rank": port.rank,
             "siv_gates": [gate.key for gate in port.elsewhere if gate.reads_siv and port.port.protocol == "udp"],

@@ -451,7 +451,10 @@ def _joined(said: list[ServePorts]) -> tuple[PublishedPort, ...]:
         backends = port.backends if before is None else before.backends + port.backends
         rank = port.rank if before is None else max(before.rank, port.rank)
         versions = port.versions if before is None else before.versions + port.versions
-        joined[port_key(port)] = msgspec.structs.replace(port, backends=backends, rank=rank, versions=versions)
+        names = port.names if before is None else before.names + port.names
+        joined[port_key(port)] = msgspec.structs.replace(
+            port, backends=backends, rank=rank, versions=versions, names=names
+        )
     return tuple(joined.values())
 
 

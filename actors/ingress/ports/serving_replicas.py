@@ -32,6 +32,7 @@ def published_ports(
     found: dict[tuple[str, str, HostPort], list[tuple[Backend, int, int]]] = {}
     primaries: dict[tuple[str, str], str] = {}
     cut_off: set[tuple[str, str]] = set()
+    names: dict[Backend, str] = {}
     for wanted, seen in replicas:
         if seen is not None and seen.is_cut_off:
             cut_off.add((wanted.key.cluster, wanted.service))
@@ -45,6 +46,7 @@ def published_ports(
             if seen is not None and seen.address and outside:
                 backend = Backend(host=seen.address, port=outside, proxy_protocol=port.proxy_protocol)
                 backends.append((backend, wanted.number, wanted.version))
+                names[backend] = f"{seen.service}.{seen.number or seen.slot}"
     return tuple(
         PublishedPort(
             cluster=cluster,
@@ -54,6 +56,7 @@ def published_ports(
             versions=tuple(sorted(backends)),
             rank=primaries.get((cluster, service)) or service_ranks.get(cluster, {}).get(service, ""),
             is_cut_off=(cluster, service) in cut_off,
+            names=tuple(sorted([(backend, names[backend]) for backend, _, _ in backends])),
         )
         for (cluster, service, port), backends in sorted(found.items(), key=lambda item: item[0][:2])
     )

@@ -10,6 +10,7 @@ second, stays small, and continues while the program restarts. `ingress/ports/` 
 #   listeners.py     published ports: the sockets that listen, and the replicas behind them
 #   connections.py   TCP: a client and its replica
 #   dialing.py       TCP: a client whose replica is not connected yet
+#   domain_clients.py TCP: clients of domains, who get status 502 if their replica hangs up
 #   forwarding.py    clients that are forwarded to another host, which has replicas
 #   gate.py          clients from other hosts
 #   tunnel.py        TCP between hosts, encrypted; tls.py   its handshake

@@ -6,12 +6,17 @@ UNDERSTOOD = (3, 4, VERSION)
 meanwhile. Since version 4, web programs learn the client's address."""
 ENCRYPTS = 5
 """The first version that encrypts what it forwards to other hosts."""
-REVISION = 2
+REVISION = 3
 """Rises when the proxy learns something that the server relies on. An earlier one is replaced while its ports stay
-open. Since revision 1, it counts requests by path, and since revision 2, it can use AES-SIV."""
+open. Since revision 1, it counts requests by path, since revision 2, it can use AES-SIV, and since revision 3, it
+recognizes the clients of domains."""
 SOURCES = "127.82.89."
 """What the addresses of the groups in `sticky.py` begin with. On Linux, every program can use them."""
 GROUPS = 128
+DOMAIN_SOURCE = "127.82.90.1"
+"""The address from which HAProxy connects for all other visitors, see `domain_clients.py`."""
+REPLICA_HEADER = "x-raftyard-replica"
+"""Tells HAProxy the name of the replica that has answered, or `@` and the address of its host."""
 SLOW_S = 0.5
 """An HTTP request whose answer has not begun after this time counts as waiting."""
 OVERDUE_S = 10.0

@@ -13,6 +13,16 @@ import struct
 
 from .agreed import OVERDUE_S, SLOW_S
 from .budget import Budget
+from .domain_clients import (
+    BAD_GATEWAY,
+    MAX_HEADER,
+    REQUEST_LINE,
+    BadGateway,
+    add_header,
+    header_for_client,
+    is_of_domain,
+    skip_interim_answers,
+)
 from .forwarding import Forwarded
 from .http_answers import END_BYTES, END_OF_HEADERS, HEAD_BYTES, HTTP, UPGRADED, is_unfinished
 from .loop import IN, OUT, Loop
@@ -22,7 +32,7 @@ from .spare_tunnels import SpareTunnels
 from .tunnel import FRAME, Stream, Tunnel
 from .visitors import header_for, introduce
 
-_BUFFER = bytearray(1 << 16)
+_BUFFER = bytearray((1 << 16) + MAX_HEADER)
 """A shared buffer. What a slow recipient has not accepted is copied, so this limits the memory of a connection."""
 _VIEW = memoryview(_BUFFER)
 _AT_ONCE = 4 * FRAME
@@ -101,7 +111,9 @@ class Side:
         "has_ended",
         "head",
         "heard_at",
+        "is_asking",
         "is_forwarded",
+        "is_of_domain",
         "loop",
         "may_move",
         "other",
@@ -148,6 +160,10 @@ class Side:
         """For a client: the header with its address. None: not determined yet."""
         self.is_forwarded = isinstance(socket, Forwarded)
         """For a client: it comes from another host, which adds its address and counts its answers."""
+        self.is_of_domain = False
+        """For a client: it is HAProxy, and has not switched to another protocol."""
+        self.is_asking = False
+        """For such a client: the answer to its request has not begun."""
         self.request: bytes | bytearray = b""
         """For a client: the beginning of its last HTTP request."""
         self.may_move = False
@@ -162,7 +178,11 @@ class Side:
         except BlockingIOError:
             pass
         except OSError:
-            if not self.other.question or not self.connection.ask_again():
+            if self.other.question and self.connection.ask_again():
+                return
+            if self.other.is_asking:
+                self.connection.answer_hang_up()
+            else:
                 self.connection.close()
 
     def watch(self, events: int) -> None:
@@ -191,9 +211,12 @@ class Side:
         if not size:
             self._end()
             return
+        if other.is_asking:
+            size = self._begin_answer(size)
         if self.head is None:
-            if self.heard_at < other.heard_at and _BUFFER.startswith(_REQUESTS):
+            if self.heard_at < other.heard_at and (_BUFFER.startswith(_REQUESTS) or self._has_rare_method(size)):
                 self.request = _BUFFER[: size if size < _REQUEST_BYTES else _REQUEST_BYTES]
+                self.is_asking = self.is_of_domain
                 if not self.is_forwarded:
                     size = self._introduce(size)
             if self.heard_at < other.heard_at and _BUFFER.startswith(_REPEATABLE):
@@ -233,6 +256,20 @@ class Side:
         if sent < size:
             other.unsent = bytes(_VIEW[sent:size])
             self._hold()
+
+    def _has_rare_method(self, size: int) -> bool:
+        """Check for a request such as PROPFIND, which HAProxy sends at the beginning of a connection."""
+        return self.is_of_domain and not self.heard_at and REQUEST_LINE.match(_BUFFER, 0, size) is not None
+
+    def _begin_answer(self, size: int) -> int:
+        """Name the replica in its answer to the client of a domain. Returns the new size."""
+        start = skip_interim_answers(_BUFFER, size)
+        if start == size:
+            return size
+        self.other.is_asking = False
+        if _BUFFER.startswith(UPGRADED, start):
+            self.other.is_of_domain = False
+        return add_header(_BUFFER, start, size, self.connection.header)
 
     def _introduce(self, size: int) -> int:
         """Add the client's address to its request. Returns the new size."""
@@ -348,6 +385,10 @@ class Side:
     def _end(self) -> None:
         """No more data will arrive from here. All of it was forwarded, because otherwise this side would not have
         been read."""
+        self.is_asking = False
+        if self.other.is_asking and not self.connection.may_ask_again():
+            self.connection.answer_hang_up()
+            return
         if self.other.request and not self.passed and not self.other.has_ended:
             self.connection.count_hang_up()
         if self.other.question and self.connection.ask_again():
@@ -366,7 +407,10 @@ class Side:
 class Connection:
     """A client and the replica that answers it."""
 
-    __slots__ = ("began_at", "client", "counted_at", "is_closed", "is_repeated", "replica", "server", "shared")
+    __slots__ = (
+        *("began_at", "client", "counted_at", "header", "is_closed", "is_repeated"),
+        *("replica", "server", "shared"),
+    )
 
     def __init__(
         self,
@@ -391,7 +435,10 @@ class Connection:
         self.began_at = self.server.heard_at = shared.loop.now
         replica.sessions[self] = None
         self.is_repeated = bool(question)
+        self.client.is_of_domain = is_of_domain(client)
+        self.header = header_for_client(client, replica.header)
         if question:
+            self.client.is_asking = self.client.is_of_domain
             self.client.heard_at, self.client.request = shared.loop.now, question[:_REQUEST_BYTES]
         self.server.unsent = greeting + question
         self.server.events = IN | OUT if self.server.unsent else IN
@@ -424,15 +471,31 @@ class Connection:
         client = self.client.socket
         self.replica.connect(client, client.take_peeked() if isinstance(client, Tunnel) else b"")
 
+    def may_ask_again(self) -> bool:
+        """Whether the client's request can be repeated, has not been yet, and its answer could still be delivered."""
+        was_repeated = self.is_repeated and not self.server.passed
+        return bool(self.client.question) and not (was_repeated or self.client.has_ended or self.server.has_ended)
+
     def ask_again(self) -> bool:
         """The replica has ended without an answer, so another one gets the request, only once, because the request
         may have caused the failure."""
-        if self.is_repeated or self.client.has_ended:
+        if not self.may_ask_again():
             return False
         self.client.watch(0)
         self.close(self.server)
         self.replica.connect(self.client.socket, self.client.question)
         return True
+
+    def answer_hang_up(self) -> None:
+        """Give the client of a domain status 502 in place of the replica's answer, and count that as its error."""
+        client, replica = self.client, self.replica
+        took_s = self.shared.loop.now - client.heard_at
+        replica.traffic.count_for_replica(replica.address, client.request, BAD_GATEWAY, took_s)
+        if not client.is_forwarded:
+            replica.traffic.answered(BAD_GATEWAY, took_s)
+        client.watch(0)
+        self.close(self.server)
+        BadGateway(self.shared.loop, self.shared.budget, client.socket).answer(client.request, self.header)
 
     def count_if_waiting(self) -> None:
         """Count the HTTP request that waits for its answer at this moment, if there is one."""
@@ -465,6 +528,9 @@ class Connection:
 
     def abort(self) -> None:
         """The replica is gone. A reset tells the client that what it has received may be incomplete."""
+        if self.client.is_asking:
+            self.answer_hang_up()
+            return
         assert isinstance(self.client.socket, socket.socket), "forwarded clients are not forwarded again"
         self.client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         self.close()

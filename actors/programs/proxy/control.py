@@ -18,7 +18,7 @@ name. `gate` is where this host accepts theirs, for TCP and UDP; null changes no
 versions are listed without a certificate. When the `rank` of a port rises, its service has a new primary, and the
 clients of all other replicas are reset; older versions ignore or omit it. `known_as` maps the IP
 addresses of gates to those by which all hosts know them, where these differ. Answers also have the port of
-`pulse.py` as `pulse`, except in older versions.
+`pulse.py` as `pulse`, except in older versions. A port's `names` are the host, port and name of each replica.
 
 With `packages`, the proxy loads AES-SIV from these directories. `siv_problem` answers why it could not; it is empty
 after a success, and null before the attempt. A port's `siv_gates` are the keys of the hosts that have loaded it.
@@ -36,10 +36,11 @@ from typing import Any
 from .agreed import REVISION, VERSION
 from .connections import Shared
 from .datagrams import DatagramPort
+from .domain_clients import header_naming
 from .gate import HostGate, Keys, PortsHere
 from .listeners import TRIES, PortProblem, StreamPort, open_sockets
 from .loop import IN
-from .next_replica import Address, Pass
+from .next_replica import Address, Pass, Replica
 from .probes import ROUND_S
 from .pulse import open_pulse
 from .siv_cipher import load_siv
@@ -172,6 +173,7 @@ class OpenPorts:
             if here is None:
                 here = self._here[one["name"]] = self._port(one["protocol"], [])
             here.serve(_replicas(one))
+            _name_replicas(here.replicas.current, one.get("names", ()))
         return [self._serve_one(port) for port in wanted]
 
     def _open_gate(self, wanted: dict[str, Any] | None) -> None:
@@ -221,6 +223,7 @@ class OpenPorts:
             for host, at, key, *certificate in wanted["elsewhere"]
         ]
         port.serve(_replicas(wanted) + elsewhere)
+        _name_replicas(port.replicas.current, wanted.get("names", ()))
         if isinstance(port, StreamPort) and (rank := wanted.get("rank")):
             port.follow_primary(rank)
         return {"port": number, "problem": ""}
@@ -258,6 +261,13 @@ class OpenPorts:
 
 def _replicas(port: dict[str, Any]) -> list[Address]:
     return [(host, at, proxy_protocol) for host, at, proxy_protocol in port["replicas"]]
+
+
+def _name_replicas(replicas: list[Replica], names: Sequence[tuple[str, int, str]]) -> None:
+    known = {(host, port): name for host, port, name in names}
+    for replica in replicas:
+        name = known.get(replica.address, "-") if replica.pass_ is None else f"@{replica.address[0]}"
+        replica.header = header_naming(name)
 
 
 def _key(port: dict[str, Any]) -> PortKey:

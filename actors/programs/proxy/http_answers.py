@@ -15,7 +15,7 @@ HTTP = b"HTTP/1."
 UPGRADED = b"HTTP/1.1 101"
 END_OF_HEADERS = b"\r\n\r\n"
 _LAST_CHUNK = b"0\r\n\r\n"
-_INTERIM = re.compile(rb"HTTP/1\.\d 1(?!01)\d\d ")
+INTERIM = re.compile(rb"HTTP/1\.\d 1(?!01)\d\d ")
 _WITHOUT_BODY = re.compile(rb"HTTP/1\.\d (204|304) ")
 _LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d+)", re.IGNORECASE)
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[^\r]*chunked", re.IGNORECASE)
@@ -35,7 +35,7 @@ def is_unfinished(question: bytes, head: bytes | bytearray, received: int, end: 
         stop = head.find(END_OF_HEADERS, start)
         if stop < 0:
             return received == len(head)
-        if not _INTERIM.match(head, start):
+        if not INTERIM.match(head, start):
             break
         start = stop + len(END_OF_HEADERS)
     headers, body = head[start:stop], received - stop - len(END_OF_HEADERS)

@@ -47,6 +47,8 @@ class Replica:
         self.pass_ = address[2] if isinstance(address[2], Pass) else None
         self.family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
         self.connect = connect
+        self.header = b""
+        """Names it to the clients of domains."""
         self.sessions: dict[Any, None] = {}
         self.dials = 0
         """The number of clients that are being connected to it."""

@@ -70,7 +70,7 @@ class Traffic:
         self.hung_up_at: dict[tuple[str, int], float] = {}
 
     def count_for_replica(
-        self, address: tuple[str, int], request: bytes | bytearray, head: bytearray, took_s: float
+        self, address: tuple[str, int], request: bytes | bytearray, head: bytes | bytearray, took_s: float
     ) -> None:
         """Count an answer of a replica, also to a client of another host."""
         if len(head) <= _CLASS or not (head[_CLASS] in self.answers or head.startswith(UPGRADED)):
@@ -111,7 +111,7 @@ class Traffic:
         self.hung_up_at.clear()
         return rows
 
-    def answered(self, head: bytearray, took_s: float) -> None:
+    def answered(self, head: bytes | bytearray, took_s: float) -> None:
         """An answer with this beginning has begun, so long after the end of the request."""
         counts = self.answers.get(head[_CLASS]) if len(head) > _CLASS else None
         if counts is not None:

@@ -1,0 +1,107 @@
+"""How HAProxy passes a request on, so that it is executed once.
+
+If a server hangs up without an answer, HAProxy only sends status 502 for the first request of a connection with
+HTTP/1. Otherwise it closes the connection, or refuses the stream, and clients take either as a permission to repeat
+the request. So HAProxy must never meet a replica's hang-up while it faces a visitor:
+
+- The proxy answers with 502 in the replica's place, after it has repeated a GET once. It recognizes HAProxy by its
+  source address (`programs/proxy/domain_clients.py`).
+- Where the proxy cannot do so, requests pass the relay: a second frontend of the same HAProxy, to which each of them
+  is the first of a connection with HTTP/1.
+
+A replica may close an idle connection just when a request is sent. That looks like a hang-up, so requests that cannot
+be repeated get a fresh connection, from the twin of their backend.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from ...programs.proxy.agreed import DOMAIN_SOURCE, GROUPS, REPLICA_HEADER, SOURCES
+
+FRESH = "-fresh"
+"""What the name of a twin ends with."""
+IS_SAFE = "{ method GET HEAD }"
+_NO_REUSE = " pool-max-conn 0"
+_TARGET = "x-raftyard-target"
+"""Tells the relay the backend, the address and the port."""
+_ENDS_CALL = "{ res.hdr(grpc-status) -m found } { res.hdr(content-type) -m beg application/grpc }"
+_PROTOCOLS = {"http": "", "https": " ssl verify none sni var(txn.host) alpn h2,http/1.1", "grpc": " proto h2"}
+
+
+class Way(NamedTuple):
+    """The settings of a domain that decide how its replicas are reached."""
+
+    protocol: str = "http"
+    is_sticky: bool = False
+
+    @property
+    def relay_backend(self) -> str:
+        return f"relay-{self.protocol}{'-sticky' if self.is_sticky else ''}"
+
+
+def to_proxy(way: Way, *, is_fresh: bool) -> Iterator[str]:
+    """End a backend that leads straight to the proxy."""
+    yield f"  http-response set-var(txn.replica) res.fhdr({REPLICA_HEADER},1)"
+    yield f"  http-response del-header {REPLICA_HEADER}"
+    yield "  retries 3"
+    if not is_fresh:
+        # The proxy only hangs up on requests that no replica has received.
+        yield "  retry-on conn-failure empty-response"
+    yield from _servers(way, _NO_REUSE if is_fresh else "", source=f" source {DOMAIN_SOURCE}")
+
+
+def to_relay(address: str, way: Way) -> Iterator[str]:
+    """End a backend that leads through the relay."""
+    yield f"  http-request set-header {_TARGET} {way.relay_backend}|%[dst]|%[dst_port]"
+    yield f"  http-response del-header content-length if {_ENDS_CALL}"
+    yield "  retries 3"
+    yield f"  server relay {address}{_NO_REUSE}"
+
+
+def relay_sections(address: str, ways: Iterable[Way]) -> Iterator[str]:
+    """The relay, with the backends for these ways and for plain routes."""
+    yield "frontend relay"
+    yield f"  bind {address}"
+    yield f"  http-request set-var(txn.to) req.fhdr({_TARGET})"
+    yield f"  http-request del-header {_TARGET}"
+    yield "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower"
+    yield "  http-request set-dst var(txn.to),field(2,|)"
+    yield "  http-request set-dst-port var(txn.to),field(3,|)"
+    # A gRPC call that fails at once has only headers. HTTP/1 would give it an empty body, which clients reject.
+    yield f"  http-response set-header content-length 0 if {_ENDS_CALL}"
+    yield f"  use_backend %[var(txn.to),field(1,|)]{FRESH} unless {IS_SAFE}"
+    yield "  use_backend %[var(txn.to),field(1,|)]"
+    for way in sorted({Way(), *ways}):
+        yield f"backend {way.relay_backend}"
+        yield from _relay_safe_requests(way)
+        yield f"backend {way.relay_backend}{FRESH}"
+        yield "  retries 3"
+        yield from _servers(way, _NO_REUSE)
+
+
+def _relay_safe_requests(way: Way) -> Iterator[str]:
+    if way.protocol == "http":  # The proxy repeats these itself.
+        yield "  retries 3"
+        yield from _servers(way, _NO_REUSE)
+        return
+    yield "  retries 1"
+    yield "  retry-on conn-failure empty-response"
+    if way.is_sticky:  # The proxy cannot move these connections when their group gets another replica.
+        yield from _servers(way, _NO_REUSE)
+        return
+    yield "  http-reuse always"
+    # Otherwise, one connection with HTTP/2 would take all requests to the same replica.
+    yield from _servers(way, " max-reuse 100")
+
+
+def _servers(way: Way, options: str, source: str = "") -> Iterator[str]:
+    options += _PROTOCOLS[way.protocol]
+    if not way.is_sticky:
+        yield f"  server port 0.0.0.0{source}{options}"
+        return
+    yield "  balance roundrobin"
+    yield "  cookie raftyard-sticky insert indirect nocache httponly secure"
+    for group in range(1, GROUPS + 1):
+        yield f"  server group{group} 0.0.0.0 source {SOURCES}{group} cookie {group}{options}"

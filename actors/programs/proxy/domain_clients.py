@@ -1,0 +1,114 @@
+"""What the proxy does for the clients of domains, and not for those of published ports.
+
+These clients are HAProxy, which connects from addresses of its own, and sends one HTTP/1.1 request at a time. If a
+replica hangs up, HAProxy would tell the visitor that nothing was processed, and browsers would send even a POST again.
+So the proxy answers with status 502 instead. It also names the replica in each answer, for the request log. HAProxy
+removes that header.
+"""
+
+from __future__ import annotations
+
+import re
+import socket
+from contextlib import suppress
+
+from .agreed import DOMAIN_SOURCE, REPLICA_HEADER, SOURCES
+from .budget import Budget
+from .forwarding import Forwarded
+from .http_answers import END_OF_HEADERS, HTTP, INTERIM
+from .loop import IN, Loop
+from .tunnel import Stream
+
+MAX_NAME = 200
+MAX_HEADER = MAX_NAME + len(REPLICA_HEADER) + 4
+REQUEST_LINE = re.compile(rb"(?!PRI \*)[!-~]+ ")
+"""The beginning of a request with any method, but neither of HTTP/2 nor of TLS."""
+BAD_GATEWAY = b"HTTP/1.1 502 Bad Gateway\r\n"
+_TEXT = b"The service has closed the connection without an answer.\n"
+_HEADERS = (
+    b"Content-Type: text/plain\r\nContent-Length: %d\r\nCache-Control: no-store\r\nConnection: close\r\n\r\n"
+    % len(_TEXT)
+)
+_ADDRESSES = (DOMAIN_SOURCE, SOURCES)
+_OF_STICKY = f"PROXY TCP4 {SOURCES}".encode()
+_INTRODUCED = (f"PROXY TCP4 {DOMAIN_SOURCE}".encode(), _OF_STICKY)
+_NAMED = f"{REPLICA_HEADER}: ".encode()
+_NAMES_HOST = _NAMED + b"@"
+_DISCARD_S = 30.0
+
+
+def is_of_domain(client: Stream) -> bool:
+    """Check whether the client is the HAProxy of this host or of another one."""
+    if isinstance(client, Forwarded):
+        return client.introduction.startswith(_INTRODUCED)
+    try:
+        return isinstance(client, socket.socket) and client.getpeername()[0].startswith(_ADDRESSES)
+    except OSError:
+        return False
+
+
+def header_for_client(client: Stream, header: bytes) -> bytes:
+    """Return the header with a replica's name, or nothing if the client's HAProxy might not remove it: earlier versions
+    use the same addresses for sticky sessions."""
+    return b"" if isinstance(client, Forwarded) and client.introduction.startswith(_OF_STICKY) else header
+
+
+def header_naming(name: str) -> bytes:
+    """Return the header that tells HAProxy who has answered."""
+    return f"{REPLICA_HEADER}: {name[:MAX_NAME]}\r\n".encode("ascii", "replace")
+
+
+def skip_interim_answers(buffer: bytearray, size: int) -> int:
+    """Return where the final answer begins, after those such as `100 Continue`. That is `size` if it has not begun."""
+    start = 0
+    while INTERIM.match(buffer, start, size):
+        end = buffer.find(END_OF_HEADERS, start, size)
+        if end < 0:
+            return size
+        start = end + len(END_OF_HEADERS)
+    return start
+
+
+def add_header(buffer: bytearray, start: int, size: int, header: bytes) -> int:
+    """Insert a header into the answer at `start`, unless its first line is incomplete. Returns the new size."""
+    place = buffer.find(b"\n", start, size) + 1
+    if not place or not buffer.startswith(HTTP, start):
+        return size
+    if buffer.startswith(_NAMED, place, size) and header.startswith(_NAMES_HOST):
+        return size  # That host has named its replica.
+    new_size = size + len(header)
+    buffer[place:new_size] = header + buffer[place:size]
+    return new_size
+
+
+class BadGateway:
+    """Answers a client with status 502, and discards the rest of its request. Closing a socket with unread data would
+    reset the connection, and the answer would be lost."""
+
+    def __init__(self, loop: Loop, budget: Budget, client: Stream) -> None:
+        self._loop, self._budget, self._client = loop, budget, client
+        self._is_closed = False
+
+    def answer(self, request: bytes | bytearray, header: bytes) -> None:
+        self._budget.clients += 1
+        self._loop.add(self._client.fileno(), IN, self)
+        self._loop.after(_DISCARD_S, self._close)
+        body = b"" if request.startswith(b"HEAD ") else _TEXT
+        with suppress(OSError):  # It has disconnected, which `ready` will notice.
+            self._client.send(BAD_GATEWAY + header + _HEADERS + body)
+            self._client.shutdown(socket.SHUT_WR)
+
+    def ready(self, events: int) -> None:
+        try:
+            if not self._client.recv(1 << 16):
+                self._close()
+        except BlockingIOError:
+            pass
+        except OSError:
+            self._close()
+
+    def _close(self) -> None:
+        if not self._is_closed:
+            self._is_closed = True
+            self._loop.close(self._client)
+            self._budget.clients -= 1

@@ -1,0 +1,159 @@
+"""A shop behind the real HAProxy and the real proxy, whose replicas hang up when they are asked to."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import socket
+import ssl
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from http.client import HTTPResponse
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from struct import pack
+from threading import Thread
+from typing import Any, NamedTuple
+
+import pytest
+from yard_process import free_base
+
+from raftyard.actors.ingress.domains.authority import issue, new_authority
+from raftyard.actors.ingress.domains.haproxy import HAProxy
+from raftyard.actors.ingress.domains.haproxy_config import WebAddresses
+from raftyard.actors.ingress.domains.web_server import Route
+from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort
+from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
+from raftyard.actors.state.specs.service import Domain, HostPort
+
+needs_haproxy = pytest.mark.skipif(
+    shutil.which("haproxy", path="/usr/sbin:" + os.environ["PATH"]) is None or shutil.which("curl") is None,
+    reason="apt-get install haproxy curl",
+)
+ANY = ssl.create_default_context()
+ANY.check_hostname, ANY.verify_mode = False, ssl.CERT_NONE
+
+
+class Received(NamedTuple):
+    path: str
+    client_port: int
+    headers: list[str]
+
+
+class Handler(BaseHTTPRequestHandler):
+    """/die hangs up after the request, /reset in the middle of it, and /500 is answered with that status."""
+
+    protocol_version = "HTTP/1.1"
+    server: Any
+
+    def do_GET(self) -> None:
+        self.server.received.append(Received(self.path, self.client_address[1], [*map(str.lower, self.headers)]))
+        if self.path.startswith("/reset"):
+            self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, pack("ii", 1, 0))
+            os.close(self.connection.detach())
+        else:
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.path.startswith(("/die", "/reset")):
+            self.close_connection = True
+            return
+        self.send_response(int(self.path[1:]) if self.path[1:].isdecimal() else 200)
+        self.send_header("Content-Length", "2")
+        self.end_headers()
+        self.wfile.write(b"ok")
+
+    do_POST = do_PROPFIND = do_GET
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+class Shop:
+    """Each of its domains is named after the way to its replicas."""
+
+    def __init__(self, folder: Path, **addresses: Any) -> None:
+        self.folder = folder
+        self.received: list[Received] = []
+        self.http_port = free_base()
+        self.https_port = self.http_port + 1
+        self.addresses = WebAddresses(http_port=self.http_port, https_port=self.https_port, **addresses)
+        self.haproxy, self.proxy = HAProxy(folder, self.addresses), ProxyProcess(None)
+        self.certificates = {"plain.test": issue(new_authority(time.time()), "plain.test", time.time())}
+        self._replicas: list[ThreadingHTTPServer] = []
+        self.routes: tuple[Route, ...] = ()
+        self.port = 0
+
+    def start(self) -> None:
+        (self.folder / "replica.pem").write_text(self.certificates["plain.test"])
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(self.folder / "replica.pem")
+        ports = self._publish("web", None), self._publish("secure", tls)
+        self.port, tls_port = [port.number for port in self.proxy.serve(ports, True).ports]
+        self.routes = (
+            self._route("plain.test", self.port),
+            self._route("sticky.test", self.port, sticky=True),
+            self._route("office.test", self.port, allow=("192.0.2.7",)),
+            self._route("https.test", tls_port, protocol="https"),
+            self._route("sticky-https.test", tls_port, protocol="https", sticky=True),
+        )
+        self.haproxy.serve(self.routes, self.certificates)
+
+    def _route(self, domain: str, port: int, **settings: Any) -> Route:
+        own = Domain(name=domain, **settings) if settings else None
+        return Route(domain=domain, path="", host="127.0.0.1", port=port, settings=own)
+
+    def _publish(self, service: str, tls: ssl.SSLContext | None) -> PublishedPort:
+        backends = tuple([Backend(host="127.0.0.1", port=self._start_replica(tls)) for _ in range(2)])
+        names = tuple([(backend, f"{service}.{slot}") for slot, backend in enumerate(backends, 1)])
+        port = HostPort(published=0, target=80, mode="ingress")
+        return PublishedPort(cluster="0", service=service, port=port, backends=backends, names=names)
+
+    def _start_replica(self, tls: ssl.SSLContext | None) -> int:
+        server: Any = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        server.received, server.handle_error = self.received, lambda *_: None
+        if tls is not None:
+            server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+        self._replicas.append(server)
+        Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        return int(server.server_address[1])
+
+    def count(self, path: str) -> int:
+        """How often replicas have received a request for this path."""
+        return [one.path for one in self.received].count(path)
+
+    def curl(self, domain: str, *paths: str, options: str = "") -> list[int]:
+        """Request these paths over one connection, and return their statuses."""
+        command = ["curl", "-sk", "--noproxy", "*", "-m", "30", "-w", "%{stderr}%{http_code} ", "-H", f"Host: {domain}"]
+        command += ["--resolve", f"plain.test:{self.https_port}:127.0.0.1", *options.split()]
+        command += [f"https://plain.test:{self.https_port}{path}" for path in paths]
+        return [int(status) for status in subprocess.run(command, capture_output=True, check=False).stderr.split()]
+
+    def send(self, request: bytes) -> HTTPResponse:
+        """Send a request as it is, and read the answer."""
+        plain = socket.create_connection(("127.0.0.1", self.https_port), 20)
+        with ANY.wrap_socket(plain, server_hostname="plain.test") as connection:
+            connection.sendall(request)
+            response = HTTPResponse(connection)
+            response.begin()
+            response.read()
+        return response
+
+    def end(self) -> None:
+        self.haproxy.end()
+        self.haproxy.close()
+        self.proxy.close()
+        for server in self._replicas:
+            with suppress(OSError):
+                server.shutdown()
+                server.socket.close()
+
+
+@contextmanager
+def served_shop(folder: Path, **addresses: Any) -> Iterator[Shop]:
+    shop = Shop(folder, **addresses)
+    try:
+        shop.start()
+        yield shop
+    finally:
+        shop.end()
