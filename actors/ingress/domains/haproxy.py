@@ -6,6 +6,7 @@ there is no HAProxy.
 DATA/.domains/       only its owner can read it
   haproxy.cfg        the configuration of the running process
   control-*          its socket
+  relay/socket       where it passes some requests to itself
   routes             where each domain leads
   readiness          what the health URL answers
   certificates       which file each domain uses
@@ -33,6 +34,7 @@ from ...runtimes.updated_code import UpdateWatch
 from ...storage.durable_files import replace_file
 from ..daemon import DaemonFolder, detach, spawn, wait_until_ready
 from .haproxy_config import CERTIFICATES, WebAddresses, config_of, control_of
+from .haproxy_forwarding import RELAY_DESCRIPTOR, RELAY_FOLDER
 from .haproxy_readiness import READINESS, decode_readiness, encode_readiness
 from .haproxy_routes import ROUTES, map_of, routes_in
 from .readiness import Readiness
@@ -49,14 +51,14 @@ _AT_ONCE = 8_000
 """The number of bytes that HAProxy accepts in one command, which is less than 16 KiB."""
 _PLACES = ("/usr/sbin", "/usr/local/sbin")
 """Where users other than root may have programs that are not in their PATH."""
-_KEEPER = """
+_KEEPER = f"""
 control=$1 owner=$2
 shift 2
-"$@" &
+"$@" {RELAY_DESCRIPTOR}<{RELAY_FOLDER} &
 server=$!
-is_needed() {
-    [ -e next.cfg ] || [ -S "$control" ] && { [ -z "$owner" ] || kill -0 "$owner"; }
-}
+is_needed() {{
+    [ -e next.cfg ] || [ -S "$control" ] && {{ [ -z "$owner" ] || kill -0 "$owner"; }}
+}}
 (while sleep 5; do is_needed || kill -KILL "$server"; done) &
 watch=$!
 wait "$server"
@@ -277,6 +279,8 @@ class HAProxy:
             # Without -x, all ports are opened anew, which repairs a socket that has stopped listening.
             is_repair = control == before and closed_addresses(self._addresses)
             command += ["-sf", str(old_pid)] if is_repair else ["-x", before, "-sf", str(old_pid)]
+        (self._folder / RELAY_FOLDER).mkdir(exist_ok=True)
+        (self._folder / RELAY_FOLDER).chmod(0o711)
         self._write(_NEXT, config)
         owner = "" if self._owner is None else str(self._owner)
         try:

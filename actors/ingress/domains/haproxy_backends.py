@@ -37,18 +37,19 @@ backend attempts
   stick-table type ipv6 size 100k expire 10s store http_req_rate(10s)"""
 
 
-def backends_of(routes: Sequence[Route], visitor: str, relay: str) -> str:
-    """`visitor` is the expression for the address of the visitor, and `relay` the address of the relay."""
+def backends_of(routes: Sequence[Route], visitor: str) -> str:
+    """`visitor` is the expression for the address of the visitor."""
     own = [route for route in routes if not is_plain(route)]
     divided = [one.domain for one in own if one.path or (one.settings is not None and one.settings.match == "exact")]
     with_paths = {*divided, *map(wildcard_of, divided)}
-    lines = [*_twins(PLAIN, [*_forwarding(1)], Way(), ""), *_twins(PLAIN_RELAYED, [*_forwarding(1)], Way(), relay)]
+    lines = [*_twins(PLAIN, [*_forwarding(1)], Way(), has_relay=False)]
+    lines += _twins(PLAIN_RELAYED, [*_forwarding(1)], Way(), has_relay=True)
     lines += _user_lists([route.settings for route in own if route.settings is not None])
     for route in own:
         rules = [*_rules(route, visitor, has_paths=route.domain in with_paths)]
         lines.append(description_of(route))
-        lines += _twins(backend_of(route), rules, _way_of(route), relay if is_relayed(route) else "")
-    lines += relay_sections(relay, [way for route in own if is_relayed(route) and (way := _way_of(route))])
+        lines += _twins(backend_of(route), rules, _way_of(route), has_relay=is_relayed(route))
+    lines += relay_sections([way for route in own if is_relayed(route) and (way := _way_of(route))])
     return "\n".join(lines) + "\n"
 
 
@@ -63,13 +64,13 @@ def _way_of(route: Route) -> Way | None:
     return None if settings.redirect else Way(settings.protocol, settings.sticky)
 
 
-def _twins(name: str, rules: Sequence[str], way: Way | None, relay: str) -> Iterator[str]:
-    """A backend, and its twin for unsafe methods. They pass the `relay` unless that is empty."""
+def _twins(name: str, rules: Sequence[str], way: Way | None, *, has_relay: bool) -> Iterator[str]:
+    """A backend, and its twin for unsafe methods."""
     for is_fresh in (False, True):
         yield f"backend {name}{FRESH if is_fresh else ''}"
         yield from rules
         if way is not None:
-            yield from to_relay(relay, way) if relay else to_proxy(way, is_fresh=is_fresh)
+            yield from to_relay(way) if has_relay else to_proxy(way, is_fresh=is_fresh)
 
 
 def _rules(route: Route, visitor: str, *, has_paths: bool) -> Iterator[str]:

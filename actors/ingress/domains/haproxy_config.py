@@ -49,16 +49,9 @@ def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool
         http="\n".join(_bind(host, addresses.http_port) for host in addresses.hosts),
         https="\n".join(f"{_bind(host, addresses.https_port)} {_TLS}" for host in addresses.hosts),
         rules="\n".join(f"  {rule}" for rule in rules),
-        backends=BACKEND + backends_of(routes, visitor, _relay_address(addresses)),
+        backends=BACKEND + backends_of(routes, visitor),
     )
     return text.replace("CONTROL", f"control-{sha256(text.encode()).hexdigest()[:12]}", 1)
-
-
-def _relay_address(addresses: WebAddresses) -> str:
-    """An abstract socket, because HAProxy cannot enter its folder once it has given up its privileges. The name stays
-    when the configuration changes, so that the next process relays for the one that it has replaced."""
-    place = f"{addresses.hosts} {addresses.https_port}"
-    return f"abns@raftyard-relay-{sha256(place.encode()).hexdigest()[:12]}"
 
 
 def _bind(host: str, port: int) -> str:

@@ -23,6 +23,10 @@ from ...programs.proxy.agreed import DOMAIN_SOURCE, GROUPS, REPLICA_HEADER, SOUR
 FRESH = "-fresh"
 """What the name of a twin ends with."""
 IS_SAFE = "{ method GET HEAD }"
+RELAY_FOLDER, RELAY_DESCRIPTOR = "relay", 9
+_RELAY = f"unix@/proc/self/fd/{RELAY_DESCRIPTOR}/socket"
+"""Without its privileges, HAProxy can only reach this folder through a descriptor that it inherits. An abstract socket
+would stay closed after a failed attempt to replace the process, and keep its ports closed, too."""
 _NO_REUSE = " pool-max-conn 0"
 _TARGET = "x-raftyard-target"
 """Tells the relay the backend, the address and the port."""
@@ -52,18 +56,18 @@ def to_proxy(way: Way, *, is_fresh: bool) -> Iterator[str]:
     yield from _servers(way, _NO_REUSE if is_fresh else "", source=f" source {DOMAIN_SOURCE}")
 
 
-def to_relay(address: str, way: Way) -> Iterator[str]:
+def to_relay(way: Way) -> Iterator[str]:
     """End a backend that leads through the relay."""
     yield f"  http-request set-header {_TARGET} {way.relay_backend}|%[dst]|%[dst_port]"
     yield f"  http-response del-header content-length if {_ENDS_CALL}"
     yield "  retries 3"
-    yield f"  server relay {address}{_NO_REUSE}"
+    yield f"  server relay {_RELAY}{_NO_REUSE}"
 
 
-def relay_sections(address: str, ways: Iterable[Way]) -> Iterator[str]:
+def relay_sections(ways: Iterable[Way]) -> Iterator[str]:
     """The relay, with the backends for these ways and for plain routes."""
     yield "frontend relay"
-    yield f"  bind {address}"
+    yield f"  bind {_RELAY} mode 666"
     yield f"  http-request set-var(txn.to) req.fhdr({_TARGET})"
     yield f"  http-request del-header {_TARGET}"
     yield "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower"

@@ -266,8 +266,8 @@ def _replicas(port: dict[str, Any]) -> list[Address]:
 def _name_replicas(replicas: list[Replica], names: Sequence[tuple[str, int, str]]) -> None:
     known = {(host, port): name for host, port, name in names}
     for replica in replicas:
-        name = known.get(replica.address, "-") if replica.pass_ is None else f"@{replica.address[0]}"
-        replica.header = header_naming(name)
+        name = known.get(replica.address) if replica.pass_ is None else f"@{replica.address[0]}"
+        replica.header = header_naming(name) if name else b""
 
 
 def _key(port: dict[str, Any]) -> PortKey:

@@ -129,10 +129,13 @@ class Shop:
         command += [f"https://plain.test:{self.https_port}{path}" for path in paths]
         return [int(status) for status in subprocess.run(command, capture_output=True, check=False).stderr.split()]
 
+    def connect(self) -> ssl.SSLSocket:
+        plain = socket.create_connection(("127.0.0.1", self.https_port), 20)
+        return ANY.wrap_socket(plain, server_hostname="plain.test")
+
     def send(self, request: bytes) -> HTTPResponse:
         """Send a request as it is, and read the answer."""
-        plain = socket.create_connection(("127.0.0.1", self.https_port), 20)
-        with ANY.wrap_socket(plain, server_hostname="plain.test") as connection:
+        with self.connect() as connection:
             connection.sendall(request)
             response = HTTPResponse(connection)
             response.begin()

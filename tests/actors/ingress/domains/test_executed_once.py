@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Iterator
+from contextlib import closing
+from http.client import HTTPSConnection
 from pathlib import Path
 
 import msgspec
 import pytest
 from served_shop import Shop, needs_haproxy, served_shop
+
+from raftyard.actors.ingress.domains.haproxy import HAProxy
+from raftyard.actors.ingress.domains.web_server import WebServerAway
 
 pytestmark = [pytest.mark.slow, needs_haproxy]
 DOMAINS = ("plain.test", "sticky.test", "https.test", "sticky-https.test")
@@ -93,6 +98,20 @@ def test_a_client_of_the_published_port_gets_the_hang_up_and_no_new_header(shop:
         assert b"raftyard" not in answer
         client.sendall(b"POST /die HTTP/1.1\r\n\r\n")
         assert client.recv(4096) == b""
+
+
+def test_the_relay_works_while_haproxy_is_replaced_or_fails_to_be(tmp_path: Path) -> None:
+    with served_shop(tmp_path) as shop, socket.create_server(("127.0.0.1", 0)) as taken:
+        addresses = msgspec.structs.replace(shop.addresses, http_port=taken.getsockname()[1])
+        with pytest.raises(WebServerAway):
+            HAProxy(tmp_path, addresses).serve(shop.routes, shop.certificates)
+        assert shop.curl("https.test", "/") == [200]
+        with closing(HTTPSConnection("plain.test", timeout=20)) as kept:
+            kept.sock = shop.connect()
+            for routes in (shop.routes, shop.routes[:-1]):
+                shop.haproxy.serve(routes, shop.certificates)
+                kept.request("POST", "/", headers={"Host": "https.test"})
+                assert kept.getresponse().read() == b"ok"
 
 
 def test_a_port_with_an_ipv6_address_gives_502_as_well(tmp_path: Path) -> None:
