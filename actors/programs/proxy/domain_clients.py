@@ -21,7 +21,7 @@ from .tunnel import Stream
 
 MAX_NAME = 200
 MAX_HEADER = MAX_NAME + len(REPLICA_HEADER) + 4
-REQUEST_LINE = re.compile(rb"(?!PRI \*)[!-~]+ ")
+REQUEST_LINE = re.compile(rb"(?!PRI \*)[!-~]{1,64} ")
 """The beginning of a request with any method, but neither of HTTP/2 nor of TLS."""
 BAD_GATEWAY = b"HTTP/1.1 502 Bad Gateway\r\n"
 _TEXT = b"The service has closed the connection without an answer.\n"

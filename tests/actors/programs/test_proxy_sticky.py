@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import select
 import socket
 from collections import Counter
@@ -52,7 +53,7 @@ class Hosts:
                 self._accepted[ready.accept()[0]] = self._listeners.index(ready)
             elif ready.recv(1000):
                 ready.sendall(ANSWER)
-                assert visitor.recv(1000) == ANSWER
+                assert re.sub(rb"x-raftyard-replica: @[0-9.]+\r\n", b"", visitor.recv(1000)) == ANSWER
                 return self._accepted[ready]
             else:
                 del self._accepted[ready]
