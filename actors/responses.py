@@ -100,6 +100,28 @@ class UpdateView(TypedDict):
     """If a user has asked for a rollback: the earlier version to which it returns."""
 
 
+class ReplacementView(TypedDict):
+    """How the replicas of a service are replaced, with the defaults and limits that apply to it."""
+
+    order: Literal["stop-first", "start-first"]
+    on_failure: Literal["pause", "continue", "rollback"]
+    why_stops_first: NotRequired[str]
+    why_not_rolled_back: NotRequired[str]
+    runs_once: NotRequired[bool]
+    """Only if a replica could not run beside its successor on the same host."""
+
+
+class DataView(TypedDict):
+    """A place to which the replicas of a service write."""
+
+    kind: Literal["volume", "directory", "anonymous", "image"]
+    """image: an anonymous volume that the image declares. Both kinds are deleted seven days after their service."""
+    source: str
+    """Empty for anonymous volumes."""
+    target: str
+    """Empty if a host with an older version has not reported it."""
+
+
 class ImageCheck(TypedDict):
     """The search for a newer image with the same name after a deployment."""
 
@@ -330,6 +352,9 @@ class ServiceSummary(TypedDict):
     """Only while it is stopped. `replicas` is then 0, and its spec is unchanged."""
     has_canary: NotRequired[bool]
     """Only if its updates start new replicas first and are rolled back, unless the spec says otherwise."""
+    replacement: NotRequired[ReplacementView]
+    data: NotRequired[list[DataView]]
+    """Only if its replicas write to volumes or directories."""
     like_compose: NotRequired[bool]
     """Only if its containers are like those of Docker Compose, as after `raftyard up`."""
     stopped_replicas: NotRequired[int]
@@ -1204,6 +1229,8 @@ class PlannedServiceView(NodeChange):
     """Only for a new service."""
     image: NotRequired[Literal["changes", "may-change"]]
     """may-change: if its tag has been given to a new image, which only the deployment finds out."""
+    replacement: NotRequired[ReplacementView]
+    """Only if the service exists afterwards."""
     interruption: NotRequired[str]
     """Only if an update would leave the service without a running replica for a while: why."""
     reason: NotRequired[str]

@@ -21,6 +21,7 @@ from .services.cron import Cron
 from .services.image_preparation import ImagePreparation
 from .services.major_upgrades import MajorUpgrades
 from .services.planner import Planner
+from .services.replacements import Replacements
 from .services.spare_images import SpareImages
 from .services.spreader import Spreader
 from .services.standbys import Standbys
@@ -43,6 +44,7 @@ class Controllers:
         """The controllers that override each method of `Controller`. Calling all of them would slow every round."""
         images = ImagePreparation()
         self.add(ClusterSetup(term))
+        self.add(Replacements(term))
         self.heartbeats = self.add(Heartbeats(term))
         self.nodes = self.add(NodeMonitor(term, self.heartbeats))
         self.add(StrandedReplicas(term, self.nodes))

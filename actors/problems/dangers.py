@@ -11,6 +11,7 @@ from ..responses import Danger, VolumeSummary
 from ..scheduling.preview.plan_requests import CallPlanRequest, ServicePlanRequest, StackPlanRequest
 from ..state.machine import ClusterState
 from ..state.specs.containers import Mount
+from ..state.specs.database_images import name_image
 from ..state.specs.directories import is_directory
 from ..state.specs.domains import find_route, wildcard_of
 from ..state.specs.kept_settings import keep_stack_settings
@@ -19,6 +20,7 @@ from ..state.specs.taken_over import why_needs_our_networks
 from ..state.specs.ties import tie_of
 from ..state.specs.volumes import (
     anonymous,
+    has_no_name,
     is_on_one_engine,
     name_of,
     of_slot,
@@ -186,7 +188,7 @@ class _Comparison:
         self._specs = {name: before[name].spec for name in deployment.keeps if name in before}
         self._specs |= deployment.services
         self._uncounted = frozenset(deployment.keeps_replicas)
-        self._new_by_image = {_repository(spec): name for name, spec in deployment.services if name not in before}
+        self._new_by_image = {_identify_program(spec): name for name, spec in deployment.services if name not in before}
         self._mounted = {name_of(mount, self._stack) for spec in self._specs.values() for mount in spec.volumes}
         self._backed_up = {backup.volume for spec in self._specs.values() for backup in spec.backups}
         self._routes: dict[str, list[Domain]] = {}
@@ -201,7 +203,7 @@ class _Comparison:
         successor = service.name
         if service.name not in self._specs:
             yield "service-removed", f"The service {service.name} is removed."
-            successor = self._new_by_image.get(_repository(service.spec), "") if service.spec.image else ""
+            successor = self._new_by_image.get(_identify_program(service.spec), "") if service.spec.image else ""
         mounts = {mount.target.rstrip("/"): mount for mount in self._specs[successor].volumes} if successor else {}
         # A database whose data is outside its volume takes it along, because its members copy each other.
         database = self._state.database_table().get(service.name)
@@ -242,7 +244,7 @@ class _Comparison:
     def _compare_anonymous_volumes(
         self, service: ServiceRecord, successor: str, mounts: Mapping[str, Mount]
     ) -> Iterator[Effect]:
-        name, targets = service.name, [mount.target for mount in service.spec.volumes if _is_anonymous(mount)]
+        name, targets = service.name, [mount.target for mount in service.spec.volumes if has_no_name(mount)]
         if successor != name:
             if targets or service.has_volumes:
                 yield "data-left", f"The data in the anonymous volumes of {name} is deleted after seven days."
@@ -251,7 +253,7 @@ class _Comparison:
             return
         for target in targets:
             new = mounts.get(target.rstrip("/"))
-            if new is None or not _is_anonymous(new):
+            if new is None or not has_no_name(new):
                 yield self._describe_start(name, target, "its anonymous volume", new)
         known = {mount.target.rstrip("/") for mount in service.spec.volumes}
         for new in written_mounts(self._specs[name]) if service.has_volumes else ():
@@ -300,10 +302,8 @@ class _Comparison:
         return f"the {'directory' if mount.type == 'bind' else 'volume'} {name_of(mount, self._stack)}"
 
 
-def _is_anonymous(mount: Mount) -> bool:
-    return mount.type == "volume" and not mount.source
-
-
-def _repository(spec: ServiceSpec) -> str:
-    """Return the name of the image without its registry, tag and digest."""
-    return spec.image.partition("@")[0].rpartition("/")[2].partition(":")[0]
+def _identify_program(spec: ServiceSpec) -> str:
+    """Return what a renamed service has in common with its predecessor. An upload has no name, only its ID."""
+    if spec.image.startswith("sha256:"):
+        return spec.image
+    return name_image(spec.image)

@@ -3,15 +3,14 @@ ports answer, and that replicas are simulated."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 
 from ..causes.kinds import NotAllowed
 from ..causes.stored import decode
 from ..responses import ProblemView
-from ..state.specs.database_files import starts_beside_predecessor
 from ..state.specs.domains import url_of
 from ..state.specs.service import ServiceSpec, wanted_runtime
-from ..state.specs.volumes import Owner, located, staying_mounts
+from ..state.specs.volumes import staying_mounts
 from .allowing import refused, with_joint_setting
 from .kinds import problem
 from .loopback import is_loopback
@@ -29,15 +28,17 @@ def notes_on(
     published_at: str,
     refusals: Iterable[tuple[str, str]],
     domains_at: tuple[str, int] = ("", 0),
+    stopping_first: Container[str] = (),
 ) -> list[ProblemView]:
     """runtimes: those of this host; without any, everything is simulated. published_at: the address of ports that
-    specify none. refusals: (service, why it cannot start). domains_at: the address and port for HTTPS, or port 0."""
+    specify none. refusals: (service, why it cannot start). domains_at: the address and port for HTTPS, or port 0.
+    stopping_first: the services whose replicas stop before they are replaced."""
     real = [(name, spec) for name, spec in services if wanted_runtime(spec) != "simulated" and spec.replicas]
     if not runtimes:
         return [_simulated(real)] if real else []
     causes = {name: decode(why.strip(), NotAllowed) or NotAllowed(refusal=why.strip()) for name, why in refusals}
     found = [refused(name, cause) for name, cause in with_joint_setting(causes).items()]
-    alone = [name for name, spec in real if _stops_first(name, spec)]
+    alone = [name for name, spec in real if name in stopping_first and spec.starts_first(spec.update)]
     if alone:
         one = f"Each replica of {alone[0]} stops" if len(alone) == 1 else f"Replicas of {some(alone, 'service')} stop"
         found.append(problem("stops-first", services=one))
@@ -99,11 +100,6 @@ def _simulated(services: Sequence[Service]) -> ProblemView:
     names = some([name for name, _ in services], "service")
     ports = " and no port is opened" if any(spec.ports for _, spec in services) else ""
     return problem("simulated", services=f"{names} {'is' if len(services) == 1 else 'are'}", ports=ports)
-
-
-def _stops_first(name: str, spec: ServiceSpec) -> bool:
-    """Whether start-first has no effect, because of a volume."""
-    return spec.starts_first(spec.update) and not starts_beside_predecessor(located(spec, Owner(name)), spec.update)
 
 
 def _places(spec: ServiceSpec, published_at: str, domains_at: tuple[str, int], *, is_local: bool) -> list[str]:

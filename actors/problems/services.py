@@ -34,7 +34,6 @@ from ..responses import ProblemView
 from ..state.machine import ClusterState
 from ..state.queries.waiting_reasons import Obstacle, obstacle
 from ..state.specs.directories import is_directory
-from ..state.specs.update_defaults import has_canary
 from ..state.tables import restarts
 from ..state.tables.exit_history import KEPT, Exit
 from ..state.tables.tasks import Tasks
@@ -485,7 +484,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
     facts = ServiceFacts(
         name=name,
         replicas=record.replicas,
-        overlaps_by_default=has_canary(record) and not record.spec.update.order,
+        overlaps_by_default=record.replacement.has_canary and not record.spec.update.order,
         running=state.running_count(name),
         pending=record.pending,
         given_up=record.done - record.completed,

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import PurePosixPath
 
-from msgspec.structs import replace
-
+from ..scheduling.replacement import can_run_twice
 from ..state.specs.containers import Mount
-from ..state.specs.update_defaults import list_joined, why_runs_once
+from ..state.specs.service import list_joined
+from ..state.specs.service_data import describe_data
 from ..state.specs.volumes import Owner, is_written_alone
 from .known_images import (
     find_declared_volume,
@@ -52,7 +52,7 @@ def is_rebuilt(mount: Mount) -> bool:
 def may_run_twice(project: Project, name: str) -> bool:
     """Check whether two replicas of a service can run, and something suggests that they would be interchangeable."""
     spec, others = project.specs[name], [spec for other, spec in project.specs.items() if other != name]
-    if why_runs_once(spec, Owner(name, project.stack)) or any(name in list_joined(other) for other in others):
+    if not can_run_twice(spec, Owner(name, project.stack)) or any(name in list_joined(other) for other in others):
         return False
     if spec.standbys or name in project.image_volumes or any(map(is_written_alone, spec.volumes)):
         return False
@@ -67,8 +67,8 @@ def may_run_twice(project: Project, name: str) -> bool:
 def has_data(project: Project, name: str) -> bool:
     """Check whether a service writes to a volume or a directory, or seems to keep data elsewhere."""
     spec = project.specs[name]
-    mounts = [mount for mount in spec.volumes if mount.source not in project.surroundings.settings]
-    writes = any(is_written_alone(replace(mount, shared=False)) for mount in mounts)
+    places = describe_data(spec, Owner(name, project.stack)).places
+    writes = any(place.is_written and place.source not in project.surroundings.settings for place in places)
     is_stateful = _is_store(project, name) or looks_stateful(project.shorten(name), _find_image(project, name))
     return writes or name in project.image_volumes or is_stateful
 

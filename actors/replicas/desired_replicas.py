@@ -10,7 +10,8 @@ from ..runtimes.interface import DesiredReplica, Kind, ReplicaKey
 from ..state.specs.constraints import Machine
 from ..state.specs.placeholders import of_replica
 from ..state.specs.service import TEMPLATE, ServiceSpec, runtime_of
-from ..state.specs.volumes import writes_data
+from ..state.specs.service_data import describe_data
+from ..state.specs.volumes import Owner
 from ..state.values.records import AssignedTasks, Assignments, Template
 
 
@@ -101,6 +102,7 @@ def _replicas(
     made_from.update(f"{kind}\0{template.image}\0{run.devices}".encode())
     # The simulated usage of containers is not part of the template, because it can change while they run.
     spec = msgspec.structs.replace(template.spec, simulate=run.simulate)
+    data = describe_data(spec, Owner(template.service, has_volumes=template.has_volumes))
     return [
         DesiredReplica(
             key=ReplicaKey(offer.home, offer.cluster, run.first_task + offset),
@@ -130,7 +132,7 @@ def _replicas(
             must_reopen_ports=template.must_reopen_ports,
             port_aliases=template.port_aliases,
             is_spare=template.is_spare,
-            has_data=template.has_volumes or writes_data(spec),
+            has_data=data.is_written_to_disk,
         )
         for offset in range(run.count)
     ]

@@ -13,9 +13,7 @@ import msgspec
 
 from ..state.machine import ClusterState
 from ..state.services.updates import may_stop_first
-from ..state.specs.database_files import starts_beside_predecessor
 from ..state.specs.service import UpdatePolicy
-from ..state.specs.update_defaults import has_canary
 from ..state.tables import restarts
 from ..state.tables.services import at_a_time, jobs_under_way
 from ..state.tables.tasks import NO_TASKS, Tasks
@@ -71,7 +69,7 @@ def next_step(
     under_way = len(new) - done
     at_once = update.parallelism or replicas
     desired = replicas - record.done
-    if starts_beside_predecessor(record.located, update):
+    if state.starts_first(record.name):
         starts = max(0, min(at_once - under_way, desired - len(new)))
         leaves = old.first(len(old) + done - desired)
         return UpdateStep(
@@ -80,7 +78,7 @@ def next_step(
             starts=starts,
             in_turn=old,
             may_stop_first=may_stop_first(record) and not (under_way or leaves) and len(alive) >= desired,
-            beside=old.running() if not new and has_canary(record) else NO_TASKS,
+            beside=old.running() if not new and record.replacement.has_canary else NO_TASKS,
         )
     missing = max(0, at_a_time(record.spec, desired) - len(alive))
     # A replica that failed and waits for its restart counts as in progress. One that cannot be placed delays no
@@ -93,7 +91,9 @@ def next_step(
 
 def _count_held_canaries(record: ServiceRecord, alive: Tasks) -> int:
     """Count the new replicas that stay beside the old ones because a user has paused the update to look at them."""
-    if record.update is None or record.update.state != "paused" or record.update.failures or not has_canary(record):
+    if record.update is None or record.update.state != "paused" or record.update.failures:
+        return 0
+    if not record.replacement.has_canary:
         return 0
     new = alive.of_version(record.template)
     return min(len(new), record.spec.update.parallelism or record.replicas) if len(new) < len(alive) else 0
@@ -104,7 +104,7 @@ def _in_order(state: ClusterState, record: ServiceRecord, old: Tasks, visits: Ma
     overtaken, then those with the most visitors, then the lowest slots."""
     if visits:
         old = old.by_node_weight(visits)
-    if has_canary(record):
+    if record.replacement.has_canary:
         old = old[(-old.versions).argsort(kind="stable")]
     old, table = old.running_last(), state.node_table()
     if not table.unwell:

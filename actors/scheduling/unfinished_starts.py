@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..causes.kinds import UpdateRolledBack
 from ..causes.stored import decode
 from ..state.machine import ClusterState
-from ..state.specs.volumes import writes_data
+from ..state.specs.service_data import describe_data
 from ..state.tables.tasks import NO_TASKS, Tasks
 from ..state.values.records import ServiceRecord
 from ..state.values.task_states import TaskState
@@ -13,7 +13,7 @@ from ..state.values.task_states import TaskState
 
 def has_unfinished_start(state: ClusterState, service: ServiceRecord) -> bool:
     """Check whether a replica with data may be importing, migrating or recovering."""
-    if not (service.has_volumes or writes_data(service.spec)):
+    if not describe_data(service.spec, service.owner).is_written_to_disk:
         return False
     return bool(state.desired_tasks(service.name).on(state.node_table().ready).in_state(TaskState.STARTING))
 
@@ -28,6 +28,6 @@ def spared_by_rollback(state: ClusterState, service: ServiceRecord, outdated: Ta
         return NO_TASKS  # A user has asked for it.
     spared, stored = outdated.in_state(TaskState.STARTING), state.service_table().known(service.name)
     for version in spared.version_numbers():
-        if not (service.has_volumes or writes_data(stored.template_at(version))):
+        if not describe_data(stored.template_at(version), service.owner).is_written_to_disk:
             spared = spared.not_of_version(version)
     return spared

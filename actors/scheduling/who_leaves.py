@@ -15,9 +15,8 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from ..state.machine import ClusterState
-from ..state.specs.database_files import starts_beside_predecessor
 from ..state.specs.service import Placement, ServiceSpec, on_nodes
-from ..state.specs.volumes import starts_first, volumes_in
+from ..state.specs.volumes import volumes_in
 from ..state.tables.services import at_a_time
 from ..state.tables.tasks import NO_TASKS, Tasks
 from ..state.values.needs import needs_of
@@ -192,9 +191,10 @@ class WhoLeaves:
 
     def _drains_without_gap(self) -> bool:
         """Whether replicas are replaced before they leave draining nodes."""
-        spec, usual = self._spec, self._state.update_policy(self._name) or self._spec.update
-        current = self._state.active_update(self._name) or usual
-        return bool(self._state.rules) and starts_first(spec, usual) and starts_beside_predecessor(spec, current)
+        service = self._state.service_table().find(self._name)
+        if service is None or not self._state.rules:
+            return False
+        return service.replacement.order == "start-first" and self._state.starts_first(self._name)
 
     def _should_run(self) -> int:
         record = self._state.service(self._name)

@@ -21,6 +21,7 @@ from ..errors import Failed, Invalid
 from ..output.deployment_notes import finish
 from ..output.ports import describe_ports
 from ..output.printing import Answer, Rows
+from ..output.replacements import describe_replacement
 from ..output.replicas import REPLICAS, lay_out_replicas
 from ..output.rollout import follow_removal, follow_services, with_removal_wait, with_wait
 from ..output.service_settings import settings_of
@@ -75,6 +76,8 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
     for domain in shown.get("domains", ()):
         yield domain["url"] + (f": {domain['problem']}" if "problem" in domain else "")
     yield from settings_of(shown["spec"])
+    if "replacement" in shown and shown["mode"] in ("replicated", "global"):
+        yield from describe_replacement(shown["replacement"])
     if "reason" in shown:
         yield shown["reason"]
     update = shown.get("update", {"state": "completed"})

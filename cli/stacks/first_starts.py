@@ -12,7 +12,8 @@ from typing import Any
 from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.runtimes.containers.compose_containers import COMPOSE, project_filter
 from raftyard.actors.state.specs.service import ServiceSpec
-from raftyard.actors.state.specs.volumes import writes_data
+from raftyard.actors.state.specs.service_data import describe_data
+from raftyard.actors.state.specs.volumes import Owner
 from raftyard.api.client import Client
 from raftyard.projects.local_engine import LocalEngine
 
@@ -38,7 +39,7 @@ def list_first_starts(client: Client, engine: LocalEngine, name: str, specs: Map
         service = full_name.removeprefix(f"{name}_")
         if row["State"] != "running" or service not in specs:
             continue
-        has_data = writes_data(specs[service]) or _has_writable_volume(row)
+        has_data = describe_data(specs[service], Owner(full_name)).is_written_to_disk or _has_writable_volume(row)
         is_unfinished = specs[service].is_job or (has_data and healthy[full_name] < desired[full_name])
         if is_unfinished and (service, _identify_image(engine, row)) not in known_images:
             starting.add(service)

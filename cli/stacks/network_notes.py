@@ -16,9 +16,9 @@ from raftyard.actors.problems.networking.trusted_ranges import list_settings
 from raftyard.actors.state.specs.direct_ports import has_direct_ports, is_proxied
 from raftyard.actors.state.specs.service import ServiceSpec, has_docker_networks, has_docker_ports
 from raftyard.actors.state.specs.taken_over import RELEASE_PORTS
-from raftyard.actors.state.specs.update_defaults import why_runs_once
-from raftyard.actors.state.specs.volumes import Owner
 from raftyard.projects.mounted_settings import read_mounted_settings
+
+from ..client.older_services import runs_once
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ProblemView, StackDetail
@@ -52,10 +52,9 @@ def describe_differences(stack: StackDetail, server_notes: Iterable[ProblemView]
     for name, view in views.items():
         if view["name"] in with_steps and view.get("image_has_volumes"):
             yield f"the pre_start steps of {name} only share its named volumes, not those that its image declares"
-    owners = {name: Owner(name, has_volumes=views[name].get("image_has_volumes", False)) for name in specs}
     hidden = {note.get("service") for note in server_notes if note["kind"] == "clients-hidden"}
     warned = [name for name in specs if views[name]["name"] in hidden]
-    yield from describe_ports(specs, [name for name in specs if why_runs_once(specs[name], owners[name])], warned)
+    yield from describe_ports(specs, [name for name in specs if runs_once(views[name])], warned)
     yield from _describe_overlap({name: spec for name, spec in specs.items() if views[name].get("has_canary")})
 
 

@@ -15,6 +15,7 @@ from ..client.node_names import with_node_names
 from ..output.deployment_notes import finish
 from ..output.ports import describe_ports
 from ..output.printing import echo_json
+from ..output.replacements import describe_reaction
 from ..wrapping import echo_wrapped
 from .dangers import echo_dangers
 from .file_messages import echo_warnings, naming
@@ -94,6 +95,9 @@ def _service_lines(service: dict[str, Any]) -> Iterator[str]:
         yield "    gets another image"
     if "interruption" in service:
         yield f"    will be interrupted, because {service['interruption']}"
+    replacement = service.get("replacement")
+    if replacement and service["replaces"] and replacement["on_failure"] != "rollback":
+        yield f"    {describe_reaction(replacement)}"
     nodes = service["nodes"].items()
     for node, one in list(nodes)[:NODES_SHOWN]:
         moved = " ".join(

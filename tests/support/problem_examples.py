@@ -266,7 +266,7 @@ EXAMPLES = {
         [("mail", ServiceSpec(image="mail", ports=(HostPort(published=25, mode="ingress"),)))], ("container",), "", ()
     )[1],
     "Each replica of db stops before the next one starts, although start-first is set.": notes_on(
-        [("db", WITH_DATA)], ("container",), "", ()
+        [("db", WITH_DATA)], ("container",), "", (), stopping_first=["db"]
     )[0],
     "The failure of a single host would stop web (one replica).": single_host_note(
         [{"name": "web", "mode": "replicated", "replicas": 1, "spec": {"image": "nginx"}}]

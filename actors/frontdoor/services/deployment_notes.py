@@ -45,9 +45,11 @@ class DeploymentNotes(Part):
         containers = tuple([(name, spec) for name, spec in services if wanted_runtime(spec) == "container"])
         refused = self._ask_engine_for_refusals(containers, stack)
         untrusted = self._find_untrusted_domains(services)
+        stopping_first = {view["name"] for view in views if view.get("replacement", {}).get("order") == "stop-first"}
 
         def write_notes(refusals: Refusals) -> Notes:
-            notes = notes_on(services, offer.kinds, offer.published_at, refusals, (offer.domains_at, offer.https_port))
+            domains_at = offer.domains_at, offer.https_port
+            notes = notes_on(services, offer.kinds, offer.published_at, refusals, domains_at, stopping_first)
             if untrusted.error is None:
                 notes += untrusted_notes(untrusted.result())
             if self._directory.hosts.others and (note := single_host_note(views)):
@@ -63,6 +65,7 @@ class DeploymentNotes(Part):
     def add_to_plan(self, plan: PlanView, stack: str, services: Services) -> Promise[PlanView]:
         """Add the notes that the deployment of these services will have."""
         counts = {service["name"]: service["replicas"]["after"] for service in plan.get("services", ())}
+        replacements = {service["name"]: service.get("replacement", {}) for service in plan.get("services", ())}
         views = [
             {
                 "name": name,
@@ -71,6 +74,7 @@ class DeploymentNotes(Part):
                 "replicas": counts.get(name, spec.replicas),
                 "runtime": runtime_of(spec, self._offer.kinds),
                 "spec": msgspec.to_builtins(spec),
+                "replacement": replacements.get(name, {}),
             }
             for name, spec in services
         ]

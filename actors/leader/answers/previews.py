@@ -33,6 +33,7 @@ from .cluster import COPY
 from .copies import pool_conditions
 from .kinds import Value
 from .rebalancing import even_plan_view
+from .replacements import view_replacement
 from .standby_plans import plan_with_standbys, survival_with_standbys
 from .standbys import database_conditions
 from .state_copies import BackupCopies
@@ -251,6 +252,8 @@ def _planned_service_view(service: ServicePlanned, address: Address) -> Value:
         view["spec"] = spec_view(after.spec)
     if service.image:
         view["image"] = service.image
+    if service.replacement is not None:
+        view["replacement"] = view_replacement(service.replacement)
     if service.interruption:
         view["interruption"] = service.interruption
     if service.reason:

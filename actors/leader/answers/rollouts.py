@@ -19,7 +19,6 @@ from ...rollouts.request_failures import is_judged
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
-from ...state.specs.update_defaults import has_canary
 from ...state.tables.versions import earlier_specs, previous_template
 from ...state.values import releases
 from ...state.values.records import ServiceRecord
@@ -120,7 +119,7 @@ def _gather_facts(
         facts["stack_rollback"] = command_line("rollback", "-p", record.stack, cluster=source.cluster)
     if record.spec.depends_on and (state.unmet(name) or state.unmet_for_update(name)):
         facts["is_held"] = True
-    if record.update is not None and has_canary(record):
+    if record.update is not None and record.replacement.has_canary:
         facts["stopping"] = state.count_replaced_ending(record)
     if left_ms := _time_to_completion_ms(source, record):
         facts["monitor_left_s"] = left_ms / 1_000

@@ -6,10 +6,13 @@ import math
 from collections.abc import Iterable
 from typing import cast
 
+from msgspec.structs import replace
+
 from ... import responses
 from ...causes.delays import Delay
 from ...messages import Question
 from ...problems.dangers import list_stored_call_dangers
+from ...scheduling.due_replacements import foresee_replacement
 from ...scheduling.placement.comparison import compare
 from ...standbys import sentences
 from ...state import views
@@ -24,6 +27,7 @@ from ..loop import ControlLoop
 from . import usage
 from .kinds import Address, QuestionKind, Source, Value, select_page
 from .releases import add_outcomes
+from .replacements import view_data, view_replacement
 from .standbys import database_condition, standbys_view, upgrade_view
 
 MAX_NODES_SHOWN = 100
@@ -79,7 +83,14 @@ def _list_next_slots(source: Source, question: Question) -> Value | None:
 def summarize_service(
     state: ClusterState, record: ServiceRecord, cluster: str, now_ms: int, loop: ControlLoop | None
 ) -> responses.ServiceSummary:
+    service = state.service_table().all[record.number]
+    replacement = foresee_replacement(state, service)
+    if replacement != record.replacement:
+        record = replace(record, replacement=replacement)
     view = cast(responses.ServiceSummary, views.service_status(state, record, cluster, now_ms))
+    view["replacement"] = view_replacement(replacement)
+    if data := view_data(record):
+        view["data"] = data
     view["misplaced"] = record.misplaced
     view["spec"] = spec_view(record.spec, rules=state.rules)
     if record.update is not None:
@@ -89,7 +100,7 @@ def summarize_service(
             view["update"]["previous_ran"] = False
         if record.update.restored_version:
             view["update"]["restored_version"] = record.update.restored_version
-    if record.spec.image and (service := state.service_table().find(record.name)) and service.next_image:
+    if record.spec.image and service.next_image:
         view["pinned_image"] = service.next_image
         if list_rejected(service):
             view["has_rejected_image"] = True

@@ -13,7 +13,6 @@ from ...messages import ImageStatus
 from ...state.machine import ClusterState
 from ...state.rules import Rules
 from ...state.specs.service import runtime_of
-from ...state.specs.update_defaults import has_canary
 from ...state.tables.pre_start import find_owner, steps_of
 from ...state.values.commands import FailUpdate, Plan, ServicePlan
 from ...state.values.number_runs import PLAN, as_lists
@@ -176,6 +175,6 @@ class ImagePreparation:
 def _starts_canary(state: ClusterState, service: str) -> bool:
     """Check whether the next replica of a service would be its canary, which a missing image should fail at once."""
     record = state.service(service) if state.active_update(service) else None
-    if record is None or record.pending or not has_canary(record):
+    if record is None or record.pending or not record.replacement.has_canary:
         return False
     return not state.desired_tasks(service).of_version(record.template)

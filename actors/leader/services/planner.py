@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from ...messages import (
     Report,
 )
+from ...scheduling.due_replacements import has_undecided
 from ...scheduling.placement.service_placer import Scores
 from ...scheduling.preemption import explain_preemption, plan_preemption
 from ...scheduling.reconcile import next_part, plan_call
@@ -79,6 +80,9 @@ class Planner(Controller):
 
     def due_commands(self) -> Sequence[commands.Command]:
         """Plan the oldest call or, without one, a part of the necessary repairs."""
+        if has_undecided(self.leader.state):
+            self.is_placing = False
+            return ()
         restraint = Restraint(
             silent=tuple(self._nodes.silent),
             in_doubt=self._nodes.in_doubt,

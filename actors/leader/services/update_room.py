@@ -13,7 +13,6 @@ from ...causes.delays import NoMemoryForUpdate
 from ...messages import MeasureMemory, MemoryReport
 from ...state.rules import Rules
 from ...state.services.updates import may_stop_first
-from ...state.specs.database_files import starts_beside_predecessor
 from ...state.specs.volumes import volumes_in
 from ...state.values.records import ServiceRecord
 from ...units import NS_PER_S
@@ -75,8 +74,7 @@ class UpdateRoom(Controller):
 
     def _needs_room(self, record: ServiceRecord) -> bool:
         state = self.leader.state
-        policy = state.active_update(record.name)
-        if policy is None or not starts_beside_predecessor(record.located, policy):
+        if state.active_update(record.name) is None or not state.starts_first(record.name):
             return False
         if state.runtime_of(record) != "container":
             return False

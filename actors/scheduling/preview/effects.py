@@ -11,12 +11,10 @@ import msgspec
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain
 from ...state.services.kept_images import names_other_image
-from ...state.specs.database_files import find_database_files
 from ...state.specs.redaction import redacted
 from ...state.specs.service import LOADS, TEMPLATE, ServiceSpec, is_same_template
-from ...state.specs.update_defaults import update_policy, why_no_canary
-from ...state.specs.volumes import starts_first
 from ...state.values.records import Outcome, ServiceRecord
+from ...state.values.replacements import Replacement
 from ..placement.measured_usage import Measured
 from .copies import HANDOVER, TAKEOVER, Heirs, hand_over_pools, take_over_pools
 from .credentials import exposure_by
@@ -75,6 +73,7 @@ class ServicePlanned(msgspec.Struct, frozen=True, kw_only=True):
     failed_filters: tuple[tuple[str, str], ...] = ()
     interruption: str = ""
     image: ImageChange = ""
+    replacement: Replacement | None = None
 
 
 class Planned(msgspec.Struct, frozen=True, kw_only=True):
@@ -203,6 +202,11 @@ def _service(
     records, concerned = state.node_table().records, sorted({*tally.starts, *stopped})
     stays = state.why_not_running(known.name) if after is not None and after.misplaced else ""
     why = explain(state, known.name, SHOWN)
+    stored = state.service_table().find(known.name)
+    replacement = None if stored is None else state.replacement_of(stored)
+    interruption = ""
+    if replacement and is_updated and both and tally.is_interrupted and not known.spec.is_job:  # Jobs serve nobody.
+        interruption = replacement.why_stops_first or "there is no room for an additional replica"
     return ServicePlanned(
         name=known.name,
         before=before,
@@ -220,7 +224,8 @@ def _service(
         reason=stays if why is None else why.pending.reason,
         summary="" if why is None else why.summary,
         failed_filters=() if why is None else why.nodes,
-        interruption=_explain_interruption(after) if after and is_updated and both and tally.is_interrupted else "",
+        replacement=replacement,
+        interruption=interruption,
     )
 
 
@@ -231,17 +236,6 @@ def _foresee_image(service: ServicePlanned, request: PlanRequest) -> ImageChange
     if names_other_image(service.before.spec, service.after.spec, is_deployment=is_deployed):
         return "changes"
     return "may-change" if is_deployed and "sha256:" not in service.after.spec.image else ""
-
-
-def _explain_interruption(record: ServiceRecord) -> str:
-    """Say why the old replicas stop first. Jobs serve nobody."""
-    if record.spec.is_job:
-        return ""
-    if starts_first(record.located, update_policy(record)):
-        if find_database_files(record.spec):
-            return "two database servers cannot use the same files"
-        return "there is no room for an additional replica"
-    return why_no_canary(record) or "its update_config does not say start-first"
 
 
 def _changes(before: ServiceRecord | None, after: ServiceRecord | None) -> tuple[FieldChange, ...]:

@@ -31,6 +31,7 @@ from ...state.values.commands import (
 from ...state.values.number_runs import PLAN, REPORT
 from ...state.values.records import Outcome, StateEvent
 from ...state.values.task_states import TaskState
+from ..due_replacements import has_undecided, plan_replacements
 from ..placement.measured_usage import Measured
 from ..placement.service_placer import Scores
 from ..preemption import plan_preemption
@@ -87,6 +88,9 @@ class Forecast:
         outcome = self.state.apply(self.state.applied_index + 1, self._term, command)
         for event in outcome.events:
             self._count(event)
+        while has_undecided(self.state):
+            if decided := plan_replacements(self.state):
+                self.state.apply(self.state.applied_index + 1, self._term, decided)
         return outcome
 
     def settle(self) -> Generator[None, None, None]:

@@ -10,13 +10,13 @@ import msgspec
 
 from ...causes.delays import Delay, Noticed
 from ...causes.kinds import Cause
+from ..older_rollbacks.shared_databases import stop_database_first
 from ..services import like_compose, nested
 from ..services.dependencies import is_in_way_of_step, is_waiting, unmet, unmet_for_update
 from ..services.retries import waits_for_newer_image
-from ..services.updates import policy_of
+from ..services.updates import order_of, policy_of
 from ..specs.networking import KnownStack, StackNetworking
 from ..specs.service import Reservations, ServiceSpec, UpdatePolicy, wanted_runtime
-from ..specs.update_defaults import update_policy
 from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, Past
@@ -37,6 +37,7 @@ from ..values.records import (
     StackRecord,
     Template,
 )
+from ..values.replacements import Replacement
 from .standbys import obstacles, placed_database
 from .waiting_reasons import find_delay, why_held_back
 
@@ -166,10 +167,17 @@ class ServiceQueries:
             return None
         return policy_of(found)
 
-    def update_policy(self, service: str) -> UpdatePolicy | None:
-        """The policy for the updates of a service, which drains follow, too. None if there is no such service."""
+    def replacement_of(self, service: Service) -> Replacement:
+        """How the leader replaces the replicas of a service."""
+        return service.recorded_replacement or stop_database_first(service.replacement, service.spec)
+
+    def starts_first(self, service: str) -> bool:
+        """Whether new replicas start before old ones stop: in the update or rollback in progress, or else usually."""
         found = self._tables.services.find(service)
-        return None if found is None else update_policy(found)
+        if found is None:
+            return False
+        update = found.update if found.update is not None and found.update.is_active else None
+        return order_of(self.replacement_of(found), update) == "start-first"
 
     def canary_ms(self, record: ServiceRecord, now_ms: int) -> float | None:
         """For how much longer the first new replica of an update is monitored, while the remaining old ones keep

@@ -19,7 +19,6 @@ from ..services.dependencies import circle_of, unmet, unmet_for_update
 from ..services.updates import may_stop_first
 from ..specs import constraints
 from ..specs.circles import CIRCLE_HINT, in_words
-from ..specs.database_files import starts_beside_predecessor
 from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.node_filters import NodeFilters
@@ -299,7 +298,7 @@ def find_update_delay(state: Queries, service: str, now_ms: int | None = None) -
     filters = _filters(state, record)
     if filters.passed:
         return None
-    if starts_beside_predecessor(record.located, policy) and not may_stop_first(record):
+    if state.starts_first(service) and not may_stop_first(record):
         return delays.NoRoomForUpdate(summary=_summary(filters), starts_first=True)
     if starting or record.update is None or now_ms - record.update.started_ms < SLOW_MS:
         return None

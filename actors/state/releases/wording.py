@@ -6,8 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..specs.service import ServiceSpec
+from ..specs.service_data import describe_data
 from ..specs.texts import texts_of
-from ..specs.volumes import written_mounts
+from ..specs.volumes import Owner
 from ..tables.releases import ReleaseHistory
 from ..values.releases import REMOVED, Release, Version
 from ..values.removals import Definition
@@ -65,7 +66,7 @@ def list_risks(history: ReleaseHistory, rollback: Rollback) -> Iterator[str]:
     for name, fields in rollback.changes.items():
         last = history.versions[name][-1]
         if fields == REMOVED:
-            if _has_data(last):
+            if _has_data(name, last):
                 yield f"{name} has data, and is removed."
             continue
         restored = definitions[name]
@@ -73,14 +74,13 @@ def list_risks(history: ReleaseHistory, rollback: Rollback) -> Iterator[str]:
             yield f"{name} returns to earlier credentials, which may no longer be valid: {', '.join(credentials)}."
         differences = list_differences(last.spec, restored.spec, (last.image, restored.image))
         risky = [field for field in ("image", "volumes", "backups") if field in differences]
-        if risky and (_has_data(last) or _has_data(restored)):
+        if risky and (_has_data(name, last) or _has_data(name, restored)):
             yield f"{name} has data, which is not rolled back, and returns to its earlier {' and '.join(risky)}."
 
 
-def _has_data(version: Version | Definition) -> bool:
-    spec = version.spec
-    has_anonymous = any(mount.type == "volume" and not mount.source for mount in spec.volumes)
-    return bool(version.has_volumes or has_anonymous or written_mounts(spec) or spec.backups)
+def _has_data(name: str, version: Version | Definition) -> bool:
+    data = describe_data(version.spec, Owner(name, has_volumes=version.has_volumes))
+    return data.outlives_replica or bool(version.spec.backups)
 
 
 def _compare_credentials(before: ServiceSpec, after: ServiceSpec) -> list[str]:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ..specs.service import is_temporary
-from ..specs.update_defaults import has_canary, update_policy
 from ..specs.volumes import of_slot
 from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables
@@ -37,7 +36,7 @@ def describe_likeness(service: Service, siblings: tuple[str, ...]) -> LikeCompos
         hostnames=service.hostnames,
         stopped_slots=service.stopped_slots,
         starts_at_boot=spec.restart.condition == "any" and not spec.restart.unless_stopped,
-        starts_first=spec.starts_first(update_policy(service)),
+        starts_first=spec.starts_first(spec.update) or service.replacement.has_canary,
         logging=logging if logging.only_rotates and (logging.driver or logging.options) else None,
     )
 
@@ -45,7 +44,7 @@ def describe_likeness(service: Service, siblings: tuple[str, ...]) -> LikeCompos
 def number_additional_slots(tables: ClusterTables, service: Service, version: int) -> dict[int, int]:
     """Give the replicas of a version in slots beyond the number of replicas the highest numbers that it does not use.
     Updates free the lowest slots first, so the containers end up with the numbers from 1, as under Compose."""
-    if not has_canary(service):
+    if not service.replacement.has_canary:
         return {}
     replicas = tables.replicas_of(service).of_version(version)
     additional = sorted([slot for slot in replicas.slots.tolist() if slot > service.replicas], reverse=True)
@@ -152,8 +151,10 @@ def is_new_hostname(tables: ClusterTables, task_id: int, hostname: str) -> bool:
     if task is None:
         return False
     service = tables.services.all[task.service]
-    has_data = service.has_volumes or bool(service.spec.volumes)
-    return has_data and bool(service.stack) and not service.spec.is_job and service.hostnames.get(task.slot) != hostname
+    if not service.stack or service.spec.is_job:
+        return False
+    has_mounts = service.has_volumes or bool(service.spec.volumes)
+    return has_mounts and service.hostnames.get(task.slot) != hostname
 
 
 def record_hostname(tables: ClusterTables, task_id: int, hostname: str) -> bool:

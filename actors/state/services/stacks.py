@@ -8,8 +8,7 @@ from ..access import domain_guards, owners
 from ..domains.kept_guards import update_removed_guards
 from ..domains.publishing import check_ports
 from ..rules import Rules
-from ..specs.service import is_temporary
-from ..specs.update_defaults import list_joined
+from ..specs.service import is_temporary, list_joined
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.kept_settings import complete_stack, store_networking
 from ..tables.services import Service, version_of_stack
@@ -95,6 +94,7 @@ def _set_likeness(tables: ClusterTables, change: Change, command: c.PutStack, *,
         if (service.like_compose, service.compose_labels) != (is_like, labels):
             service.like_compose, service.compose_labels = is_like, labels
             tell_hosts(tables, change)
+        tables.services.settle(service)
 
 
 def remove_stack(tables: ClusterTables, change: Change, command: c.RemoveStack) -> Outcome:

@@ -1,8 +1,8 @@
 """Rolling updates: their progress, and when one is paused, rolled back or complete, with the states and rules of
 Swarm.
 
-The leader's plans replace the replicas (scheduling/rolling_update.py). Decisions that only depend on reports and time
-are made here, and are the same on every member.
+The leader decides the policy (scheduling/replacement.py), and its plans replace the replicas
+(scheduling/rolling_update.py). What only depends on reports and time follows here, and is the same on every member.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from ..domains.kept_guards import spec_before_release
 from ..rules import Rules
 from ..specs.kept_settings import keep_in_rollback
 from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
-from ..specs.update_defaults import has_canary, is_undone_without_canary, rollback_policy, update_policy
 from ..tables.services import Service, UpdateStatus, is_completed, with_count_of
 from ..tables.tasks import Tasks
 from ..tables.versions import is_unproven, pinned_image, remember_image
 from ..values.changes import Change
 from ..values.records import Listening, ServiceRecord
+from ..values.replacements import CAUTIOUS, Order, Replacement
 from ..values.task_states import TaskState
 from . import served
 from .copy_checks import with_copies_of
@@ -35,17 +35,23 @@ COMPLETED = {"updating": "completed", "rollback_started": "rollback_completed"}
 
 
 def policy_of(service: Service) -> UpdatePolicy:
-    """The current policy, for an update or a rollback."""
-    update = service.update
-    if update is not None and update.state.startswith("rollback"):
-        return rollback_policy(service)
-    return update_policy(service, previous_ran=update is None or update.previous_ran)
+    """Return what the spec states for the current update or rollback. `order_of` says in which order it happens."""
+    return service.spec.rollback if _is_rolled_back(service.update) else service.spec.update
+
+
+def order_of(replacement: Replacement, update: UpdateStatus | None) -> Order:
+    """Return the order of the current update or rollback."""
+    return replacement.rollback_order if _is_rolled_back(update) else replacement.order
+
+
+def _is_rolled_back(update: UpdateStatus | None) -> bool:
+    return update is not None and update.state.startswith("rollback")
 
 
 def may_stop_first(record: ServiceRecord) -> bool:
     """Whether the current update or rollback only starts first by default, and so not if there is no room for that."""
-    is_back = record.update is not None and record.update.state.startswith("rollback")
-    return not (record.spec.rollback if is_back else record.spec.update).order and has_canary(record)
+    policy = record.spec.rollback if _is_rolled_back(record.update) else record.spec.update
+    return record.replacement.has_canary and not policy.order
 
 
 def need_to_listen(service: Service) -> Listening:
@@ -53,7 +59,7 @@ def need_to_listen(service: Service) -> Listening:
     if _is_on_trial(service):
         return "required"
     is_updating = service.update is not None and service.update.completed_ms is None and service.update.previous_ran
-    return "awaited" if (is_updating or service.misplaced) and has_canary(service) else ""
+    return "awaited" if (is_updating or service.misplaced) and service.replacement.has_canary else ""
 
 
 def must_reopen_ports(service: Service, rules: int) -> bool:
@@ -85,6 +91,8 @@ def record_previous(service: Service, tables: ClusterTables, template: int, comp
         # What has completed may be a migration, which must not run again unasked.
         has_run = (completed and not is_undone) or tables.replicas_of(service).of_version(template).running()
         service.update = msgspec.structs.replace(service.update, previous_ran=bool(has_run))
+    if service.recorded_replacement is None and tables.rules >= Rules.REPLACEMENTS_ARE_RECORDED:
+        service.recorded_replacement = CAUTIOUS  # Only the update that was in progress keeps the older rules.
 
 
 def go_on(service: Service, change: Change, clock_ms: int) -> None:
@@ -157,23 +165,29 @@ def fail(service: Service, change: Change, reason: str, clock_ms: int, *, may_co
 
 
 def _is_undone_by_default(service: Service, rules: int) -> bool:
-    return has_canary(service) or (rules >= Rules.UPDATES_RETURN_TO_WHAT_RAN and is_undone_without_canary(service))
+    replacement = service.replacement
+    return replacement.is_reversible if rules >= Rules.UPDATES_RETURN_TO_WHAT_RAN else replacement.has_canary
 
 
 def _is_undone_on_failure(service: Service, rules: int) -> bool:
     """Check whether a failure of the current update would bring the previous version back."""
-    update, action = service.update, policy_of(service).failure_action
+    update = service.update
     if update is None or update.state != "updating" or service.previous is None:
         return False
+    replacement, is_stated = service.replacement, bool(service.spec.update.failure_action)
+    if replacement.on_failure != "rollback":
+        return False
     if rules < Rules.UPDATES_RETURN_TO_WHAT_RAN:
-        return action == "rollback" and served.has_way_back(service)
+        return (is_stated or (replacement.has_canary and update.previous_ran)) and served.has_way_back(service)
     if update.restored_version is not None:
         return False  # The user has rejected the previous version.
-    if action:
-        return action == "rollback" and (update.previous_ran or served.has_way_back(service))
+    if is_stated:
+        return update.previous_ran or served.has_way_back(service)
+    if not update.previous_ran:
+        return False  # It is no use to return to a version that was not running.
     template, spec = service.previous
     is_restart = is_same_template(spec, service.spec) and pinned_image(service, template) == pinned_image(service)
-    return update.previous_ran and is_undone_without_canary(service) and not is_restart
+    return replacement.has_canary or not is_restart
 
 
 def roll_back(
@@ -276,7 +290,7 @@ def _is_on_trial(service: Service) -> bool:
     """Whether its version replaces one that served, and has yet to prove itself. Until then, its replicas must not end,
     and no rollback leads to it."""
     update = service.update
-    return update is not None and update.state == "updating" and update.previous_ran and has_canary(service)
+    return update is not None and update.state == "updating" and update.previous_ran and service.replacement.has_canary
 
 
 def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:

@@ -14,8 +14,8 @@ import msgspec
 from .containers import Mount
 from .database_images import MYSQL, POSTGRES, REDIS, Database, find_database
 from .directories import contains, normalized
-from .service import ServiceSpec, UpdatePolicy
-from .volumes import is_on_one_engine, name_of, starts_first, written_mounts
+from .service import ServiceSpec
+from .volumes import is_on_one_engine, name_of, written_mounts
 
 _OF_TASK = "{{.Task."
 """With such a placeholder in a name or path, each replica has its own."""
@@ -56,11 +56,6 @@ def find_database_files(spec: ServiceSpec, stack: str = "") -> DatabaseFiles | N
     # Redis servers can share a directory if their configurations name different files.
     may_differ = database is REDIS and any(word.endswith((".conf", "filename")) for word in words)
     return files if files is None or (is_server and not may_differ) else DatabaseFiles(mount=files.mount)
-
-
-def starts_beside_predecessor(located: ServiceSpec, policy: UpdatePolicy) -> bool:
-    """Check whether start-first takes effect. For a database it never does, not even in a `shared` volume."""
-    return starts_first(located, policy) and find_database_files(located) is None
 
 
 def _find_in_own_image(spec: ServiceSpec) -> DatabaseFiles | None:

@@ -662,3 +662,9 @@ def _ports(spec: ServiceSpec) -> tuple[HostPort, ...]:
         return spec.ports  # In older logs, the order had a meaning, and changing it replaced the replicas.
     first = 1 if spec.healthcheck is not None and spec.healthcheck.http.startswith("/") else 0
     return (*spec.ports[:first], *sorted(spec.ports[first:], key=msgspec.structs.astuple))
+
+
+def list_joined(spec: ServiceSpec) -> list[str]:
+    """List the services in whose network or other namespaces the replicas run."""
+    modes = spec.network_mode, spec.engine_options.ipc_of, spec.engine_options.pid_of
+    return [mode.removeprefix("service:") for mode in modes if mode.startswith("service:")]

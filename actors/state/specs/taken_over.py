@@ -11,9 +11,9 @@ from collections.abc import Collection, Iterable, Mapping
 
 from msgspec.structs import replace
 
+from ..older_rollbacks.update_defaults import why_runs_once
 from .domains import list_own_ports
 from .service import ServiceSpec, TakenOver, has_docker_networks, has_docker_ports
-from .update_defaults import why_runs_once
 from .volumes import Owner, staying_mounts
 
 RELEASE_PORTS = "`x-raftyard: {direct_ports: false}`"

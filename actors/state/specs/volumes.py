@@ -19,7 +19,7 @@ import msgspec
 from .containers import Mount, name_in_stack
 from .directories import contains, is_data, is_directory, normalized
 from .placeholders import SLOT as SLOT
-from .service import Placement, ServiceSpec, UpdatePolicy
+from .service import Placement, ServiceSpec
 
 LOST = "lost"
 """Stands for the engine of a volume whose data only exists as a backup. If that `is_chosen`, a volume of the same name
@@ -47,13 +47,9 @@ class Volume(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class Located(Placement, frozen=True, kw_only=True):
-    """The placement of replicas that have to run where these volumes are. Never part of a spec.
-
-    is_exclusive: a replica must end before its successor starts, because both would write to the same data.
-    """
+    """The placement of replicas that have to run where these volumes are. Never part of a spec."""
 
     volumes: tuple[str, ...]
-    is_exclusive: bool
 
 
 class Owner(msgspec.Struct, frozen=True):
@@ -78,7 +74,7 @@ def anonymous_in_slot(service: str, slot: int) -> str:
 
 def has_anonymous_volumes(spec: ServiceSpec, owner: Owner) -> bool:
     """Check whether the replicas of a service have anonymous volumes that outlive them."""
-    return not (spec.is_cron or spec.standbys) and (owner.has_volumes or any(map(_has_no_name, spec.volumes)))
+    return not (spec.is_cron or spec.standbys) and (owner.has_volumes or any(map(has_no_name, spec.volumes)))
 
 
 def slot_with(volume: str) -> tuple[str, int]:
@@ -121,12 +117,13 @@ def _counted(spec: ServiceSpec, owner: Owner) -> Sequence[Mount]:
     return spec.volumes if owner.with_directories else [mount for mount in spec.volumes if mount.type != "bind"]
 
 
-def _has_no_name(mount: Mount) -> bool:
+def has_no_name(mount: Mount) -> bool:
+    """Check whether a mount is an anonymous volume."""
     return mount.type == "volume" and not mount.source
 
 
 def is_exclusive(spec: ServiceSpec, owner: Owner, volumes: tuple[str, ...]) -> bool:
-    """Whether a replica must end before its successor starts. With start-first, that would get another slot."""
+    """Whether each replica has data for itself, so that no other may stand in for it, not even on another host."""
     if spec.standbys or any(SLOT in name for name in volumes):
         return True
     return spec.replicas == 1 and any(map(is_written_alone, _counted(spec, owner)))
@@ -147,11 +144,6 @@ def written_mounts(spec: ServiceSpec) -> list[Mount]:
     ]
 
 
-def writes_data(spec: ServiceSpec) -> bool:
-    """Check whether a spec gives replicas any place for data that outlives them."""
-    return bool(written_mounts(spec)) or any(map(_has_no_name, spec.volumes))
-
-
 def allows_outsiders(mount: Mount) -> bool:
     """Check whether the user has declared that containers outside of the stack may write to the same data."""
     return mount.external or mount.shared or not is_on_one_engine(mount)
@@ -159,12 +151,6 @@ def allows_outsiders(mount: Mount) -> bool:
 
 def _is_in_memory(mount: Mount) -> bool:
     return mount.driver_opts.get("type") == "tmpfs"
-
-
-def starts_first(located: ServiceSpec, policy: UpdatePolicy) -> bool:
-    """Whether new replicas start before old ones stop, according to the spec by which they are placed."""
-    place = located.placement
-    return located.starts_first(policy) and not (isinstance(place, Located) and place.is_exclusive)
 
 
 def may_overlap(located: ServiceSpec) -> bool:
@@ -200,10 +186,9 @@ def is_on_one_engine(mount: Mount) -> bool:
 def located(spec: ServiceSpec, owner: Owner) -> ServiceSpec:
     """The spec by which replicas are placed: that of the user, and where the data is."""
     names = volumes_of(spec, owner)
-    alone = is_exclusive(spec, owner, names)
-    if not names and not alone:
+    if not names and not is_exclusive(spec, owner, names):
         return spec
-    place = Located(volumes=names, is_exclusive=alone, **msgspec.structs.asdict(spec.placement))
+    place = Located(volumes=names, **msgspec.structs.asdict(spec.placement))
     return msgspec.structs.replace(spec, placement=place)
 
 

@@ -25,6 +25,7 @@ from ..values.owners import OwnerRecord
 from ..values.records import NodeRecord, Outcome, StoredNotice, TokenRecord
 from ..values.registry_logins import RegistryLogin
 from ..values.removals import PreviousDeployment, RemovedService
+from ..values.replacements import CAUTIOUS
 from ..values.settings import Settings
 from ..values.task_states import TaskState
 from ..values.volume_backups import SshKey
@@ -131,6 +132,8 @@ class ClusterTables:
         """A new service, which follows the rules in effect, and inherits the data of a removed one with its name."""
         service = self.services.add(name)
         service.with_directories = self.rules >= Rules.DIRECTORIES_ARE_DATA
+        if self.rules >= Rules.REPLACEMENTS_ARE_RECORDED:
+            service.recorded_replacement = CAUTIOUS
         removed = self.removed.get(name)
         if removed is not None:
             service.inherited_number, service.has_volumes = removed.data_number, removed.definition.has_volumes

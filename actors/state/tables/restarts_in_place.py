@@ -6,8 +6,7 @@ it can use each other's containers (`replicas/engine/kept_containers.py`).
 
 from __future__ import annotations
 
-from ..specs.update_defaults import update_policy
-from ..specs.volumes import of_slot, starts_first
+from ..specs.volumes import of_slot
 from ..values.like_compose import KeptSlot
 from . import exit_history
 from .cluster_tables import ClusterTables
@@ -19,7 +18,7 @@ def keep_containers(service: Service, template_before: int) -> None:
     spec = service.spec
     if not service.like_compose or spec.is_job or spec.standbys:
         return
-    if starts_first(service.located, update_policy(service)):
+    if service.replacement.order == "start-first":
         return
     earlier = service.restarted_templates if template_before in service.restarted_templates else (template_before,)
     service.restarted_templates = (*earlier[-EARLIER_KEPT:], service.template)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import msgspec
 
+from ..older_rollbacks.update_defaults import derive_replacement
 from ..specs.domains import PortClaim, Site, claims_of, sites_of
 from ..specs.service import ServiceSpec, is_same_template, is_temporary, template_of
 from ..specs.volumes import Owner, located, volumes_of
@@ -19,9 +20,11 @@ from ..values.records import (
     ServiceRecord,
     UpdateStatus as UpdateStatus,
 )
+from ..values.replacements import Replacement
 from ..values.volume_sharing import DeclaredVolume
 from . import restarts
 from .exit_history import Exit, MemoryKill
+from .undecided import UndecidedServices
 
 if TYPE_CHECKING:
     from .reserved_room import Returning
@@ -141,6 +144,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     last_started: int = 0
     """The template that an update has last started, or 0 if none has (`state/tables/version_that_ran.py`)."""
     memory_kills: tuple[MemoryKill, ...] = ()
+    recorded_replacement: Replacement | None = None
+    """What the leader has decided. None while older rules hold for the service."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""
@@ -174,6 +179,11 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     @property
     def owner(self) -> Owner:
         return Owner(self.name, self.stack, self.has_volumes, self.with_directories)
+
+    @property
+    def replacement(self) -> Replacement:
+        """How its replicas are replaced."""
+        return self.recorded_replacement or derive_replacement(self)
 
     @property
     def volumes(self) -> tuple[str, ...]:
@@ -411,6 +421,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             like_compose=self.like_compose,
             stopped_slots=self.stopped_slots,
             is_joined=self.is_joined,
+            replacement=self.recorded_replacement or derive_replacement(self),
             has_failed_in_rollback=self.has_failed_in_rollback,
         )
 
@@ -472,6 +483,7 @@ class ServiceTable:
         self._restarting: dict[int, None] = {}
         self.returning: Returning | None = None
         """What `ClusterTables.returning` has calculated, until one of these services changes."""
+        self.undecided = UndecidedServices()
         for service in services:
             self.settle(service)
 
@@ -515,6 +527,7 @@ class ServiceTable:
         )
         for numbers in listed:
             numbers.pop(service.number, None)
+        self.undecided.forget(service)
         self.returning = None
         if self._publishing.pop(service.number, None) is not None:
             self._claims = None
@@ -613,6 +626,8 @@ class ServiceTable:
     def settle(self, service: Service) -> None:
         """Must be called after each change to the counts of a service."""
         spec = service.spec
+        if not service.is_removed:
+            self.undecided.waiting[service.number] = service
         if spec.cluster is not None:
             self._nested[service.number] = None
         is_watched = spec.autoscale is not None or spec.is_cron or spec.simulate.has_load or bool(spec.backups)

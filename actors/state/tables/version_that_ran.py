@@ -12,8 +12,7 @@ from msgspec.structs import replace
 
 from ..rules import Rules
 from ..specs.service import ServiceSpec
-from ..specs.update_defaults import update_policy
-from ..specs.volumes import SLOT, starts_first
+from ..specs.volumes import SLOT
 from ..values.needs import needs_of
 from ..values.task_states import TaskState
 from . import exit_history, restarts
@@ -72,7 +71,7 @@ def find_version_that_ran(tables: ClusterTables, service: Service) -> int | None
 
 def _is_data_taken_over(tables: ClusterTables, service: Service, previous: int) -> bool:
     """Check whether the version that has started last keeps the previous one away from the data."""
-    if not service.is_bound_to_data or starts_first(service.located, update_policy(service)):
+    if not service.is_bound_to_data or service.replacement.order == "start-first":
         return False
     if tables.replicas_of(service).of_version(previous).on(tables.nodes.ready):
         return False  # Both use it already.
@@ -132,7 +131,7 @@ def _is_untouched(tables: ClusterTables, service: Service) -> bool:
     if tables.replicas_of(service).of_version(service.template):
         return False
     has_failed_slots = bool(exit_history.slots_of(service.history, service.template).size)
-    return not has_failed_slots or starts_first(service.located, update_policy(service))
+    return not has_failed_slots or service.replacement.order == "start-first"
 
 
 def record_starts(tables: ClusterTables, reported: Tasks) -> None:

@@ -8,9 +8,6 @@ import numpy as np
 
 from ..rules import Rules
 from ..services import standbys, updates
-from ..specs.service import UpdatePolicy
-from ..specs.update_defaults import update_policy
-from ..specs.volumes import starts_first
 from ..tables import exit_history, gpus, restarts, volume_places
 from ..tables.node_filters import within_limit
 from ..tables.services import Service, at_a_time
@@ -20,7 +17,7 @@ from ..values.changes import Change
 from ..values.commands import AddReplica, RebalanceMove
 from ..values.needs import Needs
 from ..values.number_runs import Ints, Mask, are_among, expand
-from ..values.records import Outcome, Refused
+from ..values.records import Outcome, Refused, UpdateStatus
 from ..values.settings import PRIORITY_GAP
 from . import stand_ins
 from .lost_replicas import replace_lost
@@ -126,9 +123,9 @@ def _start(
     fits &= ~are_among(slots, restarts.slots_of(service.restarts, restarts.GIVEN_UP, restarts.COMPLETED))
     is_updating = service.update is not None and service.update.is_active
     policy = updates.policy_of(service)
-    surges = is_updating and _starts_first(tables, service, policy)
+    surges = is_updating and _starts_first(tables, service, service.update)
     more = (policy.parallelism or service.replicas) if surges else extra
-    if tables.rules and _starts_first(tables, service, update_policy(service)):
+    if tables.rules and _starts_first(tables, service):
         # Replicas that have to leave their nodes do so once others run.
         more = max(more, service.misplaced)
     anew = fits & ~replaces & ~reopened
@@ -155,11 +152,11 @@ def _start(
     _add_tasks(tables, change, service, slots, nodes, kinds, versions)
 
 
-def _starts_first(tables: ClusterTables, service: Service, policy: UpdatePolicy) -> bool:
-    """Whether new replicas start before old ones stop."""
+def _starts_first(tables: ClusterTables, service: Service, update: UpdateStatus | None = None) -> bool:
+    """Whether new replicas start before old ones stop, in the current update or else usually."""
     if tables.rules < Rules.VOLUMES_ARE_RECORDED:
-        return service.spec.starts_first(policy)
-    return starts_first(service.located, policy)
+        return service.spec.starts_first(service.spec.update if update is None else updates.policy_of(service))
+    return updates.order_of(service.replacement, update) == "start-first"
 
 
 def _updated(tables: ClusterTables, service: Service, lost: Tasks) -> Ints:
@@ -169,7 +166,7 @@ def _updated(tables: ClusterTables, service: Service, lost: Tasks) -> Ints:
     if not service.is_paused:
         return np.zeros(0, dtype=np.int64)
     slots = lost.of_version(service.template).slots
-    if _starts_first(tables, service, update_policy(service)):
+    if _starts_first(tables, service):
         return slots
     failed = exit_history.slots_of(service.history, service.template)
     return np.concatenate((slots, failed[np.isin(failed, restarts.rows_of(service.restarts)[:, restarts.SLOT])]))

@@ -10,7 +10,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..rules import Rules
-from ..specs.update_defaults import update_policy
 from ..specs.volumes import may_overlap
 from ..tables.services import Service
 from ..tables.tasks import NO_TASKS, Tasks
@@ -46,7 +45,7 @@ def _needed(tables: ClusterTables, service: Service, standing: Tasks) -> Tasks:
     running = tables.replicas_of(service).on(nodes.ready).running()
     has_room = nodes.room().fits(service.needs, nodes.is_present) > 0
     # As with other replicas, a drain only waits for the successor with start-first, and without a deadline.
-    is_patient = spec.starts_first(update_policy(service))
+    is_patient = service.replacement.order == "start-first"
     emptied = [one.number for one in nodes.among(nodes.draining) if not is_patient or one.drain_deadline_s is not None]
     useful = standing.on(has_room & nodes.suitable(spec) & ~nodes.only(emptied)) - standing.in_slots(running.slots)
     return (useful.on(nodes.ready) | useful).first(service.replicas - service.done - len(running))

@@ -28,6 +28,7 @@ from .major_upgrades import Phase
 from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
 from .removals import Definition
+from .replacements import Replacement
 from .standbys import Decision
 from .volume_backups import AnonymousPath, BackupJobKind, Snapshot, SshKey
 
@@ -74,6 +75,7 @@ NEWER: dict[str, int] = {
     "FailUpdate.may_continue": 11,
     "FailUpdate.node": int(Rules.HOST_FAULTS_ARE_EXCUSED),
     "HoldUpdate": int(Rules.DOUBTS_HOLD_UPDATES),
+    **dict.fromkeys(("RecordReplacements", "Replacement"), int(Rules.REPLACEMENTS_ARE_RECORDED)),
     "ExecuteCall.until": 7,
     "ClaimAddresses": 8,
     "ReleaseAddresses": 8,
@@ -430,6 +432,12 @@ class HoldUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
     name: str
     template: int
     until_ms: int
+
+
+class RecordReplacements(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="record-replacements"):
+    """The leader has decided how the replicas of these services are replaced."""
+
+    services: dict[str, Replacement]
 
 
 class ResumeUpdate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="resume-update"):
@@ -1118,6 +1126,7 @@ Command = (
     | PauseUpdate
     | FailUpdate
     | HoldUpdate
+    | RecordReplacements
     | ResumeUpdate
     | RunNow
     | PutStack

@@ -14,6 +14,7 @@ from ..specs.volumes import Owner, located
 from .commands import Availability, ClusterNode, Notice, ServiceRequest
 from .like_compose import KeptSlot, LikeCompose
 from .needs import Needs
+from .replacements import CAUTIOUS, Replacement
 from .task_states import TaskState
 from .volume_sharing import AllowedWriters
 
@@ -205,6 +206,7 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     is_joined: bool = False
     has_failed_in_rollback: bool = False
     """For these four, see `Service`."""
+    replacement: Replacement = CAUTIOUS
 
     @property
     def owner(self) -> Owner:

@@ -161,11 +161,21 @@ function planned({plan, problem, text, own}, hosts) {
       kindOf(service) === 'changed' && h('ul', null, service.changes.map(({field, before, after}) =>
         h('li', null, `${field.replace(/^env\./, '')}: ${inWords(before)} → ${inWords(after)}`))),
       plan.published_ports?.[service.name] && h('p', {class: 'soft'}, plan.published_ports[service.name].map(port => portText(port)).join(', ')),
+      risks(service).map(sentence => h('p', {class: 'soft'}, sentence)),
       service.waits > 0 && h('p', {class: 'problem'}, `${plural(service.waits, 'replica')} would wait: ${hosts.inText(service.reason ?? '')}`)))),
     images('changes', 'Gets another image'),
     images('may-change', 'Keeps its image, unless a newer one is pulled, built, loaded or tagged'),
     (plan.warnings ?? []).map(({path, message}) => h('p', {class: 'soft'}, `${path}: ${message}`)),
   ];
+}
+
+/** What the server says against the update of a service. */
+function risks({replaces, interruption, replacement}) {
+  const whyNot = replaces > 0 && replacement?.why_not_rolled_back;
+  return [
+    interruption && `It will be interrupted, because ${interruption}.`,
+    whyNot && `A failed update is not rolled back, because ${whyNot}.`,
+  ].filter(Boolean);
 }
 
 /** `3 replicas will start, 2 will be replaced, which takes about 20 s.` */

@@ -21,9 +21,10 @@ function dependents(names, services) {
 
 /** What removing these services means for others, and for their data. */
 function lost(names, services) {
-  const own = names.map(name => services.get(name)?.spec ?? {}), volumes = own.flatMap(spec => spec.volumes ?? []).filter(({type = 'volume'}) => type === 'volume');
-  const ports = own.flatMap(spec => spec.ports ?? []).map(({published}) => published).filter(Boolean).map(String);
-  const kept = [...new Set(volumes.map(({source}) => source).filter(Boolean))], deleted = volumes.filter(({source}) => !source).map(({target}) => target);
+  const own = names.map(name => services.get(name) ?? {}), data = own.flatMap(service => service.data ?? []);
+  const ports = own.flatMap(({spec}) => spec?.ports ?? []).map(({published}) => published).filter(Boolean).map(String);
+  const kept = [...new Set(data.filter(({kind}) => kind === 'volume').map(({source}) => source))];
+  const deleted = [...new Set(data.filter(({source}) => !source).map(({target}) => target || 'the volumes of its image'))];
   return [
     deleted.length > 0 && `The data in ${list(deleted)} is deleted after seven days.`,
     kept.length > 0 && `The ${kept.length > 1 ? 'volumes' : 'volume'} ${list(kept)} ${is(kept)} kept.`,
@@ -34,9 +35,10 @@ function lost(names, services) {
 }
 
 /** How the replicas of a service are replaced. */
-function replacing({spec: {update = {}} = {}, has_canary: hasCanary}, wanted) {
+function replacing({spec: {update = {}} = {}, replacement = {}}, wanted) {
   if (wanted > 1) return `Its ${number(wanted)} replicas are replaced ${update.parallelism > 1 ? `${update.parallelism} at a time` : 'one after the other'}.`;
-  return hasCanary || update.order === 'start-first' ? 'A new replica starts before the old one stops.' : 'Its only replica stops before the new one starts.';
+  if (replacement.order === 'start-first') return 'A new replica starts before the old one stops.';
+  return `Its only replica stops before the new one starts${replacement.why_stops_first ? `, because ${replacement.why_stops_first}` : ''}.`;
 }
 
 /** Turns a function that makes a question into one that opens it. It can ask the server first, so that what it names is true. */

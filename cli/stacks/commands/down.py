@@ -20,6 +20,7 @@ from raftyard.projects.local_engine import LocalEngine, find_local_engine
 
 from ...client.declaring import with_client
 from ...client.lookups import read_stack
+from ...client.older_services import has_anonymous_data
 from ...errors import Failed
 from ...output.printing import Answer
 from ...wrapping import echo_wrapped
@@ -144,12 +145,7 @@ def _describe_data(
 
 
 def _list_anonymous_users(stack: StackDetail) -> list[str]:
-    return [
-        service["name"]
-        for service in stack["services"]
-        if service.get("image_has_volumes")
-        or any(mount.get("type", "volume") == "volume" and not mount.get("source") for mount in _mounts(service))
-    ]
+    return [service["name"] for service in stack["services"] if has_anonymous_data(service)]
 
 
 def _mounts(service: ServiceSummary) -> list[Answer]:

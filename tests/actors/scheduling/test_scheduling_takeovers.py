@@ -10,7 +10,6 @@ from raftyard.actors.problems.dangers import list_dangers
 from raftyard.actors.scheduling.preview.plan_requests import StackPlanRequest
 from raftyard.actors.state.specs.domains import sites_of
 from raftyard.actors.state.specs.service import has_docker_networks, has_docker_ports
-from raftyard.actors.state.specs.update_defaults import has_canary
 from raftyard.actors.state.values import commands as c
 from raftyard.cli.backups.host_access import tie_to_new_host
 
@@ -76,7 +75,7 @@ def test_the_same_file_keeps_all_ports_and_networks_and_changes_nothing():
     before = shop.state.services()
     assert (shop.deploy(), shop.state.services()) == ([], before)
     assert (shop.modes(), shop.networks()) == (["host", "host"], {True})
-    assert not any(map(has_canary, shop.state.services()))
+    assert not any(service.replacement.has_canary for service in shop.state.services())
 
 
 @pytest.mark.parametrize(

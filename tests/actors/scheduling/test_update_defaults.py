@@ -60,9 +60,9 @@ def update(**config):
         ({"devices": ["/dev/ttyUSB0:/dev/ttyUSB0"]}, "it uses the device /dev/ttyUSB0"),
     ],
 )
-def test_only_a_service_that_gets_requests_and_can_run_twice_is_not_interrupted_and_is_rolled_back(web, why):
+def test_only_a_service_that_gets_requests_and_can_run_twice_has_a_canary_and_is_not_interrupted(web, why):
     loop = deployed(web)
-    assert loop.state.update_policy("shop_web").failure_action == ("" if why else "rollback")
+    assert loop.state.service("shop_web").replacement.has_canary == (not why)
     assert plan_release(loop, web).interruption == why
 
 
@@ -86,7 +86,7 @@ def test_other_stacks_stop_first_until_up_deploys_them():
 
 
 def test_a_stated_pause_wins():
-    assert deployed(update(failure_action="pause")).state.update_policy("shop_web").failure_action == "pause"
+    assert deployed(update(failure_action="pause")).state.service("shop_web").replacement.on_failure == "pause"
 
 
 @pytest.mark.parametrize(("rules", "version"), [(15, 1), (16, 2)])

@@ -17,5 +17,5 @@ def test_the_old_replica_stays_for_the_monitor_time_and_a_failure_is_rolled_back
 
 def test_the_other_services_still_stop_first():
     state = restore("recorded_canary.base64")
-    orders = [state.update_policy(f"shop_{name}").order for name in ("web", "admin", "vpn")]
-    assert orders == ["start-first", "stop-first", ""]
+    orders = [state.service(f"shop_{name}").replacement.order for name in ("web", "admin", "vpn")]
+    assert orders == ["start-first", "stop-first", "stop-first"]

@@ -19,8 +19,9 @@ STEPS = {
 
 def upgrade(shop):
     services = shop.state.services()
-    shop.do(c.PassTime(term=1, clock_ms=shop.state.clock_ms(), rules=c.RULES))
+    shop.apply(c.PassTime(term=1, clock_ms=shop.state.clock_ms(), rules=c.RULES))
     assert (shop.state.rules, shop.state.services()) == (c.RULES, services)
+    shop.decide_replacements()
 
 
 @pytest.mark.parametrize("service", ["", "web"])

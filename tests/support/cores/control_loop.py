@@ -5,6 +5,7 @@ import msgspec
 from raftyard.actors.parsing.calls import service_requests
 from raftyard.actors.parsing.nodes import read_node
 from raftyard.actors.parsing.specs import read_spec
+from raftyard.actors.scheduling.due_replacements import has_undecided, plan_replacements
 from raftyard.actors.scheduling.reconcile import plan_call, plan_repair
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.releases.choice import RollbackRequest
@@ -41,7 +42,15 @@ class ControlLoop:
             command = choose_command(self.state, command)
         except Refused as refusal:
             return refusal.outcome
-        return self.apply(command)
+        outcome = self.apply(command)
+        self.decide_replacements()
+        return outcome
+
+    def decide_replacements(self):
+        """Do what a leader does before every plan."""
+        while has_undecided(self.state):
+            if decided := plan_replacements(self.state):
+                self.apply(decided)
 
     def apply(self, command):
         self.index += 1

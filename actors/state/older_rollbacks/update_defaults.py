@@ -1,8 +1,7 @@
-"""How the services of stacks that `raftyard up` deploys are updated if their files do not say.
+"""How services were replaced before `Rules.REPLACEMENTS_ARE_RECORDED`, when `apply` derived that from their specs.
 
-A service that gets requests and can run twice has a canary: its first new replica runs beside the old ones, and is
-removed if it fails. The others stop first, and are rolled back unless they have data. These functions decide what log
-entries mean, so a change needs new rules (`state/rules.py`).
+These predicates give old log entries their meaning, so they must never change. They also hold in clusters with older
+hosts, and for an update that was in progress during the upgrade. Today's rules are in `scheduling/replacement.py`.
 """
 
 from __future__ import annotations
@@ -11,12 +10,20 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from .service import ServiceSpec, UpdatePolicy, has_docker_networks, tidied
-from .volumes import Owner, has_anonymous_volumes, is_exclusive, is_written_alone, volumes_of, written_mounts
+from ..specs.service import ServiceSpec, UpdatePolicy, has_docker_networks, tidied
+from ..specs.volumes import (
+    Owner,
+    has_anonymous_volumes,
+    is_exclusive,
+    is_written_alone,
+    volumes_of,
+    written_mounts,
+)
+from ..values.replacements import CAUTIOUS, Order, Replacement
 
 
 class Updated(Protocol):
-    """A service of the state, or its record."""
+    """A service of the state."""
 
     @property
     def spec(self) -> ServiceSpec: ...
@@ -28,12 +35,30 @@ class Updated(Protocol):
     def is_joined(self) -> bool: ...
 
 
-def has_canary(service: Updated) -> bool:
-    """Check whether a service gets the defaults of this file."""
-    return service.like_compose and not why_no_canary(service)
+def derive_replacement(service: Updated) -> Replacement:
+    """Express the older rules as the value that newer entries carry."""
+    spec, why = service.spec, _why_no_canary(service)
+    has_canary = service.like_compose and not why
+    is_reversible = has_canary or _is_undone_without_canary(service)
+    order = _derive_order(service, spec.update, has_canary=has_canary)
+    return Replacement(
+        order=order,
+        rollback_order=_derive_order(service, spec.rollback, has_canary=has_canary),
+        on_failure=spec.update.failure_action or ("rollback" if is_reversible else "pause"),
+        has_canary=has_canary,
+        is_reversible=is_reversible,
+        why_stops_first=(why or CAUTIOUS.why_stops_first) if order == "stop-first" else "",
+        runs_once=bool(why_runs_once(spec, service.owner)),
+    )
 
 
-def why_no_canary(service: Updated) -> str:
+def _derive_order(service: Updated, policy: UpdatePolicy, *, has_canary: bool) -> Order:
+    spec, owner = service.spec, service.owner
+    is_wanted = spec.starts_first(policy) or (has_canary and not policy.order)
+    return "start-first" if is_wanted and not is_exclusive(spec, owner, volumes_of(spec, owner)) else "stop-first"
+
+
+def _why_no_canary(service: Updated) -> str:
     """Say why a service of such a stack does not start its new replicas first by default. Empty if it does."""
     spec = service.spec
     if why := why_runs_once(spec, service.owner):
@@ -47,10 +72,10 @@ def why_no_canary(service: Updated) -> str:
     return "" if spec.update.order or spec.ports else "it has no domain or published port"
 
 
-def is_undone_without_canary(service: Updated) -> bool:
-    """Check whether a service stops first, and still returns to its previous version if the new one fails."""
+def _is_undone_without_canary(service: Updated) -> bool:
+    """Check whether a service without a canary still returns to its previous version if the new one fails."""
     spec = service.spec
-    if not service.like_compose or has_canary(service):
+    if not service.like_compose:
         return False
     # An old program may damage what a new one has migrated. Whoever asks for stop-first may have the same reason.
     has_data = spec.standbys or spec.cluster or written_mounts(spec) or has_anonymous_volumes(spec, service.owner)
@@ -77,27 +102,6 @@ def why_runs_once(spec: ServiceSpec, owner: Owner) -> str:
     if spec.devices and spec.replicas == 1:
         return f"it uses the device {spec.devices[0].partition(':')[0]}"
     return ""
-
-
-def list_joined(spec: ServiceSpec) -> list[str]:
-    """List the services in whose network or other namespaces the replicas run."""
-    modes = spec.network_mode, spec.engine_options.ipc_of, spec.engine_options.pid_of
-    return [mode.removeprefix("service:") for mode in modes if mode.startswith("service:")]
-
-
-def update_policy(service: Updated, *, previous_ran: bool = True) -> UpdatePolicy:
-    """Return the policy for updates, with these defaults. It is no use to return to a version that was not running."""
-    policy = service.spec.update
-    if not has_canary(service):
-        return policy
-    action = policy.failure_action or ("rollback" if previous_ran else "pause")
-    return replace(policy, order="start-first", failure_action=action)
-
-
-def rollback_policy(service: Updated) -> UpdatePolicy:
-    """Return the policy for rollbacks, with these defaults."""
-    policy = service.spec.rollback
-    return replace(policy, order="start-first") if not policy.order and has_canary(service) else policy
 
 
 def without_stated_defaults(spec: ServiceSpec) -> ServiceSpec:

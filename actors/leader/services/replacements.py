@@ -1,0 +1,25 @@
+"""Records how changed services are replaced, before any plan concerns them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...scheduling.due_replacements import has_undecided, plan_replacements
+from ...state.values.commands import Command
+from ..controller import Controller
+
+
+class Replacements(Controller):
+    """Proposes nothing for an ordinary release, because a new image does not change the decision."""
+
+    proposes_alone = True
+
+    def due_commands(self) -> Sequence[Command]:
+        state = self.leader.state
+        if not has_undecided(state):
+            return ()
+        if command := plan_replacements(state):
+            return (command,)
+        if has_undecided(state):
+            self.leader.look_again()
+        return ()

@@ -1,0 +1,49 @@
+"""Finds the services for which the log lacks the current result of `replacement.py`."""
+
+from __future__ import annotations
+
+from ..state.machine import ClusterState
+from ..state.rules import Rules
+from ..state.tables.services import Service
+from ..state.values.commands import RecordReplacements
+from ..state.values.replacements import Replacement
+from .replacement import decide_replacement
+
+MAX_EXAMINED = 200
+"""How many services are decided in one step, which takes a few milliseconds."""
+
+
+def plan_replacements(state: ClusterState) -> RecordReplacements | None:
+    """Examine some of the services that have changed. Nothing may be planned while `has_undecided` is true."""
+    if state.rules < Rules.REPLACEMENTS_ARE_RECORDED:
+        return None
+    table = state.service_table()
+    due = {}
+    for service in table.undecided.take(MAX_EXAMINED):
+        if _keeps_older_policy(service):
+            table.undecided.postpone(service)
+            continue
+        replacement = decide_replacement(service)
+        if replacement == service.recorded_replacement:
+            table.undecided.confirm(service)
+        else:
+            due[service.name] = replacement
+    return RecordReplacements(services=due) if due else None
+
+
+def has_undecided(state: ClusterState) -> bool:
+    """Check whether `plan_replacements` has more to examine."""
+    return bool(state.service_table().undecided.waiting) and state.rules >= Rules.REPLACEMENTS_ARE_RECORDED
+
+
+def foresee_replacement(state: ClusterState, service: Service) -> Replacement:
+    """Return what the log says or, in the moment after a change, what the leader is about to propose."""
+    is_due = service.number in state.service_table().undecided.waiting and has_undecided(state)
+    if is_due and not _keeps_older_policy(service):
+        return decide_replacement(service)
+    return state.replacement_of(service)
+
+
+def _keeps_older_policy(service: Service) -> bool:
+    """Check for an update that has begun before the cluster was upgraded."""
+    return service.recorded_replacement is None and service.update is not None and service.update.completed_ms is None

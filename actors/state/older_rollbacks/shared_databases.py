@@ -1,0 +1,20 @@
+"""Corrects the older rules on the leader: they would start a second database server in a `shared` volume.
+
+`apply` must not use this, because the table of databases may grow.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ..specs.database_files import find_database_files
+from ..specs.service import ServiceSpec
+from ..values.replacements import Replacement
+
+
+def stop_database_first(derived: Replacement, spec: ServiceSpec) -> Replacement:
+    """Change the order for a database. Everything else stays as `apply` has derived it."""
+    if "start-first" not in (derived.order, derived.rollback_order) or find_database_files(spec) is None:
+        return derived
+    why = "two database servers cannot use the same files"
+    return replace(derived, order="stop-first", rollback_order="stop-first", why_stops_first=why)
