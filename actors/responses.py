@@ -348,6 +348,8 @@ class ServiceSummary(TypedDict):
     has_rejected_image: NotRequired[bool]
     """Whether a newer image with the same name was rolled back. Edits do not bring it back."""
     image_check: NotRequired[ImageCheck]
+    is_leaving: NotRequired[bool]
+    """It is no longer in the file of its stack, and is removed once a release has worked."""
     is_stopped: NotRequired[bool]
     """Only while it is stopped. `replicas` is then 0, and its spec is unchanged."""
     has_canary: NotRequired[bool]
@@ -768,7 +770,7 @@ class ServiceRollout(TypedDict):
     progress: str
     cause: NotRequired[str]
     """Why it has failed: `rolled-back`, `update-failed`, `rollback-failed`, `paused`, `job-failed`, `overtaken`,
-    `removed`, `unreachable` or `stuck`. New versions can add more."""
+    `removed`, `displaced`, `unreachable` or `stuck`. New versions can add more."""
     problem: NotRequired[ProblemView]
     """The failure in words."""
     is_rolling_back: NotRequired[bool]
@@ -805,6 +807,8 @@ class RolloutView(TypedDict):
     command: NotRequired[str]
     """After a deployment has failed: the command that returns all of its services to what has served."""
     release: NotRequired[RolloutRelease]
+    leaving: NotRequired[dict[str, str]]
+    """By service that has left the stack and still exists, or that a failed release has removed: its state."""
 
 
 class StackSummary(TypedDict):
@@ -1231,6 +1235,8 @@ class PlannedServiceView(NodeChange):
     """may-change: if its tag has been given to a new image, which only the deployment finds out."""
     replacement: NotRequired[ReplacementView]
     """Only if the service exists afterwards."""
+    departure: NotRequired[str]
+    """For a service that a stack loses: when it stops, and whether it returns after a failure."""
     interruption: NotRequired[str]
     """Only if an update would leave the service without a running replica for a while: why."""
     reason: NotRequired[str]

@@ -40,6 +40,7 @@ from .replicas.channels import Channels
 from .replicas.details import ReplicaDetails
 from .replicas.logs import Logs
 from .services.calls import ServiceCalls
+from .services.departures import Departures
 from .services.deployment_notes import DeploymentNotes
 from .services.kept_settings import KeptSettings
 from .services.past_usage import PastUsage
@@ -72,6 +73,7 @@ class Parts:
         offer, parent, is_first = settings.offer, home.spec.parent, home.spec.cluster == "0"
         engines = tuple([engine_actor(kind) for kind in offer.kinds])
         replicas = ReplicaDetails(shared, engines, offer.cluster, offer.published_at)
+        departures = Departures(shared, replicas)
         certificates = Certificates(shared) if is_first else None
         notes = DeploymentNotes(shared, offer, certificates)
         domains, kept = Domains(shared, offer), KeptSettings(shared)
@@ -104,10 +106,10 @@ class Parts:
             AwaitedVerdicts(shared, rollouts, drains),
             WaitingServices(shared),
             PastUsage(shared, home),
-            Stacks(shared, others, notes, kept, reading, domains),
-            Releases(shared, others, kept),
+            Stacks(shared, others, notes, kept, reading, domains, departures),
+            Releases(shared, others, kept, departures),
             MountChecks(shared, offer),
-            PlanPreviews(shared, others, notes, kept, reading, domains),
+            PlanPreviews(shared, others, notes, kept, reading, domains, departures),
             Rebalancing(shared),
             Standbys(shared),
             Channels(shared, replicas, offer.cluster),

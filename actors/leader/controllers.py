@@ -18,6 +18,7 @@ from .nodes.voters import NodeRoles, Voters
 from .progress_events import ProgressEvents
 from .services.autoscaler import Autoscaler
 from .services.cron import Cron
+from .services.departures import Departures
 from .services.image_preparation import ImagePreparation
 from .services.major_upgrades import MajorUpgrades
 from .services.planner import Planner
@@ -49,6 +50,7 @@ class Controllers:
         self.nodes = self.add(NodeMonitor(term, self.heartbeats))
         self.add(StrandedReplicas(term, self.nodes))
         self.add(NodeRoles(term))
+        self.add(Departures(term))
         reports = self.add(ReportQueue(term))
         self.standbys = self.add(Standbys(term))
         self.add(MajorUpgrades(term, self.standbys))

@@ -288,6 +288,8 @@ class DescribeReplicas(Message, frozen=True, kw_only=True, gc=False):
     """Adds `"machine"`: the `MachineUsage` of the host, or None. Not together with volumes."""
     networks_of: tuple[str, tuple[str, ...]] | None = None
     """A stack and its networks. Adds `"neighbours"`, from `Runtime.find_neighbours`. Not together with the last two."""
+    listeners_of: tuple[str, ...] = ()
+    """Services. Adds `"listening"`: (service, result) for `Runtime.find_listening`. Not together with the others."""
 
 
 class AskAnswerCounts(Message, frozen=True, kw_only=True, gc=False):

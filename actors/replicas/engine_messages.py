@@ -55,6 +55,7 @@ class RunReplicas(Message, frozen=True, kw_only=True, gc=False):
     restarted_templates: tuple[tuple[str, tuple[int, ...]], ...] = ()
     ranks: tuple[tuple[str, str], ...] = ()
     open_ports: tuple[tuple[str, HostPort], ...] = ()
+    withheld_ports: tuple[tuple[str, HostPort], ...] = ()
 
 
 class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):

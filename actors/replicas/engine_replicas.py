@@ -61,6 +61,7 @@ class EngineReplicas:
                 restarted_templates=assignments.restarted_templates,
                 ranks=assignments.ranks,
                 open_ports=assignments.open_ports,
+                withheld_ports=assignments.withheld_ports,
             )
 
     def _have_run(self, kind: Kind, by_log: tuple[int, ...]) -> tuple[int, ...]:

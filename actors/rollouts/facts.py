@@ -36,6 +36,26 @@ class Versions(TypedDict):
     """In a stack: each version with the release that has brought it, or 0."""
 
 
+class DepartureFacts(TypedDict):
+    """A service that has left the stack, see `Departure`."""
+
+    name: str
+    phase: str
+    is_running: bool
+    has_crashed: bool
+    is_due: bool
+    """Whether only time has to pass until it is removed."""
+    is_changing: bool
+    """Whether the leader is about to take its next step."""
+    may_return: bool
+    age_s: float
+    """The time since the last deployment."""
+    opened_by: str
+    successors: list[str]
+    """Those for which it was stopped."""
+    displaced: dict[str, str]
+
+
 class RolloutFacts(TypedDict):
     """The facts about one service. Hosts exchange this, so fields are only added."""
 
@@ -87,3 +107,7 @@ class RolloutFacts(TypedDict):
     """The time since its last update or rollback began."""
     release: NotRequired[RolloutRelease]
     """The release that the change has made. Only one of its services has it."""
+    departures: NotRequired[list[DepartureFacts]]
+    """Those of its stack. Only one of its services has them."""
+    removed: NotRequired[list[str]]
+    """With `release`: the services that it has omitted, and that are gone."""

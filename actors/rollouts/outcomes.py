@@ -22,6 +22,8 @@ def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:
             return f"ran with {current}" + (", and is not undone" if is_new else "")
         has_failed |= facts.get("has_failed_in_rollback", False)
         return f"has {'failed' if has_failed else 'not completed'} with {current}"
+    if verdict.get("cause") == "displaced":
+        return f"is stopped with {current}"
     running = versions["running"]
     is_old = set(running).isdisjoint(versions["new"])
     is_intact = service["running"] >= service["replicas"] and is_old

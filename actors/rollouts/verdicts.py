@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from ..causes.kinds import PausedByRequest
 from ..causes.stored import decode, decode_failure
 from ..responses import ProblemView, RolloutView, ServiceRollout
+from .departures import fail_displaced, with_departures
 from .facts import RolloutFacts
 from .outcomes import describe_outcome
 from .progress import (
@@ -68,6 +69,7 @@ class Rollout:
             else self._judge_service(facts, by_service.get(name, []), general, max_monitor_s)
             for name, facts in services.items()
         ]
+        fail_displaced(verdicts, services)
         warnings = [
             problem
             for problem in problems
@@ -81,6 +83,7 @@ class Rollout:
         for facts in services.values():
             if facts is not None and "release" in facts:
                 view["release"] = facts["release"]
+        view = with_departures(view, services, max_monitor_s)
         return _with_outcomes(view, services) if view["state"] == "failed" else view
 
     def _judge_service(

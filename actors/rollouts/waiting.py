@@ -24,6 +24,7 @@ def versions_in(answers: Iterable[Mapping[str, Any]]) -> tuple[ChangedService, .
         {"name": service["name"], "version": service["version"], "log_index": answer.get("log_index", 0)}
         for answer in answers
         for service in answer.get("services", [answer])
+        if service is answer or not service.get("is_leaving")
     )
 
 
@@ -69,6 +70,7 @@ def rollout_error(rollout: RolloutView) -> RolloutFailed:
     if output := problem.get("output"):
         error.add_note(output)
     outcomes = [f"{service['name']} {service['outcome']}" for service in rollout["services"] if "outcome" in service]
+    outcomes += [f"{name} {outcome}" for name, outcome in rollout.get("leaving", {}).items()]
     if outcomes:
         error.add_note("\n".join(outcomes))
     return error

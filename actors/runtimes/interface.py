@@ -641,6 +641,11 @@ class Runtime(Protocol):
         `default` is closed, and the image names exactly one port, which is open, that port is used instead."""
         ...
 
+    def find_listening(self, ids: tuple[str, ...]) -> Mapping[str, bool]:
+        """Find out whether these replicas listen on any port that others can reach. Omit those for which it cannot be
+        told."""
+        ...
+
     def probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> Mapping[str, bool]:
         """Find out without the engine which of these replicas still run, by ID. Omit those for which it cannot be told.
         They are sent no data."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 import socket
 import sys
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from ipaddress import IPv6Address, ip_address
 from pathlib import Path
 
@@ -21,9 +22,22 @@ Socket = tuple[str, int]
 _CONNECT_S = 1.0
 _CLOSED_S = 0.1
 """An engine that publishes a port accepts connections, and closes them within this time if the replica refuses."""
-_LISTEN = "0A"
+_LISTEN, _UNCONNECTED = "0A", "07"
+_FIRST_EPHEMERAL_PORT = 32_768
+"""Linux gives these to programs that only send."""
 _ANY = ("0.0.0.0", "::")
 _ENGINE_DNS = "127.0.0.11"
+
+
+def has_reachable_socket(process: Path) -> bool:
+    """Check whether others can send to any TCP or UDP port in the network of the process with this folder in /proc."""
+    sockets = sockets_of(process)
+    for name in ("udp", "udp6"):
+        with suppress(OSError), (process / "net" / name).open(encoding="ascii") as lines:
+            rows = [line.split() for line in lines][1:]
+            bound = [_read_socket(row[1]) for row in rows if row[3] == _UNCONNECTED]
+            sockets += [(address, port) for address, port in bound if port < _FIRST_EPHEMERAL_PORT]
+    return any(not _is_loopback(address) for address, _ in sockets)
 
 
 def sockets_of(process: Path) -> list[Socket]:
@@ -45,10 +59,14 @@ def _listening(lines: Iterator[str]) -> Iterator[Socket]:
         _, local, _, state, *_ = line.split()
         if state != _LISTEN:
             return
-        digits, _, port = local.partition(":")
-        words = [int(digits[at : at + 8], 16).to_bytes(4, sys.byteorder) for at in range(0, len(digits), 8)]
-        address = ip_address(b"".join(words))
-        yield str(address.ipv4_mapped or address if isinstance(address, IPv6Address) else address), int(port, 16)
+        yield _read_socket(local)
+
+
+def _read_socket(text: str) -> Socket:
+    digits, _, port = text.partition(":")
+    words = [int(digits[at : at + 8], 16).to_bytes(4, sys.byteorder) for at in range(0, len(digits), 8)]
+    address = ip_address(b"".join(words))
+    return str(address.ipv4_mapped or address if isinstance(address, IPv6Address) else address), int(port, 16)
 
 
 def check_container(

@@ -218,3 +218,5 @@ class Rules(IntEnum):
     """A restart can replace a single replica (`services/single_restarts.py`), or the run of a cron service."""
     RUNS_AND_KILLS_ARE_COUNTED = 19
     """Services record how long their cron runs take, and when they ran out of memory."""
+    REMOVALS_AWAIT_THE_RELEASE = 19
+    """A service that leaves its stack can stay until the release has worked (`releases/departures.py`)."""

@@ -31,7 +31,7 @@ _QUESTIONS = frozenset(
         *("state", "call", "services", "service", "stacks", "stack", "stack-document", "slots"),
         *("tasks", "task", "replicas"),
         *("volumes", "volume", "losses", "volume-backups", "node", "nodes", "machines", "running"),
-        *("health", "usage", "settings", "rebalance", "plan", "known-stack", "holdings", "rollout"),
+        *("health", "usage", "settings", "rebalance", "plan", "known-stack", "leavers", "holdings", "rollout"),
         *("history", "open-problems", "drains", "removal", "stack-change", "stack-releases"),
     }
 )

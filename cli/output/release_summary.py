@@ -18,7 +18,7 @@ def describe_success(before: StackDetail | None, after: StackDetail, rollout: Ro
     former = {service["name"]: service for service in before["services"]} if before else {}
     current = {service["name"]: service for service in after["services"]}
     verdicts = {verdict["name"]: verdict for verdict in rollout["services"]}
-    changes = {name: "removed" for name in former if name not in current}
+    changes = {name: "removed" for name in former if name not in current} | rollout.get("leaving", {})
     for name, verdict in verdicts.items():
         fields = release["changes"].get(name, "") if release else ""
         if name in current and (change := _describe_change(former.get(name), current[name], fields)):
@@ -52,7 +52,8 @@ def describe_failure(stack: str, rollout: RolloutView) -> Iterator[str]:
     for problem in rollout["problems"]:
         if problem["kind"] in ("out-of-memory", "memory-kills") and problem["service"] not in failed:
             yield f"{problem['sentence']} {problem['reason']}"
-    yield from _align_services(stack, {one["name"]: one["outcome"] for one in rollout["services"] if "outcome" in one})
+    outcomes = {one["name"]: one["outcome"] for one in rollout["services"] if "outcome" in one}
+    yield from _align_services(stack, outcomes | rollout.get("leaving", {}))
     if any(verdict.get("cause") == "rolled-back" for verdict in rollout["services"]):
         yield "The update was rolled back where it failed. Migrations are not undone."
     commands = [problem["command"] for problem in failed.values() if problem["command"]]

@@ -308,6 +308,8 @@ def _is_up_to_date(client: Client, deployment: Deployment, before: StackDetail, 
     """Check whether `up` has found nothing to do. That is only known once the hosts have looked for newer images."""
     if not (deployment.is_up and deployment.is_waiting) or deployed["version"] != before["version"]:
         return False
+    if any(service.get("is_leaving") for service in before["services"]):
+        return False
     chosen = {service["name"] for service in deployed["services"]}
     if not all(_is_settled(service) for service in before["services"] if service["name"] in chosen):
         return False

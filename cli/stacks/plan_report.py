@@ -91,6 +91,8 @@ def _service_lines(service: dict[str, Any]) -> Iterator[str]:
         # The same text on both sides: only hidden parts differ.
         values = f"{before} -> {after}" if before != after else "changed, but not shown"
         yield f"    {change['field']}: {values}{replaces}"
+    if "departure" in service:
+        yield f"    {service['departure']}"
     if service.get("image") == "changes":
         yield "    gets another image"
     if "interruption" in service:

@@ -155,6 +155,15 @@ class ReplicaDetails(Part):
 
         return self._describe(MEASURE_S, networks_of=(stack, networks)).then(read)
 
+    def find_listening(self, services: tuple[str, ...]) -> Promise[dict[str, bool]]:
+        """Find out whether any replica of each service listens on a port. Omits those for which no host can tell."""
+
+        def read(answers: Answers) -> dict[str, bool]:
+            found = [pair for answer in answers.values() for pair in answer.value.get("listening", ())]
+            return {name: (name, True) in map(tuple, found) for name, _ in found}
+
+        return self._describe(VOLUMES_S, listeners_of=services).then(read)
+
     def machines(self) -> Promise[dict[str, Any]]:
         """Measure what the hosts use, by ID. Hosts that answer late, or have an older version, are omitted."""
 

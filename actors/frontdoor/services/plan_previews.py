@@ -31,6 +31,7 @@ from ..base.deployers import check_specs
 from ..base.part import Part, PartContext, handles
 from ..base.refusals import HOW_TO_PERMIT, refusal
 from ..domains.domains import Domains
+from .departures import Departures
 from .deployment_notes import DeploymentNotes
 from .kept_settings import KeptSettings, PredictedSpecs
 from .stack_reading import ReadStack, StackReading
@@ -51,10 +52,11 @@ class PlanPreviews(Part):
         settings: KeptSettings,
         reading: StackReading,
         domains: Domains,
+        departures: Departures,
     ) -> None:
         super().__init__(shared)
         self._others, self._notes, self._settings, self._reading = others, notes, settings, reading
-        self._domains = domains
+        self._domains, self._departures = domains, departures
 
     @handles(DescribePlan)
     def describe(self, request: DescribePlan) -> Promise[PlanView]:
@@ -134,7 +136,8 @@ class PlanPreviews(Part):
         if isinstance(plan_request, StackPlanRequest):
             check_cluster_has_copies(self._door.id, plan_request.services)
             self._domains.check_claims(plan_request.services)
-            return self._settings.adapt_to_rules(plan_request).then(ask)
+            planned = self._settings.adapt_to_rules(plan_request).then(ask)
+            return planned.then(partial(self._departures.add_to_plan, deployment=plan_request))
         if isinstance(plan_request, ServicePlanRequest):
             self._domains.check_claims([(plan_request.name, plan_request.spec)])
             asked = self._settings.adapt_to_rules(plan_request).then(ask)

@@ -6,6 +6,8 @@ from base64 import b64decode
 from functools import partial
 from typing import TypeVar
 
+from msgspec.structs import replace
+
 from ...errors import UPGRADE_ALL_HOSTS, Conflict, command_line
 from ...leader.answers.kinds import TypedQuestion
 from ...leader.answers.releases import (
@@ -27,6 +29,7 @@ from ...requests import (
     RollBackStack,
 )
 from ...responses import ReleaseList, ServiceDetail, StackDetail, StackRollback
+from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.releases.choice import RollbackRequest
 from ...state.rules import Rules
 from ...state.values import commands
@@ -36,6 +39,7 @@ from ..base.command_sender import CHANGE_S
 from ..base.part import Part, PartContext, handles, kept
 from ..base.questions import Answers
 from ..base.refusals import refusal, unknown_stack
+from .departures import Departures, without_leavers
 from .kept_settings import KeptSettings
 from .older_rollbacks import OlderRollbacks
 
@@ -48,9 +52,11 @@ T = TypeVar("T")
 class Releases(Part):
     """The releases and rollbacks of one cluster, for clients."""
 
-    def __init__(self, shared: PartContext, others: OtherClusters, settings: KeptSettings) -> None:
+    def __init__(
+        self, shared: PartContext, others: OtherClusters, settings: KeptSettings, departures: Departures
+    ) -> None:
         super().__init__(shared)
-        self._others = others
+        self._others, self._departures = others, departures
         self._has_older_rules = partial(settings.lacks, Rules.RELEASES_ARE_RECORDED)
         self._older = OlderRollbacks(shared, others)
 
@@ -81,7 +87,7 @@ class Releases(Part):
         self._sender.check_sender(commands.RestoreRelease(stack=request.stack), request.by)
 
         def add_plan(plan: StackRollback, detail: StackDetail) -> StackDetail:
-            detail = detail | {"rollback": plan}
+            detail = without_leavers(detail) | {"rollback": plan}
             return detail | {"dangers": plan["dangers"]} if "dangers" in plan else detail
 
         def send(choice: RollbackChoice) -> Promise[StackDetail]:
@@ -155,4 +161,13 @@ class Releases(Part):
         assert isinstance(command, commands.RestoreRelease)
         specs = [(definition.name, definition.spec) for definition in command.services]
         permitted = kept(None) if request.by.stacks is None else self._others.check(command.stack, specs, request.by)
-        return permitted.then(lambda _: self._sender.change(command, request.by, about=about))
+        completed = permitted.then(lambda _: self._add_leavers(command))
+        return completed.then(lambda sent: self._sender.change(sent, request.by, about=about))
+
+    def _add_leavers(self, command: commands.RestoreRelease) -> Promise[commands.RestoreRelease]:
+        """Let the services that a rollback removes wait for it, as in any other release."""
+        if not command.is_whole_stack:
+            return kept(command)
+        specs = tuple([(definition.name, definition.spec) for definition in command.services])
+        deployment = StackPlanRequest(name=command.stack, services=specs, keeps=command.keeps)
+        return self._departures.choose_leavers(deployment).then(lambda leavers: replace(command, leavers=leavers))

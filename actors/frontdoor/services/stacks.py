@@ -36,12 +36,14 @@ from ...state.rules import Rules
 from ...state.specs.credentials import hidden_values
 from ...state.specs.service import ServiceSpec, tidied
 from ...state.values import commands
+from ...state.values.departures import Leaver
 from ...system import Promise
 from ..access.other_clusters import OtherClusters
 from ..base.part import Part, PartContext, handles
 from ..base.refusals import unknown_stack
 from ..domains.domains import Domains
 from ..replicas.port_views import with_published_ports
+from .departures import Departures, without_leavers
 from .deployment_notes import DeploymentNotes, Notes
 from .kept_settings import KeptSettings
 from .stack_reading import ReadStack, StackReading
@@ -63,10 +65,11 @@ class Stacks(Part):
         settings: KeptSettings,
         reading: StackReading,
         domains: Domains,
+        departures: Departures,
     ) -> None:
         super().__init__(shared)
         self._others, self._notes, self._settings, self._reading = others, notes, settings, reading
-        self._domains = domains
+        self._domains, self._departures = domains, departures
 
     # -- reading
 
@@ -169,10 +172,10 @@ class Stacks(Part):
             mounted_ranges=findings.ranges,
         )
         dangers = self._questions.ask_any_leader(DANGERS(of=deployment), ELECTION_S)
-        return self._send_with_dangers(command, by, dangers)
+        return self._send_with_dangers(command, deployment, by, dangers)
 
     def _send_with_dangers(
-        self, command: commands.PutStack, by: Author, asked: Promise[Dangers]
+        self, command: commands.PutStack, deployment: StackPlanRequest, by: Author, asked: Promise[Dangers]
     ) -> Promise[StackDetail]:
         """Send a command once the question for its dangers has been answered, or has failed."""
         listed: Promise[Dangers] = self._door.context.promise()
@@ -182,13 +185,18 @@ class Stacks(Part):
             dangers = listed.result()
             return detail | {"dangers": dangers} if dangers else detail
 
-        def send(_: Dangers) -> Promise[StackDetail]:
-            sent = command
+        def choose_leavers(dangers: Dangers) -> Promise[tuple[Leaver, ...]] | tuple[Leaver, ...]:
+            # Most releases remove nothing, and need no further question.
+            may_remove = asked.error is not None or any(one["kind"] in ("service-removed", "more") for one in dangers)
+            return self._departures.choose_leavers(deployment) if may_remove else ()
+
+        def send(leavers: tuple[Leaver, ...]) -> Promise[StackDetail]:
+            sent = replace(command, leavers=leavers)
             if self._settings.lacks(Rules.CONTAINERS_ARE_LIKE_COMPOSE):
                 sent = _adapt_to_older_hosts(command)
-            return self._sender.change(sent, by, about=STACK(command.name)).then(add_dangers)
+            return self._sender.change(sent, by, about=STACK(command.name)).then(without_leavers).then(add_dangers)
 
-        return listed.then(send)
+        return listed.then(choose_leavers).then(send)
 
     def _add_warnings_and_notes(self, detail: StackDetail, stack: StackSpec) -> Promise[StackDetail]:
         def answer(notes: Notes) -> StackDetail:

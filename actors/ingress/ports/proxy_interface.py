@@ -59,6 +59,8 @@ class PublishedPort(Message, frozen=True, kw_only=True, gc=False):
     """Whether its replicas here may be unable to reach what they need, see `ObservedReplica`."""
     names: tuple[tuple[Backend, str], ...] = ()
     """Each backend with the name of its replica, such as web.2."""
+    is_withheld: bool = False
+    """Whether another service gets its clients. Other hosts may still forward some."""
 
 
 class PortStatus(Message, frozen=True, kw_only=True, gc=False):
@@ -174,8 +176,8 @@ class SimulatedProxy(SimulatedDaemon):
         self.notes, self._has_ended = notes, False
         if is_complete:
             self.served = {}
-        self.served |= {(port.cluster, port.service, port.port): port.backends for port in ports}
-        self.elsewhere = {(port.cluster, port.service, port.port): port.elsewhere for port in ports}
+        self.served |= {port_key(port): () if port.is_withheld else port.backends for port in ports}
+        self.elsewhere = {port_key(port): () if port.is_withheld else port.elsewhere for port in ports}
         self._numbers = {(port.cluster, port.service, port.port): port.number for port in ports}
         return self.poll()
 

@@ -172,8 +172,10 @@ class ProxyProcess:
 
     def _serve(self, ports: tuple[PublishedPort, ...], is_complete: bool) -> dict[str, Any]:
         """Request the ports that no other service has, and record the results."""
-        self._owners = owners = self._divided(ports)
-        asked = {port_key(port): port for port in ports if owners[self._address(port)] == port_key(port)}
+        claiming = tuple([port for port in ports if not port.is_withheld])
+        self._owners = owners = self._divided(claiming)
+        asked = {port_key(port): port for port in claiming if owners[self._address(port)] == port_key(port)}
+        further = [*self._for_containers(asked.values()), *self._for_other_hosts(ports)]
         gate = self._wanted_gate
         memo = _Memo(
             gate=gate, private_key=self._private_key, admitted=self._admitted, notes=self._notes, routes=self.routes
@@ -184,7 +186,7 @@ class ProxyProcess:
             {
                 "ask": "serve",
                 "is_complete": is_complete,
-                "ports": [*[self._question(port) for port in asked.values()], *self._for_containers(asked.values())],
+                "ports": [*[self._question(port) for port in asked.values()], *further],
                 "gate": own_gate,
                 "packages": _find_packages() if forwards_datagrams else [],
                 "known_as": {used: known for known, used in self.routes.items()},
@@ -226,6 +228,8 @@ class ProxyProcess:
         return owners
 
     def _refusal(self, port: PublishedPort) -> PortStatus:
+        if port.is_withheld:
+            return _status(port, {"port": port.port.published, "problem": ""})
         cluster, service, _ = self._owners[self._address(port)]
         problem = f"port {self._number(port)} is published by service {service} of cluster {cluster}; choose another"
         return _status(port, {"port": 0, "problem": problem})
@@ -256,6 +260,12 @@ class ProxyProcess:
             for port in ports
             if not port.port.host_ip and self._number(port)
         ]
+
+    def _for_other_hosts(self, ports: Iterable[PublishedPort]) -> list[dict[str, Any]]:
+        """The withheld ports, at a free number. Hosts do not hand a port over at the same instant, so the gate has to
+        know both of its services."""
+        withheld = [port for port in ports if port.is_withheld and self._admitted]
+        return [self._question(port) | {"hosts": ("127.0.0.1",), "port": 0, "preferred": 0} for port in withheld]
 
     def _ip_of(self, gate: Gate) -> str:
         return self.routes.get(gate.host, gate.host)

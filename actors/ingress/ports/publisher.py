@@ -52,6 +52,7 @@ from .proxy_interface import (
     port_key,
 )
 from .request_samples import ClientReport, RequestSamples
+from .withheld_ports import mark_withheld
 
 __all__ = [
     "PORT_PUBLISHER",
@@ -93,6 +94,8 @@ class ServePorts(Message, frozen=True, kw_only=True, gc=False):
     is_complete: bool = True
     ranks: dict[str, dict[str, str]] = {}
     """See `Routing.service_ranks`."""
+    withheld: tuple[PortKey, ...] = ()
+    """See `Assignments.withheld_ports`."""
 
 
 class PortsServed(Message, frozen=True, kw_only=True, gc=False):
@@ -131,6 +134,7 @@ class _Notes(msgspec.Struct, frozen=True, kw_only=True):
 
     own: tuple[PublishedPort, ...] = ()
     offers: dict[str, OfferPorts] = {}
+    withheld: tuple[PortKey, ...] = ()
 
 
 class _Sender:
@@ -171,6 +175,7 @@ class PortPublisher(Actor):
         """When the proxy was last told something, or another host was not connected."""
         self._own_before: tuple[PublishedPort, ...] = ()
         """The ports of this host before a restart."""
+        self._withheld_before: tuple[PortKey, ...] = ()
         self._untouched_until_ns = 0
         self._outdated_until_s: dict[str, float] = {}
 
@@ -193,7 +198,7 @@ class PortPublisher(Actor):
         except msgspec.DecodeError:
             self._untouched_until_ns = self.context.now_ns() + ns_from_s(_UNTOUCHED_S)
             return
-        self._own_before = notes.own
+        self._own_before, self._withheld_before = notes.own, notes.withheld
         for host, offer in notes.offers.items():
             self._elsewhere.hear(host, offer, self.context.now_ns())
 
@@ -272,6 +277,10 @@ class PortPublisher(Actor):
         known = {port_key(port) for port in said}
         return (*said, *[port for port in self._own_before if port_key(port) not in known])
 
+    def _withheld(self) -> tuple[PortKey, ...]:
+        said = [key for sender in self._senders.values() for key in sender.said.withheld]
+        return tuple(said) if said or self._knows_own() else self._withheld_before
+
     def _is_untouched(self) -> bool:
         """Whether the proxy may know replicas here that this actor does not."""
         return not self._knows_own() and self.context.now_ns() < self._untouched_until_ns
@@ -280,7 +289,7 @@ class PortPublisher(Actor):
         if self._is_untouched():
             return ""
         offers = {} if self._hosts is None else self._elsewhere.offers(self._hosts.others, self.context.now_ns())
-        return msgspec.json.encode(_Notes(own=self._own(), offers=offers)).decode()
+        return msgspec.json.encode(_Notes(own=self._own(), offers=offers, withheld=self._withheld())).decode()
 
     def _knows_own(self) -> bool:
         """Whether the engines have reported all ports of this host. After a start, other hosts keep what they knew
@@ -292,14 +301,14 @@ class PortPublisher(Actor):
         """What the proxy should serve, whether these are all ports, and the other hosts."""
         is_complete = self._knows_own()
         if self._hosts is None:
-            return self._own(), is_complete, ()
+            return mark_withheld(self._own(), self._withheld()), is_complete, ()
         # Hosts that share an address share its ports, too, so one with replicas serves them itself.
         elsewhere, now_ns = _others(self._hosts, is_neighbor=False), self.context.now_ns()
         is_complete = is_complete and (self._elsewhere.has_heard(elsewhere) or now_ns >= self._knows_at_ns)
         own = self._own()
         offer = self._own_offer()
         ranks = {cluster: known for sender in self._senders.values() for cluster, known in sender.said.ranks.items()}
-        ports = self._elsewhere.join(offer, own, elsewhere, now_ns, ranks)
+        ports = mark_withheld(self._elsewhere.join(offer, own, elsewhere, now_ns, ranks), self._withheld())
         return ports[: len(own)] if self._is_untouched() else ports, is_complete, self._hosts.others
 
     # -- other hosts -----------------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ from ...runtimes.interface import DesiredReplica, ObservedReplica
 from ...state.specs.domains import address_of
 from ...state.specs.service import HostPort
 from ...units import ns_from_s
-from .proxy_interface import Backend, PublishedPort, ServiceRanks
+from .proxy_interface import Backend, PortKey, PublishedPort, ServiceRanks
 
 PATIENCE_S = 10.0
 """How long a request may delay the stop signal. After that, the replica has to complete it during its grace period."""
@@ -69,6 +69,7 @@ class ServingReplicas:
         self._ref = ref
         self._ports: tuple[PublishedPort, ...] | None = None
         self._ranks: ServiceRanks = {}
+        self._withheld: tuple[PortKey, ...] = ()
         self._is_complete = False
         self._confirmed = ref
         self._is_known = False
@@ -79,11 +80,17 @@ class ServingReplicas:
         self._waiting: dict[str, int] = {}
         """When replicas started to wait for their stop, by the engine's ID."""
 
-    def tell(self, ports: tuple[PublishedPort, ...], ranks: ServiceRanks, is_complete: bool) -> int | None:
+    def tell(
+        self,
+        ports: tuple[PublishedPort, ...],
+        ranks: ServiceRanks,
+        is_complete: bool,
+        withheld: tuple[PortKey, ...] = (),
+    ) -> int | None:
         """The number of the next message, or None if the proxy is up to date."""
-        if (ports, ranks, is_complete) != (self._ports, self._ranks, self._is_complete):
+        if (ports, ranks, is_complete, withheld) != (self._ports, self._ranks, self._is_complete, self._withheld):
             self._ref += 1
-            self._ports, self._ranks, self._is_complete = ports, ranks, is_complete
+            self._ports, self._ranks, self._is_complete, self._withheld = ports, ranks, is_complete, withheld
         elif self._confirmed == self._ref:
             return None
         for port in ports:

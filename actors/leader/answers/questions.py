@@ -10,6 +10,7 @@ from ..loop import ControlLoop
 from . import (
     access,
     cluster,
+    departures,
     domains,
     drains,
     health,
@@ -33,6 +34,7 @@ from .kinds import Address, QuestionKind, Source
 _SUBJECTS = (
     access,
     cluster,
+    departures,
     domains,
     drains,
     health,

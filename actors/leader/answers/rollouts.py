@@ -25,6 +25,7 @@ from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
 from ...state.volumes.problems import Away
 from .copies import describe_conversion
+from .departures import add_departures
 from .kinds import QuestionKind, Source
 from .removals import count_ending
 from .services import add_ages, add_progress, delay_of_update, summarize_service
@@ -71,6 +72,7 @@ def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFa
             stack = facts["service"]["stack"]
             facts["release"] = {"number": release.number, "changes": source.state.describe_changes(stack)}
             break
+    add_departures(source, services)
     return services
 
 
@@ -218,6 +220,7 @@ def _find_stack_change(source: Source, question: Question) -> list[ChangedServic
     although it sets another version."""
     stack = source.state.stack(question.name or "")
     records = [record for record in stack.services if not is_temporary(record.spec)] if stack else []
+    records = [record for record in records if not record.is_leaving]
     undone = [record for record in records if _was_rolled_back(record)]
     changed_index = max([record.updated_index for record in records if record not in undone], default=0)
     return [

@@ -64,7 +64,7 @@ def _read_stack_document(source: Source, question: Question) -> StoredDocument |
     if stack is None:
         return None
     document, variables = state.document_of(stack.name)
-    lasting = [record for record in stack.services if not is_temporary(record.spec)]
+    lasting = [record for record in stack.services if not is_temporary(record.spec) and not record.is_leaving]
     specs = {record.name: spec_view(record.spec, rules=state.rules) for record in lasting}
     return {"document": document, "variables": variables, "specs": specs}
 

@@ -634,4 +634,5 @@ def _find_obstacle(checks: Sequence[StartCheck], then: Callable[[Obstacle | None
 
 def _needs_of(message: RunReplicas) -> tuple[object, ...]:
     """Return the parts of the assignments that change what the engine has to do."""
-    return message.wanted, message.next, message.lookups, message.kept_slots, message.ranks, message.open_ports
+    ports = message.open_ports, message.withheld_ports
+    return message.wanted, message.next, message.lookups, message.kept_slots, message.ranks, ports

@@ -77,9 +77,13 @@ class EnginePorts:
         ports += of_rivals
         # Nothing is known until the first cluster has reported which of its nodes run here.
         is_complete = bool(self._table.here) and not unknown
-        ref = self._serving.tell(ports, ranks, is_complete)
+        assigned = self._table.newest_assignments().values()
+        withheld = tuple([(one.cluster, *port) for one in assigned for port in one.withheld_ports])
+        ref = self._serving.tell(ports, ranks, is_complete, withheld)
         if ref is not None:
-            message = ServePorts(reply_to=context.name, ref=ref, ports=ports, is_complete=is_complete, ranks=ranks)
+            message = ServePorts(
+                reply_to=context.name, ref=ref, ports=ports, is_complete=is_complete, ranks=ranks, withheld=withheld
+            )
             context.send(PORT_PUBLISHER, message)
 
     def may_stop(self, replica: ObservedReplica) -> bool:

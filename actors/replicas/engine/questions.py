@@ -148,6 +148,8 @@ class EngineQuestions:
                 self._answer(question, value | {"neighbours": [] if result.problem else [result.value]})
 
             self._calls.run(Runtime.find_neighbours, *question.networks_of, lane="read", then=found)
+        elif question.listeners_of:
+            self._find_listening(question, value)
         elif question.with_machine:
 
             def measured(result: CallResult[MachineUsage | None]) -> None:
@@ -157,6 +159,19 @@ class EngineQuestions:
             self._calls.run(Runtime.machine_usage, lane="read", then=measured)
         else:
             self._answer(question, value)
+
+    def _find_listening(self, question: DescribeReplicas, value: dict[str, Any]) -> None:
+        services = {
+            id: replica.service
+            for id, replica in self._table.running.items()
+            if replica.key.cluster == question.cluster and replica.service in question.listeners_of
+        }
+
+        def done(result: CallResult[Mapping[str, bool]]) -> None:
+            found = {} if result.problem else result.value
+            self._answer(question, value | {"listening": [(services[id], found[id]) for id in found]})
+
+        self._calls.run(Runtime.find_listening, tuple(services), lane="ports", then=done)
 
     def _view(self, key: ReplicaKey, wanted: DesiredReplica) -> dict[str, Any]:
         tracked = self._table.tracked[key]

@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 
 from ..interface import ObservedReplica, PortCheck
-from ..listening import check_container, sockets_of
+from ..listening import check_container, has_reachable_socket, sockets_of
 from .client.api import EngineApi, refusing
 
 
@@ -30,6 +30,22 @@ def check_ports(api: EngineApi, seen: ObservedReplica, ports: tuple[int, ...], d
         return found
     closed = tuple([port for port in found.closed if port != default])
     return msgspec.structs.replace(found, closed=closed, instead=named[0])
+
+
+def find_listening(api: EngineApi, ids: tuple[str, ...]) -> dict[str, bool]:
+    """See `Runtime.find_listening`."""
+    found = {}
+    for id in ids:
+        with refusing(api) as client:
+            details = client.inspect_container(id)
+        process, network = Path(f"/proc/{details['State']['Pid']}"), details["HostConfig"].get("NetworkMode") or ""
+        if api.is_remote or not _belongs_to(process, id) or details["HostConfig"].get("Runtime") == "runsc":
+            continue  # Its sockets are on another machine, or in the network stack of gVisor.
+        is_listening = has_reachable_socket(process)
+        # In the network of its host or of another container, an open port may belong to others.
+        if not is_listening or not network.startswith(("host", "container:")):
+            found[id] = is_listening
+    return found
 
 
 def _belongs_to(process: Path, id: str) -> bool:

@@ -81,7 +81,7 @@ from .images.identity import ImageIdentity, identify_image
 from .images.store import Images
 from .labels import LABEL
 from .later_tasks import LaterTask, LaterTasks
-from .listening import check_ports
+from .listening import check_ports, find_listening
 from .logs.frames import read_logs, stream_logs
 from .logs.podman import PodmanLogs
 from .logs.rotation import read_rotation
@@ -564,6 +564,9 @@ class DockerRuntime:
 
     def check_ports(self, seen: ObservedReplica, ports: tuple[int, ...], default: int) -> PortCheck:
         return check_ports(self._api, seen, ports, default)
+
+    def find_listening(self, ids: tuple[str, ...]) -> Mapping[str, bool]:
+        return find_listening(self._api, ids)
 
     def probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> Mapping[str, bool]:
         return probe_containers(replicas, shares_address=bool(self._api.publishes_at))

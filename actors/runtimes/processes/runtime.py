@@ -446,6 +446,10 @@ class ProcessRuntime:
     def check_ports(self, seen: ObservedReplica, ports: tuple[int, ...], default: int) -> PortCheck:
         return check_process(seen, ports)
 
+    def find_listening(self, ids: tuple[str, ...]) -> dict[str, bool]:
+        """Processes share the network of their host, whose sockets say nothing about one of them."""
+        return {}
+
     def probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> dict[str, bool]:
         """Only their folders say more about processes, and these are what does not respond."""
         return {}

@@ -178,6 +178,8 @@ class SimulatedEngine:
         """Why containers with host directories are refused. Empty: they are allowed."""
         self.neighbours: dict[str, list[str]] = {}
         """The other projects in each of Docker's networks."""
+        self.listening: dict[str, bool] = {}
+        """Whether the replicas of a service listen on any port. For other services, that is unknown."""
         self.ports: dict[str, PortCheck] = {}
         """What checks of ports find, by service. The replicas of other services listen as they should."""
         self._replicas: dict[str, _Replica] = {}
@@ -206,7 +208,7 @@ class SimulatedEngine:
             case (
                 "create" | "logs" | "usage" | "prune" | "refusals" | "host_access" | "check_ports" | "probe_replicas"
                 | "block_traffic" | "observe" | "stop" | "begin_reading" | "continue_reading" | "end_reading"
-                | "find_neighbours"
+                | "find_neighbours" | "find_listening"
             ):
                 own: Steps[Any] = getattr(self, f"_{method}")(*arguments)
                 return own
@@ -294,6 +296,11 @@ class SimulatedEngine:
             return PortCheck(closed=ports)
         check = self.ports.get(seen.service, PortCheck())
         return PortCheck(closed=(DEFAULT_PORT.target,)) if check.instead and not default else check
+
+    def _find_listening(self, ids: tuple[str, ...]) -> Steps[dict[str, bool]]:
+        yield from ()
+        known = [replica for replica in self.seen() if replica.id in ids and replica.service in self.listening]
+        return {replica.id: self.listening[replica.service] for replica in known}
 
     def _probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> Steps[dict[str, bool]]:
         yield from ()

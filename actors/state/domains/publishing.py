@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping
 
 from ..specs.service import HostPort, ServiceSpec, has_docker_ports
 from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service
 from ..values.records import Refused
 
 _ANY_ADDRESS = ("0.0.0.0", "::")
@@ -14,6 +15,8 @@ _ANY_ADDRESS = ("0.0.0.0", "::")
 def check_ports(tables: ClusterTables, specs: Mapping[str, ServiceSpec], leaving: Collection[str] = ()) -> None:
     """Raises Refused if services would publish ports of other services, or have their domains. `leaving` are services
     that are removed in the same command."""
+    if departing := tables.services.departing():
+        leaving = [*leaving, *_list_rivals(tables, specs, departing)]
     _check_domains(tables, specs, leaving)
     if not any(spec.ports for spec in specs.values()):
         return
@@ -29,6 +32,18 @@ def check_ports(tables: ClusterTables, specs: Mapping[str, ServiceSpec], leaving
                 what = f"port {port.published}/{port.protocol} is published by service {other}"
                 raise Refused("port-taken", f"{what}; publish {name} on another port, or remove it from {other}")
         _take(taken, name, spec)
+
+
+def _list_rivals(tables: ClusterTables, specs: Mapping[str, ServiceSpec], departing: list[Service]) -> list[str]:
+    """List the services that may have the same ports and domains as these, because one side is leaving its stack."""
+    rivals = []
+    for leaver in departing:
+        names = [service.name for service in tables.services.of_stack(leaver.stack)]
+        if [*specs] == [leaver.name] and specs[leaver.name].ports == leaver.spec.ports:
+            rivals += names
+        elif any(name in specs for name in names):
+            rivals.append(leaver.name)
+    return rivals
 
 
 def _check_domains(tables: ClusterTables, specs: Mapping[str, ServiceSpec], leaving: Collection[str]) -> None:

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from ..older_rollbacks import commands as older_commands, deployments as older_deployments
-from ..releases import reading
+from ..releases import departure_choice, reading
 from ..releases.choice import RollbackRequest, choose_rollback
+from ..releases.departures import find_last_decision
 from ..releases.images import list_rollback_builds
 from ..releases.plans import Rollback
 from ..releases.wording import describe_release
 from ..rules import Rules
+from ..specs.service import ServiceSpec
 from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service
+from ..values.departures import Departure
 from ..values.records import Refused
 from ..values.releases import Release
 
@@ -51,6 +55,31 @@ class ReleaseQueries:
     def choose_rollback(self, request: RollbackRequest) -> Rollback:
         """Decide what a rollback would do. Raises Refused if it has nowhere to go."""
         return choose_rollback(self._tables, request)
+
+    def choose_leavers(
+        self, stack: str, specs: Mapping[str, ServiceSpec], keeps: Collection[str]
+    ) -> list[departure_choice.Candidate]:
+        """Select the services that a deployment omits, and that the previous release may need."""
+        return departure_choice.choose_leavers(self._tables, stack, specs, keeps)
+
+    def choose_departure_step(self, leaver: Service, now_ms: int) -> Departure | None:
+        """Return what the departure of a service should be now, or None if it is time to remove it."""
+        return departure_choice.choose_next_step(self._tables, leaver, now_ms)
+
+    def judge_departure(self, leaver: Service, now_ms: int) -> departure_choice.Judgement:
+        return departure_choice.judge_departure(self._tables, leaver, now_ms)
+
+    def may_return(self, leaver: Service) -> bool:
+        return departure_choice.may_return(self._tables, leaver)
+
+    def find_last_decision(self, leaver: Service) -> int:
+        """Return the `chosen_at` of a command about a leaving service."""
+        return find_last_decision(self._tables, leaver)
+
+    def was_step(self, name: str) -> bool:
+        """Check whether a removed service was a `pre_start` step."""
+        removed = self._tables.removed.get(name)
+        return removed is not None and bool(removed.definition.spec.pre_start_of)
 
     def preview_rollback(self, stack: str) -> older_commands.RollbackPreview:
         """Say what a rollback of a stack would do while hosts have older rules. Raises Refused."""

@@ -56,6 +56,9 @@ def choose_rollback(tables: ClusterTables, request: RollbackRequest) -> Rollback
         return plan_return(tables, tables.removed[request.service])
     service = tables.services.known(request.service)
     check_version(service.name, service, request.version)
+    if service.departure is not None:
+        advice = "roll back the whole stack, or put the service back into its file"
+        raise Refused("invalid", f"{service.name} is leaving the stack {service.stack}; to keep it, {advice}")
     if request.to_release is not None and request.to_version is not None:
         raise Refused("invalid", "a rollback has one target; name either a release or a version")
     timeline = read_service(tables, service)

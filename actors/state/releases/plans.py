@@ -3,6 +3,7 @@ replicas, ties, copies and major upgrades."""
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -179,7 +180,7 @@ def _add_steps(timeline: Timeline, rollback: Rollback, version: Version) -> Roll
     command = replace(
         command,
         services=(*command.services, *definitions),
-        keeps=tuple([name for name in timeline.services if name not in concerned]),
+        keeps=_list_others(timeline.tables, timeline.stack, concerned),
         keeps_replicas=(command.service,),
         has_steps=True,
     )
@@ -210,9 +211,15 @@ def plan_return(tables: ClusterTables, removed: RemovedService) -> Rollback:
         chosen_at=find_last_change(tables, removed.stack, name),
         release=same[-1].release if same else 0,
         services=(definition,),
-        keeps=tuple([other.name for other in list_services(tables, removed.stack)]) if removed.stack else (),
+        keeps=_list_others(tables, removed.stack, ()) if removed.stack else (),
     )
     return Rollback(command, {name: ADDED})
+
+
+def _list_others(tables: ClusterTables, stack: str, concerned: Collection[str]) -> tuple[str, ...]:
+    """List what the rollback of one service leaves alone. It may need the services that are leaving."""
+    leaving = [service for service in tables.services.departing() if service.stack == stack]
+    return tuple([one.name for one in (*list_services(tables, stack), *leaving) if one.name not in concerned])
 
 
 def _define(timeline: Timeline, name: str, version: Version) -> Definition:

@@ -65,8 +65,9 @@ def read_service(tables: ClusterTables, service: Service) -> Timeline:
 
 
 def list_services(tables: ClusterTables, stack: str) -> list[Service]:
-    """List the services of a stack, without those for a single command."""
-    return [service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)]
+    """List the services of a stack, without those for a single command, and those that have left it."""
+    services = tables.services.of_stack(stack)
+    return [service for service in services if not is_temporary(service.spec) and service.departure is None]
 
 
 def find_last_change(tables: ClusterTables, stack: str, name: str) -> int:

@@ -38,7 +38,7 @@ def record_releases(tables: ClusterTables, change: Change, command: c.Command) -
     subjects: dict[Subject, list[Service]] = {}
     for name in dict.fromkeys(names):
         service = tables.services.find(name)
-        if service is None or is_temporary(service.spec):
+        if service is None or is_temporary(service.spec) or service.departure is not None:
             continue
         subject = subject_of(service.stack, name)
         if service.stack or subject in tables.releases.histories:

@@ -67,6 +67,7 @@ def _deploy_definitions(tables: ClusterTables, change: Change, command: c.Restor
         keeps_replicas=command.keeps_replicas,
         document=command.document,
         variables=command.variables,
+        leavers=command.leavers,
     )
     if change.is_limited:
         check_owner(tables, deployment, (command.stack,))

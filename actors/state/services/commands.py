@@ -49,7 +49,7 @@ from .outcomes import record_outcome
 from .retries import retry_failures
 from .single_restarts import restart_replica
 from .standby_checks import check_standbys
-from .stopping import start_replicas, stop_replicas
+from .stopping import check_may_start, start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
 
 TEMPLATES_UNUSED = 10
@@ -214,6 +214,7 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
     if command.slot is not None and not is_only:
         restart_replica(tables, change, service, command.slot)
         return Outcome(services=True, version=service.version)
+    check_may_start(service)
     if start_replicas(tables, change, service):
         return Outcome(services=True, version=service.version)
     if simulation.is_kept(tables, service):
@@ -249,6 +250,8 @@ def stop_or_start_service(tables: ClusterTables, change: Change, command: c.Stop
     if service.spec.cluster is not None:
         reason = f"{command.name} is a cluster, which would lose its data"
         raise Refused("invalid", f"{reason}; stop the services in it instead")
+    if isinstance(command, c.StartService):
+        check_may_start(service)
     record_outcome(tables, service)
     switch = stop_replicas if isinstance(command, c.StopService) else start_replicas
     stopped_slots = service.stopped_slots
@@ -310,8 +313,10 @@ def remove_service(tables: ClusterTables, change: Change, command: c.RemoveServi
     removals.keep_service(tables, change, service)
     stopped = tables.remove_service(change, service)
     others = tables.services.of_stack(service.stack) if service.stack else ()
+    if service.departure is not None:
+        tell_hosts(tables, change)  # No port is withheld for it any longer.
     for other in others:
-        if not is_temporary(service.spec):
+        if not is_temporary(service.spec) and service.departure is None:
             other.stack_index = change.index
     if not others:
         tables.documents.pop(service.stack, None)

@@ -1,4 +1,4 @@
-"""Keeps removed services, so that mistakes can be undone.
+"""Defers the removal of services, and keeps removed ones, so that mistakes can be undone.
 
 Anonymous volumes are named after the number of their service. A service that returns inherits that number, and finds
 them where the log still places them. Engines delete them once the record has expired (`replicas/volumes/unused.py`).
@@ -10,17 +10,21 @@ from msgspec.structs import replace
 
 from ..domains.kept_guards import spec_before_release
 from ..rules import Rules
-from ..specs.service import is_temporary
+from ..specs.service import ServiceSpec, is_temporary
 from ..specs.volumes import Volume, anonymous_in_slot, has_anonymous_volumes, is_anonymous, slot_with
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, with_count_of
 from ..tables.versions import pinned_image
 from ..tables.volume_places import anonymous_places
 from ..values.changes import Change
+from ..values.departures import Departure, Leaver
 from ..values.removals import KEPT_DAYS, Definition, RemovedService
 from . import served
+from .like_compose import tell_hosts
+from .outcomes import record_outcome
+from .stopping import stop_replicas
 from .updates import has_failed
-from .volume_sharing import volumes_from_before_checks, withdrawn_volumes
+from .volume_sharing import declare_volumes, volumes_from_before_checks, withdrawn_volumes
 
 KEPT_MS = KEPT_DAYS * 86_400_000
 CLOCK_INTERVAL_MS = 3_600_000
@@ -104,3 +108,45 @@ def _kept_volumes(tables: ClusterTables, name: str) -> list[str]:
     """List the anonymous volumes that will be deleted when the record of this service expires."""
     is_removed = tables.services.find(name) is None
     return [volume.name for volume in anonymous_places(tables, name).values() if is_removed or volume.is_spare]
+
+
+# -- services that are only removed once a release has worked (`state/releases/departure_choice.py`)
+
+
+def begin_departure(tables: ClusterTables, change: Change, service: Service, leaver: Leaver) -> bool:
+    """Let a service that a deployment omits wait for its removal. Returns whether that is news."""
+    record_outcome(tables, service)
+    known = service.departure
+    if known is None:
+        history = tables.releases.of_stack(service.stack)
+        release = history.releases[-1].number + 1 if history and history.releases else 1
+        departure = Departure(release=release, first_index=change.index, last_index=change.index)
+        # Otherwise, hosts would take a successor with the same volume for a service that shares it.
+        declare_volumes(tables, change, service, ServiceSpec())
+        _mark_stack_changed(tables, change, service.stack)
+    else:
+        phase = "serving" if known.phase == "returned" else known.phase
+        departure = replace(known, last_index=change.index, phase=phase, displaced={})
+    departure = replace(departure, since_ms=tables.clock_ms, obstacles=leaver.obstacles)
+    if leaver.obstacles:
+        departure = replace(departure, phase="stopped")
+        stop_replicas(tables, change, service)
+    store_departure(tables, change, service, departure)
+    return known is None or known.phase != departure.phase
+
+
+def cancel_departure(tables: ClusterTables, change: Change, service: Service) -> None:
+    """Make a service a member of its stack again."""
+    store_departure(tables, change, service, None)
+    _mark_stack_changed(tables, change, service.stack)
+
+
+def store_departure(tables: ClusterTables, change: Change, service: Service, departure: Departure | None) -> None:
+    service.departure = departure
+    tables.services.settle(service)
+    tell_hosts(tables, change)
+
+
+def _mark_stack_changed(tables: ClusterTables, change: Change, stack: str) -> None:
+    for service in tables.services.of_stack(stack):
+        service.stack_index = change.index

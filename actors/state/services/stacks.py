@@ -25,7 +25,7 @@ from .standby_checks import check_standbys
 
 
 def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Outcome:
-    """Create or update the services of a stack, and remove those that are omitted."""
+    """Create or update the services of a stack, and remove those that are omitted, now or as `leavers`."""
     requested = command
     before, command = tables.services.of_stack(command.name), complete_stack(tables, command)
     command = replace(command, keeps=command.keeps + list_kept_steps(before, command.keeps))
@@ -41,7 +41,11 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
     if command.document:
         tables.documents[command.name] = command.document, command.variables
     guards = domain_guards.of_administrators(before)
-    is_changed = False
+    leavers = {leaver.name: leaver for leaver in command.leavers}
+    returning = [service for service in before if service.departure is not None and service.name in named]
+    is_changed = bool(returning)
+    for leaver in returning:
+        removals.cancel_departure(tables, change, leaver)
     leave_docker_networks(tables, change, before, command)
     free_swapped_ports(tables, change, before, command)
     for name, spec in command.services:
@@ -61,8 +65,11 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
             service_commands.restart(tables, change, service)
             service.rerun, is_changed = "begun", True
     for name in leaving:
-        service_commands.remove_service(tables, change, c.RemoveService(name=name))
-        is_changed = True
+        if name in leavers:
+            is_changed |= removals.begin_departure(tables, change, tables.services.known(name), leavers[name])
+        else:
+            service_commands.remove_service(tables, change, c.RemoveService(name=name))
+            is_changed = True
     if (pool := tables.volumes.pools.get(command.name)) is not None:
         store_pool(tables, change, replace(pool, failure=""))
     after = tables.services.of_stack(command.name)
@@ -132,7 +139,8 @@ def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutSta
         service_commands.check_spec(tables, c.PutService(name=name, spec=spec, keeps_replicas=name in uncounted))
     leaving = {service.name for service in before}.difference(names, command.keeps)
     owners.check_free(tables, command.name, [spec for _, spec in command.services])
-    check_ports(tables, dict(command.services), leaving)
+    departing = [service.name for service in before if service.departure is not None]
+    check_ports(tables, dict(command.services), leaving.union(departing))
     check_standbys(tables, command.name, dict(command.services), leaving)
     check_copied_once(tables, command.name, dict(command.services))
     service_commands.check_circles(tables, dict(command.services), leaving)

@@ -7,6 +7,7 @@ import msgspec
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, desired
 from ..values.changes import Change
+from ..values.records import Refused
 from .like_compose import forget_stops
 from .served import remember_if_served
 
@@ -29,11 +30,18 @@ def stop_replicas(tables: ClusterTables, change: Change, service: Service) -> bo
 def start_replicas(tables: ClusterTables, change: Change, service: Service) -> bool:
     """Start a service, which waits for its dependencies like a new one. Returns False if it was not stopped."""
     forget_stops(tables, change, service)
-    if not service.is_stopped:
+    if not service.is_stopped or service.has_made_way:
         return False
     service.is_stopped = service.has_begun = False
     _set_replicas(tables, change, service, desired(service.spec, None, 0, scales=True))
     return True
+
+
+def check_may_start(service: Service) -> None:
+    """Raise Refused if a service would be in its successor's way, or meet data that this has changed."""
+    if service.has_made_way:
+        advice = "roll back the whole stack, or put the service back into its file"
+        raise Refused("invalid", f"{service.name} was stopped for its successor; to run it again, {advice}")
 
 
 def _set_replicas(tables: ClusterTables, change: Change, service: Service, replicas: int) -> None:

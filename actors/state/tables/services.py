@@ -9,8 +9,10 @@ import msgspec
 
 from ..older_rollbacks.update_defaults import derive_replacement
 from ..specs.domains import PortClaim, Site, claims_of, sites_of
-from ..specs.service import ServiceSpec, is_same_template, is_temporary, template_of
+from ..specs.service import HostPort, ServiceSpec, is_same_template, is_temporary, template_of
+from ..specs.shared_addresses import Claimant, list_withheld_ports, select_sites
 from ..specs.volumes import Owner, located, volumes_of
+from ..values.departures import Departure
 from ..values.needs import Needs, needs_of
 from ..values.records import (
     CronStatus,
@@ -146,6 +148,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     memory_kills: tuple[MemoryKill, ...] = ()
     recorded_replacement: Replacement | None = None
     """What the leader has decided. None while older rules hold for the service."""
+    departure: Departure | None = None
+    """If it has left the file of its stack (`state/releases/departure_choice.py`)."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""
@@ -252,6 +256,11 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     def is_looking(self) -> bool:
         """Whether a newer image may still be found."""
         return self.lookup is not None and bool(self.lookup.nodes)
+
+    @property
+    def has_made_way(self) -> bool:
+        """Whether it was stopped for a successor. Only a failed release or a deployment starts it again."""
+        return self.departure is not None and self.departure.phase == "stopped"
 
     @property
     def is_paused(self) -> bool:
@@ -423,6 +432,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             is_joined=self.is_joined,
             replacement=self.recorded_replacement or derive_replacement(self),
             has_failed_in_rollback=self.has_failed_in_rollback,
+            departure=self.departure,
         )
 
 
@@ -460,6 +470,15 @@ def version_of_stack(services: Iterable[Service]) -> int:
     return max([max(service.updated_index, service.stack_index) for service in lasting], default=0)
 
 
+def _as_claimant(service: Service) -> Claimant:
+    """Rank a leaving service above the members of its stack until it hands over. The last one to leave comes first."""
+    departure = service.departure
+    if departure is None:
+        return Claimant(service.name, service.spec, rank=0, is_leaving=False)
+    rank = departure.first_index if departure.keeps_addresses else -departure.first_index
+    return Claimant(service.name, service.spec, rank=rank, is_leaving=True)
+
+
 class ServiceTable:
     """Services by name and by number, in the order of creation, with a list of those that need repairs."""
 
@@ -481,6 +500,7 @@ class ServiceTable:
         """None after one of these specs has changed."""
         self._limited: dict[int, None] = {}
         self._restarting: dict[int, None] = {}
+        self._departing: dict[int, None] = {}
         self.returning: Returning | None = None
         """What `ClusterTables.returning` has calculated, until one of these services changes."""
         self.undecided = UndecidedServices()
@@ -524,6 +544,7 @@ class ServiceTable:
             self._watched,
             self._limited,
             self._restarting,
+            self._departing,
         )
         for numbers in listed:
             numbers.pop(service.number, None)
@@ -571,9 +592,22 @@ class ServiceTable:
 
     def sites(self) -> tuple[Site, ...]:
         """The domains of all services."""
+        if self._departing:
+            return select_sites([*map(_as_claimant, self.with_domains())], self.withheld_ports())
         if self._sites is None:
             self._sites = sites_of([(service.name, service.spec) for service in self.with_domains()])
         return self._sites
+
+    def departing(self) -> list[Service]:
+        """Services that have left the file of their stack, in the order of creation."""
+        return [self.all[number] for number in sorted(self._departing)] if self._departing else []
+
+    def withheld_ports(self) -> tuple[tuple[str, HostPort], ...]:
+        """The proxied ports whose clients a leaving service or its successor gets instead."""
+        if not self._departing:
+            return ()
+        stacks = [service.stack for service in self.departing()]
+        return list_withheld_ports([_as_claimant(one) for one in self.publishing() if one.stack in stacks])
 
     def of_stack(self, stack: str) -> tuple[Service, ...]:
         """The services of a stack, in the order of creation."""
@@ -646,6 +680,10 @@ class ServiceTable:
             self._restarting[service.number] = None
         elif self._restarting:
             self._restarting.pop(service.number, None)
+        if service.departure is not None and not service.is_removed:
+            self._departing[service.number] = None
+        elif self._departing:
+            self._departing.pop(service.number, None)
         if spec.ports and not service.is_removed:
             if self._publishing.get(service.number) is not spec:
                 self._publishing[service.number], self._claims = spec, None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from ..releases.departures import is_successor
 from ..releases.images import list_next_rollback_images, may_be_local_image
 from ..rules import Rules
 from ..services.image_lookups import lookups_of
@@ -66,6 +67,7 @@ def assignments(tables: ClusterTables, node: str) -> Assignments:
         restarted_templates=restarted,
         ranks=list_ranks(tables) if record.runtimes else (),
         open_ports=list_open_ports(tables) if record.runtimes else (),
+        withheld_ports=tables.services.withheld_ports() if record.runtimes else (),
     )
 
 
@@ -114,7 +116,7 @@ def _templates(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun], tas
     # Costs nothing if everything is simulated.
     real = [(run.service, run.version) for run in runs if node.runtimes or services[run.service].spec.runtime]
     expected = expected_volumes(tables, tasks) if node.runtimes else {}
-    found = []
+    found, leavers = [], tables.services.departing()
     for number, version in dict.fromkeys(real):
         template = template_of_version(services, services[number], version)
         if runtime_of(template.spec, node.runtimes) != "simulated":
@@ -125,6 +127,8 @@ def _templates(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun], tas
                 template = _with_current_domains(template, services[number])
             elif must_reopen_ports(services[number], tables.rules):
                 template = msgspec.structs.replace(template, must_reopen_ports=True)
+            if version == services[number].template and leavers and is_successor(leavers, services[number]):
+                template = msgspec.structs.replace(template, listening="required")
             allowed = sharing.allowed_writers(services[number], template.spec)
             volumes = tuple(dict.fromkeys(expected.get(number, ())))
             found.append(msgspec.structs.replace(template, allowed_writers=allowed, expected_volumes=volumes))

@@ -22,6 +22,7 @@ from ..specs.placeholders import needs_newer_nodes
 from ..specs.service import NEWER_IN_SPECS, NestedCluster, ServiceSpec
 from .certificates import CertificateRecord
 from .copies import HandoverStep, PoolStep
+from .departures import Departure, Leaver
 from .dns import DnsZone, WebHost
 from .history import HistoryEntry, ProblemChange
 from .major_upgrades import Phase
@@ -45,6 +46,10 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(
         ("PutStack.like_compose", "PutStack.compose_labels", "Ended.is_stopped", "Observe.hostnames"),
         int(Rules.CONTAINERS_ARE_LIKE_COMPOSE),
+    ),
+    **dict.fromkeys(
+        ("PutStack.leavers", "RestoreRelease.leavers", "Leaver", "Obstacle", "AdvanceDeparture", "Departure"),
+        int(Rules.REMOVALS_AWAIT_THE_RELEASE),
     ),
     "Notice.cause": int(Rules.CAUSES_ARE_VALUES),
     "RecordNotes": int(Rules.NOTES_ARE_RECORDED),
@@ -484,6 +489,9 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     commit: str = ""
     """The Git commit of the project, if it is known."""
 
+    leavers: tuple[Leaver, ...] = ()
+    """The omitted services that are not removed at once."""
+
 
 class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restore-release"):
     """Roll back a stack, or one `service`, as the leader has chosen (`state/releases/choice.py`). Rejected unless
@@ -505,6 +513,8 @@ class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     at_ms: int = 0
     has_steps: bool = False
     """Whether the `pre_start` steps of the `service` return or leave with it, as in a deployment."""
+    leavers: tuple[Leaver, ...] = ()
+    """As in PutStack."""
 
     @property
     def name(self) -> str:
@@ -513,6 +523,15 @@ class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     @property
     def is_whole_stack(self) -> bool:
         return not self.service
+
+
+class AdvanceDeparture(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="advance-departure"):
+    """Take a service that has left its stack to this point or, without a `departure`, remove it. Ignored unless
+    `chosen_at` is still the last entry that has changed the stack."""
+
+    name: str
+    chosen_at: int
+    departure: Departure | None = None
 
 
 class RollBackStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="roll-back-stack"):
@@ -1134,6 +1153,7 @@ Command = (
     | RemoveStack
     | RollBackStack
     | RestoreRelease
+    | AdvanceDeparture
     | PassTime
     | RemoveNode
     | MoveNodes

@@ -12,6 +12,7 @@ from ..specs.constraints import Machine
 from ..specs.service import HostPort, ServiceSpec, Simulated
 from ..specs.volumes import Owner, located
 from .commands import Availability, ClusterNode, Notice, ServiceRequest
+from .departures import Departure
 from .like_compose import KeptSlot, LikeCompose
 from .needs import Needs
 from .replacements import CAUTIOUS, Replacement
@@ -207,6 +208,12 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     has_failed_in_rollback: bool = False
     """For these four, see `Service`."""
     replacement: Replacement = CAUTIOUS
+    departure: Departure | None = None
+
+    @property
+    def is_leaving(self) -> bool:
+        """Whether it has left the file of its stack, and waits for its removal."""
+        return self.departure is not None
 
     @property
     def owner(self) -> Owner:
@@ -383,6 +390,8 @@ class Assignments(msgspec.Struct, frozen=True, kw_only=True):
     """(service, address) of the cluster's proxied ports that stay open while their replicas are replaced."""
     restarted_templates: tuple[tuple[str, tuple[int, ...]], ...] = ()
     """(service, versions that share their containers), see `state/tables/restarts_in_place.py`."""
+    withheld_ports: tuple[tuple[str, HostPort], ...] = ()
+    """(service, address) of proxied ports whose clients another service gets (`state/specs/shared_addresses.py`)."""
 
     @property
     def replicas(self) -> int:

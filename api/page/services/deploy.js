@@ -160,6 +160,7 @@ function planned({plan, problem, text, own}, hosts) {
       h('b', null, service.name), h('span', null, effect(service)),
       kindOf(service) === 'changed' && h('ul', null, service.changes.map(({field, before, after}) =>
         h('li', null, `${field.replace(/^env\./, '')}: ${inWords(before)} → ${inWords(after)}`))),
+      service.departure && h('p', {class: 'soft'}, `It ${service.departure}.`),
       plan.published_ports?.[service.name] && h('p', {class: 'soft'}, plan.published_ports[service.name].map(port => portText(port)).join(', ')),
       risks(service).map(sentence => h('p', {class: 'soft'}, sentence)),
       service.waits > 0 && h('p', {class: 'problem'}, `${plural(service.waits, 'replica')} would wait: ${hosts.inText(service.reason ?? '')}`)))),
@@ -211,6 +212,7 @@ function progress(app) {
         h('span', {class: 'soft'}, problem ? `${problem.sentence} ${hosts.inText(problem.reason)}` : note),
         h('span', {key: 'ports'}, domainLinks(specs.domainsOf(name), !isSimulated && !problem), portLinks(specs.portsOf(name), !isSimulated && !problem)), problem && remedy(app, problem));
     })),
+    Object.entries(rollout.leaving ?? {}).map(([name, state]) => h('p', {key: name, class: 'soft'}, `${name} ${state}.`)),
     h('div', {class: 'confirm'}, h('a', {class: 'button', href: `#${cluster}/services`}, 'All services')),
   ];
 }

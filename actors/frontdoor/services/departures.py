@@ -1,0 +1,65 @@
+"""Finds out before a deployment which of the omitted services wait for its release to work."""
+
+from __future__ import annotations
+
+import msgspec
+
+from ...leader.answers.departures import LEAVERS, LeaverChoice
+from ...responses import PlanView, StackDetail
+from ...rollouts.departures import AT_ONCE
+from ...scheduling.preview.plan_requests import StackPlanRequest
+from ...state.rules import Rules
+from ...state.values.departures import Leaver
+from ...system import Promise
+from ..base.command_sender import CHANGE_S
+from ..base.part import Part, PartContext, kept
+from ..replicas.details import ReplicaDetails
+
+
+class Departures(Part):
+    """Combines the leader's choice with what the engines know of the ports of replicas."""
+
+    def __init__(self, shared: PartContext, replicas: ReplicaDetails) -> None:
+        super().__init__(shared)
+        self._replicas = replicas
+
+    def choose_leavers(self, deployment: StackPlanRequest) -> Promise[tuple[Leaver, ...]]:
+        """Promise the `leavers` of the command for a deployment."""
+
+        def decode(choices: list[LeaverChoice]) -> tuple[Leaver, ...]:
+            return tuple([msgspec.json.decode(choice["leaver"], type=Leaver) for choice in choices])
+
+        return self._choose(deployment).then(decode)
+
+    def add_to_plan(self, plan: PlanView, deployment: StackPlanRequest) -> Promise[PlanView]:
+        """Say when each service is removed."""
+        removed = [service for service in plan["services"] if service["is_removed"]]
+
+        def add(choices: list[LeaverChoice]) -> PlanView:
+            sentences = {choice["name"]: choice["sentence"] for choice in choices}
+            for service in removed:
+                service["departure"] = sentences.get(service["name"], AT_ONCE)
+            return plan
+
+        return self._choose(deployment).then(add) if removed else kept(plan)
+
+    def _choose(self, deployment: StackPlanRequest) -> Promise[list[LeaverChoice]]:
+        view = self._door.view
+        if view is not None and not self._sender.has_rules(Rules.REMOVALS_AWAIT_THE_RELEASE):
+            return kept([])
+        return self._questions.ask_any_leader(LEAVERS(of=deployment), CHANGE_S).then(self._select_listening)
+
+    def _select_listening(self, choices: list[LeaverChoice]) -> Promise[list[LeaverChoice]]:
+        if not self._sender.has_rules(Rules.REMOVALS_AWAIT_THE_RELEASE):
+            return kept([])
+        unknown = tuple([choice["name"] for choice in choices if not choice["has_ports"]])
+
+        def select(listening: dict[str, bool]) -> list[LeaverChoice]:
+            return [choice for choice in choices if listening.get(choice["name"], choice["seems_to_listen"])]
+
+        return self._replicas.find_listening(unknown).then(select) if unknown else kept(choices)
+
+
+def without_leavers(stack: StackDetail) -> StackDetail:
+    """Omit the leaving services from the answer to a deployment. Clients wait for each service that it lists."""
+    return stack | {"services": [service for service in stack["services"] if not service.get("is_leaving")]}

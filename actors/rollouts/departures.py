@@ -1,0 +1,111 @@
+"""Adds the services that have left a stack to the verdict on its release, and words what becomes of them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ..problems.words import some
+from ..responses import ProblemView, RolloutView, ServiceRollout
+from ..state.releases.departure_choice import MAX_RETRY_MS, Candidate
+from ..state.values.departures import Obstacle
+from .facts import DepartureFacts, RolloutFacts
+
+MAX_OUTPUT_LINES = 10
+MAX_RETURN_S = MAX_RETRY_MS / 1_000 + 5
+"""For so long after a deployment, its failure is not final while a stopped service may yet return."""
+_RESOURCES = {
+    "data": "its data in {name}",
+    "port": "its port {name}",
+    "name": "its name {name}",
+    "address": "its address {name}",
+    "subnet": "its subnet {name}",
+    "device": "its device {name}",
+    "room": "its room",
+}
+AT_ONCE = "is removed at once"
+
+Services = Mapping[str, RolloutFacts | None]
+
+
+def describe_candidate(candidate: Candidate) -> str:
+    """Say in a plan what becomes of an omitted service that listens, in words that follow its name."""
+    obstacles = candidate.leaver.obstacles
+    if not obstacles:
+        handover = "; its clients move once its successor is ready" if candidate.has_heirs else ""
+        return f"keeps running until the release has worked{handover}"
+    unless = ", unless its data has been opened" if any(one.resource == "data" for one in obstacles) else ""
+    if not all(obstacle.is_new for obstacle in obstacles):
+        return f"stops first, because {_describe_obstacle(obstacles[0])}; it returns if that is rolled back{unless}"
+    return f"stops first, because {_describe_obstacle(obstacles[0])}; it returns if the release fails{unless}"
+
+
+def _describe_obstacle(obstacle: Obstacle) -> str:
+    if obstacle.resource == "port" and not obstacle.name:
+        return f"{obstacle.successor} may need its ports in the host's network"
+    return f"{obstacle.successor} needs {_RESOURCES[obstacle.resource].format(name=obstacle.name)}"
+
+
+def list_departures(services: Services) -> list[DepartureFacts]:
+    return [departure for facts in services.values() if facts for departure in facts.get("departures", ())]
+
+
+def fail_displaced(verdicts: list[ServiceRollout], services: Services) -> None:
+    """Fail the successors that were stopped for a return. Without replicas, they would seem to have succeeded."""
+    by_name = {verdict["name"]: verdict for verdict in verdicts}
+    for departure in list_departures(services):
+        for name, failure in departure["displaced"].items():
+            facts = services.get(name)
+            if facts is not None and facts["service"].get("is_stopped"):
+                problem = _describe_displacement(name, departure["name"], failure)
+                by_name[name].update({"state": "failed", "cause": "displaced", "problem": problem})
+
+
+def _describe_displacement(name: str, leaver: str, failure: str) -> ProblemView:
+    how, *output = failure.split("\n")
+    problem: ProblemView = {
+        "kind": "displaced",
+        "severity": "error",
+        "sentence": f"{name} has failed: {how.rstrip('.')}." if how else f"The release of {name} has failed.",
+        "reason": f"It was stopped, so that {leaver} can run again.",
+        "command": "",
+        "service": name,
+    }
+    if output:
+        problem["output"] = "\n".join(output[-MAX_OUTPUT_LINES:])
+    return problem
+
+
+def with_departures(view: RolloutView, services: Services, max_monitor_s: float | None) -> RolloutView:
+    """Let a verdict wait for removals and returns that are about to happen, and name the services that are left."""
+    departures = list_departures(services)
+    leaving = {departure["name"]: _describe_departure(departure) for departure in departures}
+    if view["state"] == "failed":
+        removed = [name for facts in services.values() if facts for name in facts.get("removed", ())]
+        leaving |= dict.fromkeys(removed, "was removed")
+        if any(map(_is_returning, departures)):
+            view["is_final"] = False
+    due = [departure["name"] for departure in departures if departure["is_due"]]
+    if view["state"] == "succeeded" and due and max_monitor_s != 0:
+        message = f"monitoring the release before {some(due, 'service')} {'is' if len(due) == 1 else 'are'} removed"
+        view.update({"state": "in-progress", "is_final": False, "message": message})
+    if leaving:
+        view["leaving"] = leaving
+    return view
+
+
+def _is_returning(departure: DepartureFacts) -> bool:
+    if departure["phase"] == "returned":
+        return not (departure["is_running"] or departure["has_crashed"])
+    return departure["is_changing"] or (departure["may_return"] and departure["age_s"] < MAX_RETURN_S)
+
+
+def _describe_departure(departure: DepartureFacts) -> str:
+    if departure["opened_by"] and departure["phase"] == "stopped":
+        return f"stays stopped, because {departure['opened_by']} has opened its data"
+    if departure["phase"] == "stopped":
+        for_whom = f" for {some(departure['successors'], 'service')}" if departure["successors"] else ""
+        return f"was stopped{for_whom}, and is removed once a release has worked"
+    if not departure["is_running"]:
+        return "is not running, and is removed once a release has worked"
+    runs = "runs again" if departure["phase"] == "returned" else "still runs"
+    return f"{runs}, until a release without it has worked"

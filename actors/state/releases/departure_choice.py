@@ -1,0 +1,289 @@
+"""Decides when a service that has left the file of its stack stops, hands over its clients, returns, or is removed.
+
+Until a release has worked, the previous one stays whole:
+
+    the service                 at the deployment   once the release has worked   if it fails
+    listens on no port          is removed
+    is in a successor's way     stops               is removed                    returns, unless its data was opened
+    any other                   keeps running       is removed                    keeps running
+
+`choose_leavers` decides the first column, and `choose_next_step` the others. The log only gets their results, so this
+file can change without new log rules.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from typing import Literal, NamedTuple
+
+from msgspec.structs import replace
+
+from ..services.outcomes import CRASHES
+from ..services.updates import monitored_ms
+from ..services.volume_sharing import written_volumes
+from ..specs.database_images import find_database
+from ..specs.directories import overlap
+from ..specs.exclusive_resources import NamedSpec, list_conflicts
+from ..specs.kept_settings import keep_stack_settings
+from ..specs.service import ServiceSpec, has_docker_networks, is_temporary
+from ..specs.shared_addresses import share_addresses
+from ..tables import exit_history
+from ..tables.cluster_tables import ClusterTables
+from ..tables.known_stacks import recall_stack
+from ..tables.services import Service
+from ..values.departures import Departure, Leaver, Obstacle
+from ..values.task_states import TaskState
+from .departures import list_heirs
+from .reading import Timeline, read_stack
+
+MAX_RETRY_MS = 10_000
+"""After this time, a successor whose replicas have all ended has failed, however few attempts it has had."""
+
+Judgement = Literal["failed", "pending", "monitoring", "worked"]
+"""How far the releases have come for which a service waits. monitoring: only time has yet to pass."""
+
+
+class Candidate(NamedTuple):
+    """A service that waits for the release if it listens. `seems_to_listen` counts if no host can tell."""
+
+    leaver: Leaver
+    seems_to_listen: bool
+    has_ports: bool
+    has_heirs: bool
+
+
+# -- at the deployment
+
+
+def choose_leavers(
+    tables: ClusterTables, stack: str, requested: Mapping[str, ServiceSpec], keeps: Collection[str]
+) -> list[Candidate]:
+    """Select the omitted services that the previous release may need. The others are removed at once."""
+    services = [service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)]
+    omitted = [service for service in services if service.name not in requested and service.name not in keeps]
+    if not omitted:
+        return []
+    specs = keep_stack_settings(recall_stack(tables, stack), dict(requested), ())
+    timeline, candidates = read_stack(tables, stack), []
+    for service in omitted:
+        obstacles = _list_obstacles(timeline, service, specs)
+        if _may_be_needed(timeline, service, specs) and (can_stop(service) or not obstacles):
+            candidate = Candidate(
+                leaver=Leaver(name=service.name, obstacles=obstacles),
+                seems_to_listen=service.departure is not None or _seems_to_listen(service, services),
+                has_ports=bool(service.spec.ports),
+                has_heirs=any(share_addresses(service.spec, spec) for spec in specs.values()),
+            )
+            candidates.append(candidate)
+    return candidates
+
+
+def can_stop(service: Service) -> bool:
+    """Check whether a service can make way without being removed. Others keep their data under their own name."""
+    return service.spec.cluster is None and not service.spec.standbys
+
+
+def _may_be_needed(timeline: Timeline, service: Service, specs: Mapping[str, ServiceSpec]) -> bool:
+    if has_docker_networks(service.spec) and not any(map(has_docker_networks, specs.values())):
+        return False  # The networks of its stack are replaced, which none of their containers survives.
+    if service.departure is not None:
+        return True
+    if service.spec.is_job or service.done >= service.replicas:
+        return False
+    return any(version.has_worked for version in timeline.versions.get(service.name, ()))
+
+
+def _list_obstacles(timeline: Timeline, service: Service, specs: Mapping[str, ServiceSpec]) -> tuple[Obstacle, ...]:
+    """List what successors need of a service. What it has shared with a member so far, they can go on sharing."""
+    stack, leaver = timeline.stack, NamedSpec(service.name, service.spec)
+    known = service.departure.obstacles if service.departure else ()
+    obstacles = []
+    for name, spec in specs.items():
+        member, earlier = timeline.services.get(name), [one for one in known if one.successor == name]
+        shared = [] if member is None else list_conflicts(stack, leaver, NamedSpec(name, member.spec))
+        contested = [(one.resource, one.name) for one in earlier]
+        is_new = member is None or any(one.is_new for one in earlier)
+        for resource, what in list_conflicts(stack, leaver, NamedSpec(name, spec)):
+            if (resource, what) in contested or (resource, what) not in shared:
+                obstacles.append(Obstacle(successor=name, resource=resource, name=what, is_new=is_new))
+    return tuple(obstacles)
+
+
+def _seems_to_listen(service: Service, services: list[Service]) -> bool:
+    spec = service.spec
+    if spec.ports or spec.expose or spec.cluster is not None or find_database(spec.image):
+        return True
+    short_name = service.name.removeprefix(f"{service.stack}_")
+    for other in services:
+        settings = " ".join([*other.spec.env.values(), *other.spec.command])
+        is_named = service.name in other.spec.depends_on or short_name in re.findall(r"[\w.-]+", settings)
+        if is_named and other is not service:
+            return True
+    return False
+
+
+# -- afterwards
+
+
+def choose_next_step(tables: ClusterTables, service: Service, now_ms: int) -> Departure | None:
+    """Return what the departure of a service should be now, or None if it is time to remove it."""
+    departure = service.departure
+    assert departure is not None
+    judgement = judge_departure(tables, service, now_ms)
+    if judgement == "worked":
+        return None
+    if departure.phase == "returned":
+        return departure
+    if departure.phase != "stopped":
+        return _choose_who_serves(tables, service, departure, now_ms)
+    if not departure.opened_by and (opener := _find_opener(tables, departure)):
+        return replace(departure, opened_by=opener)
+    if judgement == "failed" and may_return(tables, service):
+        return _plan_return(tables, service, departure)
+    return departure
+
+
+def judge_departure(tables: ClusterTables, service: Service, now_ms: int) -> Judgement:
+    """Judge everything that has changed in the stack since a service left it."""
+    departure, timeline = service.departure, read_stack(tables, service.stack)
+    assert departure is not None
+    newest = timeline.releases[-1]
+    # After a change of single services, nobody knows what they need. Only the next deployment tells.
+    is_mixed = newest.origin.index > departure.last_index or not newest.services.keys() <= timeline.services.keys()
+    if is_mixed or departure.phase == "returned":
+        return "failed"
+    changed = [name for release in timeline.releases if release.number >= departure.release for name in release.changes]
+    judgements: list[Judgement] = ["worked"]
+    for member in timeline.services.values():
+        if member.name in changed:
+            judgements.append(_judge_member(timeline, member, departure, now_ms))
+        elif member.is_looking:
+            judgements.append("pending")
+    worst_first: list[Judgement] = ["failed", "pending", "monitoring", "worked"]
+    return min(judgements, key=worst_first.index)
+
+
+def _judge_member(timeline: Timeline, member: Service, departure: Departure, now_ms: int) -> Judgement:
+    version, tables = timeline.versions[member.name][-1], timeline.tables
+    if version.is_fallback:
+        return "failed" if member.updated_index > departure.last_index else "worked"
+    outcome = timeline.judge_version(member.name, version)
+    is_first_start = member.update is None and not member.spec.is_job
+    if is_first_start and _has_failed_to_start(tables, member, departure, now_ms):
+        return "failed"
+    # A new service may crash until its database is up, and still succeed.
+    if outcome == "failed" and not is_first_start:
+        return "failed"
+    if outcome != "worked" or member.is_looking:
+        return "pending"
+    if not is_first_start or member.completed >= member.replicas:
+        return "worked"
+    if not _is_complete(tables, member):
+        return "pending"
+    return "worked" if _has_lasted(tables, member, now_ms) else "monitoring"
+
+
+def _has_failed_to_start(tables: ClusterTables, member: Service, departure: Departure, now_ms: int) -> bool:
+    if member.done > member.completed:
+        return True
+    failures = _list_failures(member, departure.since_ms)
+    if not failures or tables.replicas_of(member).running():
+        return False
+    is_waiting = member.held > member.done
+    return is_waiting and (len(failures) >= CRASHES * member.replicas or now_ms - departure.since_ms >= MAX_RETRY_MS)
+
+
+def _list_failures(member: Service, since_ms: int) -> list[exit_history.Past]:
+    ended = exit_history.newest(member.history, exit_history.EXITS_KEPT)
+    return [past for past in ended if past.at_ms >= since_ms and past.state != TaskState.SHUTDOWN]
+
+
+def _is_complete(tables: ClusterTables, member: Service) -> bool:
+    running = tables.replicas_of(member).of_version(member.template).running()
+    return bool(running) and len(running) + member.completed >= member.replicas
+
+
+def _has_lasted(tables: ClusterTables, member: Service, now_ms: int) -> bool:
+    """Check whether the replicas have run for as long as an update would monitor them."""
+    return now_ms >= tables.replicas_of(member).running().last_change_ms(0) + monitored_ms(member.spec.update)
+
+
+def _choose_who_serves(tables: ClusterTables, service: Service, departure: Departure, now_ms: int) -> Departure:
+    """Hand domains and proxied ports over once all heirs are ready, and take them back if one of those ends."""
+    heirs = list_heirs(tables.services, service)
+    if not heirs:
+        return replace(departure, phase="serving")
+    can_serve = bool(tables.replicas_of(service).running())
+    if not all(tables.replicas_of(heir).running() for heir in heirs):
+        return replace(departure, phase="serving") if can_serve else departure
+    if not can_serve or all(_is_ready(tables, heir, departure, now_ms) for heir in heirs):
+        return replace(departure, phase="handed-over")
+    return departure
+
+
+def _is_ready(tables: ClusterTables, heir: Service, departure: Departure, now_ms: int) -> bool:
+    if not _is_complete(tables, heir):
+        return False
+    return not _list_failures(heir, departure.since_ms) or _has_lasted(tables, heir, now_ms)
+
+
+# -- returning
+
+
+def may_return(tables: ClusterTables, service: Service) -> bool:
+    """Check whether a stopped service can run again without harm to its data or to the previous release."""
+    departure = service.departure
+    if departure is None or departure.phase != "stopped" or departure.opened_by:
+        return False
+    return all(obstacle.is_new for obstacle in _list_remaining(tables, service, departure))
+
+
+def _list_remaining(tables: ClusterTables, service: Service, departure: Departure) -> list[Obstacle]:
+    """List the obstacles that no automatic rollback has removed."""
+    leaver, remaining = NamedSpec(service.name, service.spec), []
+    for obstacle in departure.obstacles:
+        successor = tables.services.find(obstacle.successor)
+        if successor is None:
+            continue
+        conflicts = list_conflicts(service.stack, leaver, NamedSpec(successor.name, successor.spec))
+        if (obstacle.resource, obstacle.name) in conflicts or (obstacle.resource == "room" and obstacle.is_new):
+            remaining.append(obstacle)
+    return remaining
+
+
+def _plan_return(tables: ClusterTables, service: Service, departure: Departure) -> Departure:
+    displaced = {}
+    for obstacle in _list_remaining(tables, service, departure):
+        successor = tables.services.known(obstacle.successor)
+        if successor.placed and (obstacle.resource == "data" or successor.spec.is_job):
+            return departure  # Its replica may be opening the data right now, or be a migration.
+        if successor.replicas > successor.completed:
+            displaced[successor.name] = _describe_failure(successor, departure)
+    return replace(departure, phase="returned", displaced=displaced)
+
+
+def _describe_failure(successor: Service, departure: Departure) -> str:
+    """Say how the last replica has ended, followed by the lines of its output."""
+    if not (successor.exits and _list_failures(successor, departure.since_ms)):
+        return ""
+    last = successor.exits[-1]
+    if not last.code:
+        return last.reason.strip() or "it has exited"
+    return "\n".join([f"exit code {last.code}", *last.reason.strip().split("\n")[1:]])
+
+
+def _find_opener(tables: ClusterTables, departure: Departure) -> str:
+    """Return a successor that has had a container or process with the data."""
+    for obstacle in departure.obstacles:
+        successor = tables.services.find(obstacle.successor)
+        if obstacle.resource != "data" or successor is None:
+            continue
+        ended = exit_history.newest(successor.history, exit_history.EXITS_KEPT)
+        versions = [past.version for past in ended if past.state != TaskState.REJECTED]
+        versions += tables.tasks.of_service(successor.number).at_least(TaskState.STARTING).version_numbers()
+        for version in dict.fromkeys(versions):
+            volumes = written_volumes(successor.template_at(version), successor.stack)
+            if any(volume == obstacle.name or overlap(volume, obstacle.name) for volume in volumes):
+                return successor.name
+    return ""

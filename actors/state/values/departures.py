@@ -1,0 +1,56 @@
+"""What the state records of a service that has left the file of its stack, but is not removed yet.
+
+`state/releases/departure_choice.py` explains the design.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+Resource = Literal["data", "port", "name", "address", "subnet", "device", "room"]
+Phase = Literal["serving", "handed-over", "stopped", "returned"]
+"""serving: it runs, with its domains and proxied ports. handed-over: it runs, but its successors have those that they
+share with it. stopped: it was in the way of a successor. returned: it serves again, because the release has failed."""
+
+
+class Obstacle(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """Something that a successor needs, and cannot have while the leaving service runs."""
+
+    successor: str
+    resource: Resource
+    name: str = ""
+    is_new: bool = False
+    """Whether the successor has come with the release, so that the previous one does not need it."""
+
+
+class Leaver(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """In a deployment: an omitted service that is only removed once the release has worked. With `obstacles`, it stops
+    at once."""
+
+    name: str
+    obstacles: tuple[Obstacle, ...] = ()
+
+
+class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """How far a service has come in leaving its stack."""
+
+    release: int
+    """The first one that lacks it."""
+    first_index: int
+    last_index: int
+    """The log entries of the first and the last deployment that has omitted it."""
+    since_ms: int = 0
+    """The time of the last one, on the cluster clock."""
+    phase: Phase = "serving"
+    obstacles: tuple[Obstacle, ...] = ()
+    opened_by: str = ""
+    """A successor that has started on its data. It then never returns by itself."""
+    displaced: dict[str, str] = {}
+    """The successors that were stopped for its return, each with the way in which it had failed, if it had."""
+
+    @property
+    def keeps_addresses(self) -> bool:
+        """Whether it has the domains and proxied ports that it shares with its successors."""
+        return self.phase in ("serving", "returned")
