@@ -784,6 +784,22 @@ class ServiceRollout(TypedDict):
     """After a success: what was unusual, such as a lack of memory."""
 
 
+class ReleaseBackupView(TypedDict):
+    """The backup of a volume before a release."""
+
+    volume: str
+    release: int
+    state: str
+    """`due`, `running`, `made` or `failed`."""
+    within_s: NotRequired[float]
+    """While the release waits: the time that its backups get."""
+    id: NotRequired[str]
+    age_s: NotRequired[int]
+    command: NotRequired[str]
+    """Restores it. Later writes are then only in the replaced data."""
+    problem: NotRequired[str]
+
+
 class RolloutRelease(TypedDict):
     """The release that a change of a stack has made."""
 
@@ -809,6 +825,10 @@ class RolloutView(TypedDict):
     release: NotRequired[RolloutRelease]
     leaving: NotRequired[dict[str, str]]
     """By service that has left the stack and still exists, or that a failed release has removed: its state."""
+    backups: NotRequired[list[ReleaseBackupView]]
+    """Those for which the release waits, or has waited."""
+    undoing_backups: NotRequired[list[ReleaseBackupView]]
+    """After a failure: the backups from before the oldest release since the last one that worked."""
 
 
 class StackSummary(TypedDict):
@@ -884,6 +904,8 @@ class ReleaseView(TypedDict):
     """Ends with `-dirty` if the project had changes that were not committed."""
     restores: NotRequired[int]
     """For a rollback: the release to which it has returned, or 0 if that is unknown."""
+    backups: NotRequired[list[ReleaseBackupView]]
+    """Those from before it."""
 
 
 class ServiceBuild(TypedDict):
@@ -939,6 +961,8 @@ class StackRollback(TypedDict):
     """For each restored or changed service."""
     dangers: NotRequired[list[Danger]]
     """What else it would destroy."""
+    undoing_backups: NotRequired[list[ReleaseBackupView]]
+    """The backups from before the oldest release that it undoes. It does not restore them."""
 
 
 class StackMounts(TypedDict):
@@ -1149,6 +1173,8 @@ class VolumeSnapshot(TypedDict):
     """Afterwards, the volume was emptied, created again or moved. `keep` does not remove this backup."""
     lacks: NotRequired[list[str]]
     """Only if it is incomplete: the paths below the volume whose files were in anonymous volumes."""
+    release: NotRequired[int]
+    """It was made before this release, and stays as long as that is listed."""
 
 
 class VolumeBackups(TypedDict):

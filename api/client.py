@@ -33,6 +33,7 @@ from raftyard.actors.rollouts.changes import (
 from raftyard.actors.rollouts.waiting import drain_error, rollout_error, versions_in
 
 from .calling.arguments import Within as Within, listed, path_of, seconds
+from .calling.backup_time import send_within
 from .calling.drains import DrainReader
 from .calling.explanations import explaining_errors
 from .calling.http_client import Answer
@@ -218,7 +219,8 @@ class Client(OutputVerbs):
             )
             # Reading a project asks the cluster about its hosts and images.
             name, body = change.send(read, UNLESS_SENT)
-        deployed = self._send(change, "PUT", path_of("stacks", name), body)
+        put = partial(send_within, partial(self._ask, "PUT", path_of("stacks", name), body), change.within_s)
+        deployed = cast("StackDetail", change.send(put, IDEMPOTENT))
         self._report_deployment(deployed)
         self._await_rollout(change, [deployed])
         return deployed
@@ -371,7 +373,8 @@ class Client(OutputVerbs):
             return self.ask("PUT", path, spec, version=0)
 
         with explaining_errors(self, path):
-            return cast("ServiceDetail", change.patch_or_create(partial(self.ask, "PATCH", path, spec), create))
+            patch = partial(send_within, partial(self.ask, "PATCH", path, spec), change.within_s)
+            return cast("ServiceDetail", change.patch_or_create(patch, create))
 
     def _warn_of_namesakes(self, name: str) -> None:
         from raftyard.actors.messages.stack_bodies import describe_namesakes

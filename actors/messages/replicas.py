@@ -68,6 +68,10 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     """The anonymous volumes of the services that use the volume."""
     accepts_loss: bool = False
     """A restore does not back up the present data."""
+    release: int = 0
+    """The one that waits for this backup."""
+    kept_snapshots: tuple[str, ...] = ()
+    """The backups that belong to listed releases, and are never deleted."""
 
     @property
     def is_work(self) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Literal, NotRequired, TypedDict
 
-from ..responses import ProblemView, RolloutRelease
+from ..responses import ProblemView, ReleaseBackupView, RolloutRelease
 from .removals import Ending
 
 Fate = Literal["current", "rolled-back", "overtaken"]
@@ -56,6 +56,13 @@ class DepartureFacts(TypedDict):
     displaced: dict[str, str]
 
 
+class BackupFacts(TypedDict):
+    """The backups before the release of a change, and those that would undo it after a failure."""
+
+    own: list[ReleaseBackupView]
+    undoing: list[ReleaseBackupView]
+
+
 class RolloutFacts(TypedDict):
     """The facts about one service. Hosts exchange this, so fields are only added."""
 
@@ -103,6 +110,8 @@ class RolloutFacts(TypedDict):
     """Whether it has errors, and the previous version had some, too."""
     memory_lack: NotRequired[str]
     """Why its update could not start first."""
+    backups: NotRequired[BackupFacts]
+    """Only one service of a stack has them."""
     update_age_s: NotRequired[float]
     """The time since its last update or rollback began."""
     release: NotRequired[RolloutRelease]

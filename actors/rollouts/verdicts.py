@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from ..causes.kinds import PausedByRequest
 from ..causes.stored import decode, decode_failure
 from ..responses import ProblemView, RolloutView, ServiceRollout
+from .backups import add_backups
 from .departures import fail_displaced, with_departures
 from .facts import RolloutFacts
 from .outcomes import describe_outcome
@@ -84,6 +85,7 @@ class Rollout:
             if facts is not None and "release" in facts:
                 view["release"] = facts["release"]
         view = with_departures(view, services, max_monitor_s)
+        add_backups(view, services.values())
         return _with_outcomes(view, services) if view["state"] == "failed" else view
 
     def _judge_service(

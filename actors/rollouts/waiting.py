@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
 Verdict = TypeVar("Verdict", "RolloutView", "DrainView")
 
+MAX_BACKUP_WITHIN_S = 86_400.0
 MIN_PAUSE_S, MAX_PAUSE_S = 0.05, 0.3
 PAUSE_SHARE = 0.04
 """Between these limits, the pause between questions is this share of the time that has passed."""
@@ -58,6 +59,11 @@ def choose_pause_s(passed_s: float) -> float:
     return min(max(MIN_PAUSE_S, passed_s * PAUSE_SHARE), MAX_PAUSE_S)
 
 
+def limit_backup_time(limit_s: float, requested_s: float | None = None) -> float:
+    """Return the time for the backups before a release, which leaves at least half of the caller's limit."""
+    return min(round(limit_s / 2, 3), MAX_BACKUP_WITHIN_S if requested_s is None else requested_s)
+
+
 def rollout_error(rollout: RolloutView) -> RolloutFailed:
     """Return the exception for a rollout that has failed."""
     causes = {service["name"]: service["cause"] for service in rollout["services"] if "cause" in service}
@@ -73,6 +79,9 @@ def rollout_error(rollout: RolloutView) -> RolloutFailed:
     outcomes += [f"{name} {outcome}" for name, outcome in rollout.get("leaving", {}).items()]
     if outcomes:
         error.add_note("\n".join(outcomes))
+    for backup in rollout.get("undoing_backups", ()):
+        if "command" in backup:
+            error.add_note(f"`{backup['command']}` restores the data from before release {backup['release']}.")
     return error
 
 

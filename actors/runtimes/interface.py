@@ -495,6 +495,9 @@ class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
     cluster: str = ""
     anonymous: tuple[AnonymousPath, ...] = ()
     accepts_loss: bool = False
+    release: int = 0
+    kept_snapshots: tuple[str, ...] = ()
+    """For both, see `VolumeJob`."""
     control: BackupControl = msgspec.field(default_factory=BackupControl)
 
     @property

@@ -220,3 +220,5 @@ class Rules(IntEnum):
     """Services record how long their cron runs take, and when they ran out of memory."""
     REMOVALS_AWAIT_THE_RELEASE = 19
     """A service that leaves its stack can stay until the release has worked (`releases/departures.py`)."""
+    RELEASES_WAIT_FOR_BACKUPS = 19
+    """A deployment can hold its new versions back while volumes are backed up (`releases/backups.py`)."""

@@ -315,6 +315,7 @@ class VolumeBackup(TypedDict, total=False):
     env: Mapping[str, str]
     restore_after_s: float | None
     before_timeout_s: float
+    before_release: bool
 
 
 class Keep(TypedDict, total=False):

@@ -12,6 +12,7 @@ from falcon import Request
 from raftyard.actors.messages.replicas import ALL_LINES
 from raftyard.actors.parsing.errors import did_you_mean
 from raftyard.actors.requests import COMMIT, DescribeHistory, DescribeLogs
+from raftyard.actors.rollouts.waiting import MAX_BACKUP_WITHIN_S
 from raftyard.actors.units import NS_PER_MS, NS_PER_S, duration_ns
 
 from ..errors import Malformed
@@ -226,6 +227,14 @@ def _whole(req: Request, name: str, default: int) -> int:
     return int(text)
 
 
+def _backup_time(req: Request) -> float:
+    text = req.get_param("backup_within_s", default="")
+    if not re.fullmatch(r"[0-9]{1,5}(\.[0-9]{1,20})?", text) or float(text) > MAX_BACKUP_WITHIN_S:
+        hint = f"use 0 to {MAX_BACKUP_WITHIN_S:g} seconds; 0 skips the backup"
+        raise Malformed(f"backup_within_s={text} is not supported", hint)
+    return float(text)
+
+
 class Field(NamedTuple):
     """A query parameter that becomes a field of a message."""
 
@@ -245,6 +254,7 @@ FIELDS = {
     "accept_loss": Field(lambda req: _flag(req, "accept_loss"), {"type": "boolean", "default": False}),
     "as_sent": Field(lambda req: _flag(req, "as_sent"), {"type": "boolean", "default": False}),
     "pull": Field(lambda req: _flag(req, "pull"), {"type": "boolean", "default": False}),
+    "backup_within_s": Field(_backup_time, {"type": "number", "minimum": 0, "maximum": MAX_BACKUP_WITHIN_S}),
     "sizes": Field(lambda req: _flag(req, "sizes"), {"type": "boolean", "default": True}),
     "nodes": Field(lambda req: _names(req, "nodes"), {"type": "string", "examples": ["node_1,node_2"]}, is_filter=True),
     "hours": Field(_hours, {"type": "integer", "minimum": 1, "maximum": MAX_HOURS}),

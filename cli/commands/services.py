@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterator
+from functools import partial
 from typing import TYPE_CHECKING
 
 import click
@@ -12,6 +13,7 @@ import click
 from raftyard.actors.causes.stored import describe
 from raftyard.actors.errors import StaleVersion, command_line
 from raftyard.actors.problems.words import counted
+from raftyard.api.calling.backup_time import send_within
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, add_actions, name_of, names_of, shown_as, with_client
@@ -214,7 +216,8 @@ def _update(
     version = change.version if version is None else version
     planned = {"patch" if change.spec is None else "spec": body}
     is_confirmed = not is_agreed and confirm_service_change(client, name, planned, "Update")
-    changed = client.ask(method, f"services/{name}", body, version=version, pull="true" if pull else None)
+    send = partial(client.ask, method, f"services/{name}", body, version=version, pull="true" if pull else None)
+    changed = send_within(send, timeout_s)
     if not is_confirmed:
         echo_dangers(changed.get("dangers", ()))
     click.echo(f"{name} updated, version {changed['version']}")

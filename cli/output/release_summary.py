@@ -24,6 +24,9 @@ def describe_success(before: StackDetail | None, after: StackDetail, rollout: Ro
         if name in current and (change := _describe_change(former.get(name), current[name], fields)):
             changes[name] = change + (f"; it {verdict['remark']}" if "remark" in verdict else "")
     yield from _align_services(stack, changes)
+    for backup in rollout.get("backups", ()):
+        if "id" in backup:
+            yield f"{backup['volume']} was backed up first, as {backup['id']}"
 
 
 def _describe_change(before: ServiceSummary | None, after: ServiceSummary, fields: str) -> str:

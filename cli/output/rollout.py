@@ -22,11 +22,18 @@ from raftyard.api.client import Client
 
 from ..wrapping import echo_wrapped, shorten_words, terminal_size
 from .health import described
+from .release_backups import describe_progress, echo_restore_advice
 from .release_summary import describe_failure
 from .screen import interruptible
 
 if TYPE_CHECKING:
-    from raftyard.actors.responses import ProblemView, RolloutView, ServiceRollout, StackDetail
+    from raftyard.actors.responses import (
+        ProblemView,
+        ReleaseBackupView,
+        RolloutView,
+        ServiceRollout,
+        StackDetail,
+    )
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
@@ -123,14 +130,17 @@ def _follow(
             monitored_until_s = time.monotonic() + left_s
         services = {service["name"].removeprefix(prefix): service for service in rollout["services"]}
         if not is_quiet:
-            screen.show(tuple([_standing_of(name, service) for name, service in services.items()]))
+            backups = map(_standing_of_backup, rollout.get("backups", ()))
+            screen.show((*backups, *[_standing_of(name, service) for name, service in services.items()]))
     if rollout["state"] == "failed" and stack:
         screen.clear()
         echo_wrapped("\n".join(map(printable, describe_failure(stack, rollout))), err=True)
+        echo_restore_advice(rollout.get("undoing_backups", ()), is_rolled_back="command" not in rollout, err=True)
         return FAILED
     if rollout["state"] == "failed":
         _report_problems([service["problem"] for service in services.values() if "problem" in service])
         _report_outcomes(services, rollout.get("command", ""))
+        echo_restore_advice(rollout.get("undoing_backups", ()), is_rolled_back=False, err=True)
         return FAILED
     if late := ", ".join([name for name, service in services.items() if service["state"] != "succeeded"]):
         click.echo(f"raftyard: not ready after {timeout_s:g} s: {late}; the deployment continues", err=True)
@@ -155,6 +165,10 @@ def _report_outcomes(services: Mapping[str, ServiceRollout], command: str) -> No
 
 def _standing_of(name: str, service: ServiceRollout) -> Standing:
     return Standing(service=name, text=service["progress"], left_s=math.ceil(_monitoring_left_s(service)))
+
+
+def _standing_of_backup(backup: ReleaseBackupView) -> Standing:
+    return Standing(service=printable(backup["volume"]), text=describe_progress(backup))
 
 
 def _monitoring_left_s(service: ServiceRollout) -> float:

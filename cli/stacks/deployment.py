@@ -18,6 +18,7 @@ from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.copies import has_copies
 from raftyard.actors.projects.sources import project_folder
 from raftyard.actors.rollouts.waiting import versions_in
+from raftyard.api.calling.backup_time import send_within
 from raftyard.api.calling.http_client import UnknownParameter
 from raftyard.api.calling.polling import poll
 from raftyard.api.calling.rollouts import RolloutReader
@@ -222,8 +223,9 @@ def _plan_stack(client: Client, deployment: Deployment, document: dict[str, Any]
 def _put_stack(client: Client, deployment: Deployment, document: dict[str, Any]) -> StackDetail:
     pull = "true" if deployment.pull else None
     put = partial(client.ask, "PUT", f"stacks/{deployment.name}", document, version=deployment.version, pull=pull)
+    commit = find_commit(project_folder(deployment.sources)) or None
     try:
-        deployed = put(commit=find_commit(project_folder(deployment.sources)) or None)
+        deployed = send_within(partial(put, commit=commit), 0 if deployment.skips_backup else deployment.timeout_s)
     except UnknownParameter:
         deployed = put()  # Older servers record no commit.
     return cast("StackDetail", deployed)

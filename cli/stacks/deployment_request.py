@@ -25,6 +25,7 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     """By default, services are built unless they run a pulled image."""
     choice: ServiceChoice = ALL_SERVICES
     force_recreate: bool = False
+    skips_backup: bool = False
     import_data: bool = False
     send: tuple[str, ...] = ()
     import_image: str = IMPORT_IMAGE

@@ -153,6 +153,25 @@ def test_only_the_last_changes_are_copied_during_the_pause(volume: Volume, sleep
     assert made.history
 
 
+def test_a_release_ends_its_pause_early_and_leaves_no_backup(volume: Volume, sleeper, monkeypatch) -> None:
+    monkeypatch.setattr(backup, "PAUSED_FOR_RELEASE", commands.PAUSED._replace(ends_itself_s=0.5))
+    volume.instead("backup*release=7*", f'trap "" INT; {HANGS}')
+    with pytest.raises(EngineRefused, match="^it would have paused its services for more than 5 s$"):
+        volume.run("backup", pause=True, release=7)
+    assert sleeper() != "T"
+    assert len(volume.run("list")) == 1
+
+
+def test_the_backup_of_a_release_stays_until_that_is_no_longer_listed(volume: Volume) -> None:
+    keep = Keep(last=1)
+    volume.run("backup", keep=keep)
+    *_, ordinary, made = volume.run("backup", keep=keep, release=7)
+    assert (ordinary.release, made.release) == (0, 7)
+    kept = volume.run("backup", keep=keep, kept_snapshots=(made.id,))
+    assert (made in kept, ordinary in kept) == (True, False)
+    assert made not in volume.run("backup", keep=keep)
+
+
 def test_a_pause_ends_if_the_copy_makes_no_progress(volume: Volume, sleeper, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(backup, "PAUSED", Limit(total_s=100, idle_s=0.5, stuck_s=0.2))
     monkeypatch.setattr(commands, "_MEASURE_S", 0.1)

@@ -12,6 +12,7 @@ from ...leader.answers.services import SERVICE
 from ...leader.answers.stacks import KNOWN_STACK, STACK
 from ...responses import ServiceDetail, StackDetail
 from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
+from ...state.releases.backup_choice import DEFAULT_WITHIN_S
 from ...state.rules import Rules
 from ...state.specs.kept_settings import in_older_notation, keep_settings, keep_stack_settings
 from ...state.specs.networking import KnownStack, derive_networking
@@ -42,6 +43,12 @@ class KeptSettings(Part):
         view = self._door.view
         rules = self._directory.hosts.hosts.rules if view is None else view.rules
         return 0 < rules < needed and not self._sender.has_rules(needed)
+
+    def choose_backup_time(self, requested_s: float | None) -> float | None:
+        """Return for how long a release may wait for backups. None while older hosts would not wait."""
+        if self.lacks(Rules.RELEASES_WAIT_FOR_BACKUPS):
+            return None
+        return DEFAULT_WITHIN_S if requested_s is None else float(requested_s)
 
     def adapt_to_rules(self, change: Change) -> Promise[Change]:
         """Promise the change itself or, under older rules, a copy that spells out what its services keep."""

@@ -114,6 +114,7 @@ class Services(Part):
             keeps_replicas="replicas" not in request.body,
             looks_up=self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP),
             pulls=request.pull,
+            backup_within_s=self._settings.choose_backup_time(request.backup_within_s),
         )
         changed = self._put(command, request.by)
         return changed.then(lambda service: self._add_notes(service, is_new=service["version"] == 1))
@@ -151,7 +152,9 @@ class Services(Part):
         looks_up = self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP)
 
         def write(service: ServiceDetail) -> Promise[ServiceDetail]:
-            return self._put(_make_patch_command(service, request, looks_up), request.by)
+            command = _make_patch_command(service, request, looks_up)
+            within_s = self._settings.choose_backup_time(request.backup_within_s)
+            return self._put(msgspec.structs.replace(command, backup_within_s=within_s), request.by)
 
         def retry_if_stale(written: Promise[ServiceDetail]) -> None:
             if isinstance(written.error, StaleVersion) and request.version is None and tries > 1:

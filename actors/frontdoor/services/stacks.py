@@ -148,6 +148,7 @@ class Stacks(Part):
             like_compose=stack.like_compose,
             compose_labels=stack.compose_labels,
             commit=request.commit if self._sender.has_rules(Rules.RELEASES_ARE_RECORDED) else "",
+            backup_within_s=self._settings.choose_backup_time(request.backup_within_s),
         )
 
     def _document_to_store(self, name: str, body: object, stack: StackSpec, variables: Mapping[str, str]) -> str:

@@ -24,6 +24,7 @@ from ...state.values import commands
 from ...state.values.records import Refused
 from ...state.values.releases import ADDED, REMOVED, Release
 from .kinds import QuestionKind, Source
+from .release_backups import describe_backups, describe_rollback_backups
 
 
 @final
@@ -58,8 +59,11 @@ def _choose_rollback(source: Source, question: Question) -> RollbackChoice | Rol
     except Refused as refusal:
         return {"code": refusal.outcome.code, "reason": refusal.outcome.reason}
     changed = [definition for definition in rollback.command.services if definition.name in rollback.changes]
+    plan = _describe_plan(state, request, rollback)
+    if backups := describe_rollback_backups(source, rollback):
+        plan["undoing_backups"] = backups
     return {
-        "plan": _describe_plan(state, request, rollback),
+        "plan": plan,
         "command": b64encode(commands.encode(rollback.command)).decode(),
         "local_images": {one.name: one.image for one in changed if one.image and is_local_image(one.image, one.spec)},
         "engine_hosts": _list_engine_hosts(state),
@@ -144,6 +148,8 @@ def _describe_release(source: Source, timeline: Timeline, release: Release) -> r
         view["commit"] = origin.commit
     if release.restores is not None:
         view["restores"] = release.restores
+    if release.backups:
+        view["backups"] = describe_backups(source, release)
     return view
 
 

@@ -27,6 +27,7 @@ from ...state.volumes.problems import Away
 from .copies import describe_conversion
 from .departures import add_departures
 from .kinds import QuestionKind, Source
+from .release_backups import add_backup_facts
 from .removals import count_ending
 from .services import add_ages, add_progress, delay_of_update, summarize_service
 
@@ -73,6 +74,7 @@ def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFa
             facts["release"] = {"number": release.number, "changes": source.state.describe_changes(stack)}
             break
     add_departures(source, services)
+    add_backup_facts(source, services, changes, with_undoing=question.name != WITHOUT_ROLLBACK)
     return services
 
 

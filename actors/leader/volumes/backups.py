@@ -30,6 +30,7 @@ from ..leading_node import LeadingNode
 from ..services.cron import MAX_AHEAD_MS
 from ..services.cron_schedules import WrongSchedule, due_after, due_before
 from ..term import Term
+from .release_backups import decide_step
 
 AGAIN_MS = 3_600_000
 """The delay after which a failed backup is repeated, even if none is scheduled."""
@@ -116,7 +117,11 @@ class VolumeBackups(Controller):
         return tuple([node.name for node in table.among(table.using(*engines) & table.ready)]) if engines else ()
 
     def due_commands(self) -> list[Command]:
-        """Record the jobs that have ended, or start the jobs that are due."""
+        """Record the jobs that have ended, or start the jobs that are due. Releases come first."""
+        if (waits := self.leader.state.backup_waits) and not self._ended:
+            steps = [decide_step(self.leader.state, *entry, self.term.clock_ms()) for entry in waits.items()]
+            if any(steps):
+                return [step for step in steps if step is not None]
         if not (self._is_due or self._ended or self._seen):
             return []
         state = self.leader.state
@@ -294,6 +299,8 @@ def _job(state: ClusterState, record: BackupRecord, job: BackupJob, one: BackedU
         creates_key=key is None and one.settings.is_sftp and state.rules >= NEWER["SshKey"],
         anonymous=state.volumes.anonymous_paths(one.volume),
         accepts_loss=job.accepts_loss,
+        release=job.release,
+        kept_snapshots=state.list_kept_snapshots(one.volume),
     )
 
 
@@ -303,6 +310,8 @@ def _end_of(status: VolumeJobStatus, wall_ms: int, rules: int) -> EndBackupJob:
         end = replace(end, empty=status.empty, cleanup_problem=status.cleanup_problem)
     elif status.snapshots:
         status = replace(status, snapshots=tuple([replace(one, lacks=()) for one in status.snapshots]))
+    if status.snapshots and rules < Rules.RELEASES_WAIT_FOR_BACKUPS:
+        status = replace(status, snapshots=tuple([replace(one, release=0) for one in status.snapshots]))
     if rules >= NEWER["Snapshot.history"]:
         return replace(end, snapshots=status.snapshots, unlisted=status.unlisted, ssh_key=status.ssh_key)
     return replace(end, snapshots=status.snapshots and tuple([replace(one, history="") for one in status.snapshots]))

@@ -13,7 +13,7 @@ from .values import boolean, command, kind_of, pairs, seconds, text, whole
 KEYS = ("backup", "on_loss")
 _BACKUP = (
     *("to", "password", "environment", "schedule", "time_zone", "keep"),
-    *("before", "before_timeout", "service", "pause"),
+    *("before", "before_timeout", "service", "pause", "before_release"),
 )
 _KEEP = ("last", "hourly", "daily", "weekly", "monthly", "yearly")
 RESTORE_AFTER_S = 600.0
@@ -95,6 +95,8 @@ def _backup(given: Mapping[str, Any], path: str, notes: Notes) -> dict[str, Any]
         backup["before_timeout_s"] = seconds(given["before_timeout"], f"{path}.before_timeout")
     if given.get("pause"):
         backup["pause"] = boolean(given["pause"], f"{path}.pause")
+    if given.get("before_release") is not None:
+        backup["before_release"] = boolean(given["before_release"], f"{path}.before_release")
     if given.get("environment"):
         backup["env"] = pairs(given["environment"], f"{path}.environment", "AWS_ACCESS_KEY_ID=...")
     return backup

@@ -79,6 +79,8 @@ class BackupJobs:
             cluster=cluster,
             anonymous=job.anonymous,
             accepts_loss=job.accepts_loss,
+            release=job.release,
+            kept_snapshots=job.kept_snapshots,
             control=control,
         )
         new = _Attempt(cluster, job, task)
@@ -155,7 +157,7 @@ def _after(attempt: _Attempt, result: CallResult[tuple[Snapshot, ...] | None]) -
     if result.problem or result.value is None:
         return status
     status = replace(status, empty=control.empty, cleanup_problem=control.cleanup_problem)
-    listed = retention.kept(result.value, retention.LISTED)
+    listed = retention.kept_with_releases(result.value, retention.LISTED, attempt.task.kept_snapshots)
     return replace(status, snapshots=listed, unlisted=len(result.value) - len(listed))
 
 

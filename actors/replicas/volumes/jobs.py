@@ -129,7 +129,7 @@ class VolumeJobs:
 
     def _back_up(self, cluster: str, work: _Work, settings: VolumeBackup) -> None:
         def done(status: VolumeJobStatus) -> None:
-            again_s = AGAIN_S if work.job.kind == "restore" else REPOSITORY_AGAIN_S
+            again_s = AGAIN_S if work.job.kind == "restore" or work.job.release else REPOSITORY_AGAIN_S
             work.is_busy, work.again_ns = False, self._now_ns() + ns_from_s(again_s)
             if not status.has_ended:
                 is_stuck = self._now_ns() - work.began_ns >= ns_from_s(STUCK_S)

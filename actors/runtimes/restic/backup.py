@@ -14,8 +14,8 @@ from ..interface import EngineRefused
 from ..shell_scripts import read_script
 from . import output
 from .cleanup import apply_retention, with_room
-from .commands import FINISHING, PAUSED, TRANSFER, Limit, Result
-from .repository import Repository
+from .commands import FINISHING, PAUSED, PAUSED_FOR_RELEASE, TRANSFER, Limit, Result
+from .repository import TIMED_OUT, Repository
 
 SHORT_COPY_S = 20.0
 MOST_EARLY_COPIES = 3
@@ -37,6 +37,8 @@ def back_up(repository: Repository) -> tuple[Snapshot, ...]:
     """Returns all backups of the volume."""
     repository.open(may_create=True)
     with_room(repository, lambda: add_snapshot(repository, pauses=repository.task.settings.pause))
+    if repository.task.release:  # It is waiting, so the next ordinary backup deletes old ones.
+        return tuple([one.as_backup() for one in repository.snapshots().backups])
     return apply_retention(repository)
 
 
@@ -49,11 +51,16 @@ def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> No
         raise EngineRefused("a trial does not write to the repository; delete that data, and restore the volume again")
     indexes = repository.ids("index")
     marks += [output.LACKS + quote(path) for path in repository.task.lacks]
+    release = repository.task.release
+    marks += [f"release={release}"] if release else []
     tags = ("raftyard", *tags, *marks, f"node={repository.task.node}", f"mib={size}", f"history={history}")
     if pauses:
         _copy_early(repository)
         with _paused(repository):
-            result = _copy(repository, tags, "the upload during the pause", PAUSED)
+            result = _copy(repository, tags, "the upload during the pause", PAUSED_FOR_RELEASE if release else PAUSED)
+        if release and result.code in TIMED_OUT:
+            _void(repository, output.saved_id(result))
+            raise EngineRefused("it would have paused its services for more than 5 s")
     else:
         result = _copy(repository, tags, "the upload", TRANSFER)
     confirm_snapshot(repository, result, indexes)
@@ -81,6 +88,7 @@ def _copy(repository: Repository, tags: tuple[str, ...], what: str, limit: Limit
 
 
 def _copy_early(repository: Repository) -> None:
+    short_s = PAUSED_FOR_RELEASE.ends_itself_s if repository.task.release else SHORT_COPY_S
     for _ in range(MOST_EARLY_COPIES):
         began_s = time.monotonic()
         # Writing to a mapped page only changes the time of its file if the page was clean. Otherwise, restic would
@@ -89,7 +97,7 @@ def _copy_early(repository: Repository) -> None:
         result = _copy(repository, (output.UNFINISHED,), "the upload before the pause", TRANSFER)
         if not output.saved_id(result):
             repository.checked(result._replace(code=1))
-        if time.monotonic() - began_s < SHORT_COPY_S:
+        if time.monotonic() - began_s < short_s:
             return
 
 

@@ -71,7 +71,8 @@ def _make_room(repository: Repository, *, is_full: bool) -> bool:
 
 def _list_expired(repository: Repository, listing: output.Listing) -> list[str]:
     backups = [one.as_backup() for one in listing.backups]
-    kept = {one.id for one in retention.kept(backups, repository.task.settings.keep)}
+    task = repository.task
+    kept = {one.id for one in retention.kept_with_releases(backups, task.settings.keep, task.kept_snapshots)}
     # A snapshot that voids another one comes later than it, so it is never deleted earlier.
     expired = [*listing.worthless, *[one for one in listing.backups if one.id[:8] not in kept]]
     return [one.id for one in expired[:MAX_FORGOTTEN]]

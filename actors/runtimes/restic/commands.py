@@ -60,12 +60,16 @@ class Limit(NamedTuple):
     stuck_s: float
     is_blind: bool = False
     can_cancel: bool = True
+    ends_itself_s: float = 0.0
+    """restic is interrupted after this time in its own place, which is quicker than asking an engine to do so."""
 
 
 OPENING = Limit(total_s=60, idle_s=60, stuck_s=60)
 """restic 0.17 and later retry a refused connection for 15 minutes, and all versions wait for a silent server."""
 TRANSFER = Limit(total_s=7 * 24 * 3600, idle_s=15 * 60, stuck_s=60)
 PAUSED = Limit(total_s=10 * 60, idle_s=30, stuck_s=15)
+PAUSED_FOR_RELEASE = PAUSED._replace(ends_itself_s=4.0)
+"""A release pauses a service for at most 5 s, which includes ending restic, and the calls of the engine."""
 FINISHING = TRANSFER._replace(can_cancel=False)
 
 

@@ -47,7 +47,7 @@ class Stored(msgspec.Struct):
         return next((tag.partition("=")[2] for tag in self.tags if tag.startswith(f"{name}=")), "")
 
     def as_backup(self) -> Snapshot:
-        size = self.tag("mib")
+        size, release = self.tag("mib"), self.tag("release")
         return Snapshot(
             id=self.id[:8],
             time_ms=ms_of(self.time),
@@ -56,6 +56,7 @@ class Stored(msgspec.Struct):
             is_replaced="replaced" in self.tags,
             history=self.tag("history"),
             lacks=tuple([unquote(tag.removeprefix(LACKS)) for tag in self.tags if tag.startswith(LACKS)]),
+            release=int(release) if release.isdecimal() and len(release) < 10 else 0,
         )
 
 

@@ -14,6 +14,9 @@ OLDEST = "0.14"
 STALE_MS = 31 * 60_000
 """restic renews its locks every five minutes, and regards them as stale after thirty."""
 _RESTIC = 'command -v restic >/dev/null || exit 127; exec restic "$@"'
+_TIMED_RESTIC = 'exec timeout --foreground -s INT -k 0.3 {seconds:g} restic "$@"'
+TIMED_OUT = (124, 137)
+"""The exit codes of `timeout` after it has interrupted or killed its command."""
 _INSTALL = f"restic is not installed here; install version {OLDEST} or newer, for example with: apt install restic"
 
 
@@ -47,7 +50,8 @@ class Repository:
 
     def restic(self, what: str, *words: str, limit: Limit = TRANSFER) -> Result:
         """If another program has locked the repository, this is repeated once its locks have turned out to be stale."""
-        result = self.script(_RESTIC, what, *words, limit=limit)
+        script = _TIMED_RESTIC.format(seconds=limit.ends_itself_s) if limit.ends_itself_s else _RESTIC
+        result = self.script(script, what, *words, limit=limit)
         if result.code == 127:
             raise EngineRefused(_INSTALL)
         if output.is_locked(result) and limit is TRANSFER and self._unlock():

@@ -4,7 +4,7 @@ incomplete backup displaces no complete one."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Collection, Hashable, Sequence
 from datetime import UTC, datetime
 
 from ...state.specs.backups import Keep
@@ -29,6 +29,15 @@ def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
     complete = [one for one in backups if not one.lacks]
     staying = _select_ids(backups, keep) | _select_ids(complete, keep)
     return tuple([one for one in snapshots if one.is_replaced or one.id in staying])
+
+
+def kept_with_releases(snapshots: Sequence[Snapshot], keep: Keep, held: Collection[str]) -> tuple[Snapshot, ...]:
+    """The same, where backups before releases displace no others. Those that listed releases have `held` stay. The rest
+    stay while `keep` would choose them among all, as a new cluster lists no releases, and may have no newer backup."""
+    ordinary = [one for one in snapshots if not one.release]
+    staying = {*held, *[one.id for one in kept(ordinary, keep)]}
+    staying |= {one.id for one in kept(snapshots, keep) if one.release}
+    return tuple([one for one in snapshots if one.id in staying])
 
 
 def _select_ids(backups: Sequence[Snapshot], keep: Keep) -> set[str]:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 
 from ...state.values.volume_backups import Snapshot
 from ...units import NS_PER_MS, ns_from_s
 from ..interface import BackupTask, EngineRefused
 from ..restic import retention
-from ..restic.commands import CANCELLED
+from ..restic.commands import CANCELLED, PAUSED_FOR_RELEASE
 from .steps import Step, Steps
 from .volumes import SimulatedVolume
 
@@ -35,7 +36,9 @@ class SimulatedRepositories:
         """See `RuntimeVolumes.back_up`. `volumes` are those of the engine."""
         to = task.settings.to
         if task.kind == "backup" and task.settings.pause and task.volume in volumes:
-            volumes[task.volume].paused_until_ns = now_ns() + ns_from_s(self.takes_s.get(task.kind, 0))
+            max_pause_s = PAUSED_FOR_RELEASE.ends_itself_s if task.release else math.inf
+            pause_s = min(self.takes_s.get(task.kind, 0), max_pause_s)
+            volumes[task.volume].paused_until_ns = now_ns() + ns_from_s(pause_s)
         yield from _wait(task, self.takes_s.get(task.kind, 0), now_ns)
         if task.kind == "prepare":
             return None
@@ -49,7 +52,8 @@ class SimulatedRepositories:
             if task.volume not in volumes:
                 raise EngineRefused("it has no data yet")
             self._add(task, volumes[task.volume], now_ns(), is_replaced=False)
-            for expired in known.keys() - {*retention.kept([*known], task.settings.keep)}:
+            staying = retention.kept_with_releases([*known], task.settings.keep, task.kept_snapshots)
+            for expired in () if task.release else known.keys() - {*staying}:
                 del known[expired]
         elif task.kind == "restore":
             found = next((data for snapshot, data in known.items() if snapshot.id == task.snapshot), None)
@@ -76,6 +80,7 @@ class SimulatedRepositories:
             is_replaced=is_replaced,
             history=data.history,
             lacks=task.lacks,
+            release=task.release,
         )
         self.backups[task.settings.to, task.name][made] = data.copy()
 

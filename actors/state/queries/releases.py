@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from ..older_rollbacks import commands as older_commands, deployments as older_deployments
-from ..releases import departure_choice, reading
+from ..releases import backup_choice, departure_choice, reading
 from ..releases.choice import RollbackRequest, choose_rollback
 from ..releases.departures import find_last_decision
 from ..releases.images import list_rollback_builds
@@ -14,10 +14,12 @@ from ..releases.wording import describe_release
 from ..rules import Rules
 from ..specs.service import ServiceSpec
 from ..tables.cluster_tables import ClusterTables
+from ..tables.releases import ReleaseHistory, Subject
 from ..tables.services import Service
 from ..values.departures import Departure
 from ..values.records import Refused
-from ..values.releases import Release
+from ..values.releases import BackupWait, Release, ReleaseBackup
+from ..volumes.backed_up import BackedUp
 
 
 class ReleaseQueries:
@@ -34,6 +36,26 @@ class ReleaseQueries:
     def newest_release(self, stack: str) -> Release | None:
         history = self._tables.releases.of_stack(stack)
         return history.releases[-1] if history else None
+
+    def release_history(self, subject: Subject) -> ReleaseHistory | None:
+        return self._tables.releases.histories.get(subject)
+
+    @property
+    def backup_waits(self) -> Mapping[Subject, BackupWait]:
+        """The releases that wait for their backups."""
+        return self._tables.releases.backup_waits
+
+    def list_endangered(self, subject: Subject, wait: BackupWait) -> list[BackedUp]:
+        """List the volumes to back up before the waiting services start."""
+        return backup_choice.list_endangered(self._tables, subject, wait)
+
+    def list_kept_snapshots(self, volume: str) -> tuple[str, ...]:
+        """List the backups of a volume that belong to a listed release."""
+        return backup_choice.list_kept_snapshots(self._tables, volume)
+
+    def choose_undoing_backups(self, undone: Iterable[Release]) -> list[tuple[int, ReleaseBackup]]:
+        """Choose the backups from before these releases, each with the number of its own."""
+        return backup_choice.choose_undoing_backups(self._tables, undone)
 
     def describe_changes(self, stack: str) -> dict[str, str]:
         """Say what the newest release of a stack has changed, by service."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ..rules import Rules
 from ..services.outcomes import record_outcome
 from ..services.volume_sharing import withdrawn_volumes
 from ..specs.service import is_temporary
@@ -18,6 +19,7 @@ from ..tables.versions import capture_version
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.releases import ADDED, REMOVED, Origin, Release, Runs, Version
+from .backups import review_wait
 from .differences import list_differences
 from .reading import list_services
 from .retention import forget_old_releases
@@ -46,6 +48,8 @@ def record_releases(tables: ClusterTables, change: Change, command: c.Command) -
     for subject, services in subjects.items():
         history = tables.releases.histories.setdefault(subject, ReleaseHistory())
         _Recorder(tables, change, command, history, services).record()
+        if tables.rules >= Rules.RELEASES_WAIT_FOR_BACKUPS:
+            review_wait(tables, change, command, subject, services)
 
 
 class _Recorder:

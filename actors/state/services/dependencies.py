@@ -16,6 +16,7 @@ from ..values.task_states import TaskState
 
 LONGEST_CIRCLE = 50
 """The maximum number of services that are searched for a circular dependency to report."""
+BACKUPS = "the backup before the release"
 
 
 def unmet(service: Service, tables: ClusterTables, most: int | None = None) -> tuple[str, ...]:
@@ -64,7 +65,10 @@ def _unmet_for_step(step: Service, tables: ClusterTables) -> tuple[str, ...]:
 
 def _list_changing(owner: Service, tables: ClusterTables) -> tuple[str, ...]:
     """Say what would interrupt the steps of a service: a newer image, or the replacement of a dependency."""
-    if any(member.is_looking for member in (owner, *steps_of(owner, tables.services))):
+    members = (owner, *steps_of(owner, tables.services))
+    if any(member.awaits_backup for member in members):
+        return (BACKUPS,)
+    if any(member.is_looking for member in members):
         return ("the check for newer images",)
     replaced = [name for name in owner.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
     return tuple([f"{name} to be updated" for name in replaced])
@@ -98,7 +102,9 @@ def wait_for_dependencies(services: ServiceTable, service: Service) -> None:
 
 def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]:
     """The dependencies that replicas of a new version wait for: jobs that have not finished, and the updates of
-    services with which it restarts."""
+    services with which it restarts. Before all that, its release waits for its backups."""
+    if service.awaits_backup:
+        return (BACKUPS,)
     jobs = _not_so([(name, "completed") for name in jobs_under_way(service, tables.services)], tables)
     is_updating = service.update is not None and service.update.state == "updating"
     others = [tables.services.find(name) for name in service.spec.restarts_with if is_updating]

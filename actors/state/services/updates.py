@@ -216,7 +216,7 @@ def roll_back(
         service.set_restarts(b"")
     if image:
         service.pin(service.template, image)  # Guards that are kept can make it a new template.
-    service.previous = None
+    service.previous, service.awaits_backup = None, False
     begin(service, change, "rollback_started", clock_ms, cause)
 
 

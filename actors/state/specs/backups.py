@@ -48,6 +48,8 @@ class VolumeBackup(_Settings, frozen=True, kw_only=True):
     env: dict[str, str] = {}
     restore_after_s: Annotated[float, between(0, 1_000_000_000)] | None = None
     before_timeout_s: Annotated[float, between(1, 1_000_000)] = 3_600.0
+    before_release: bool = True
+    """Whether a release that may change the data waits for a backup."""
 
     @property
     def is_sftp(self) -> bool:

@@ -456,6 +456,7 @@ NEWER_IN_SPECS = {
     "VolumeBackup": 8,
     "Keep": 8,
     "VolumeBackup.before_timeout_s": 9,
+    "VolumeBackup.before_release": 19,
     "ServiceSpec.domains": 8,
     "Domain": 8,
     **dict.fromkeys(("Domain.match", "Domain.password", "Domain.allow", "Domain.redirect", "Domain.temporary"), 9),

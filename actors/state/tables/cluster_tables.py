@@ -241,6 +241,8 @@ class ClusterTables:
     def version_to_start(self, service: Service) -> int | None:
         """The template of additional tasks. While an update is held or paused, it is the one that ran. None if they
         have to wait, also if that version has other volumes than those by which they would be placed."""
+        if service.awaits_backup and not version_that_ran.has_older_to_start(self, service):
+            return None
         if service.update is None:
             return service.template
         if version_that_ran.is_decided_here(self, service):

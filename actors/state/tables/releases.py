@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 
 import msgspec
 from msgspec.structs import replace
 
 from ..specs.service import ServiceSpec
-from ..values.releases import ADDED, Origin, Release, SavedReleases, Version
+from ..values.releases import ADDED, BackupWait, Origin, Release, ReleaseBackup, SavedReleases, Version
 from .services import Service
 from .versions import capture_version, find_origin
 
@@ -29,6 +29,8 @@ class ReleaseHistory:
         self.versions: dict[str, tuple[Version, ...]] = {}
         self.last_change = Origin()
         """An image that a host finds later belongs to this change, even if it made no release at first."""
+        self.backup_within_s = 0.0
+        """The time that the last deployment has allowed for backups, also before such an image."""
 
     def find_release(self, number: int) -> Release | None:
         return next((release for release in self.releases if release.number == number), None)
@@ -79,7 +81,7 @@ class ReleaseHistory:
 class ReleaseTable:
     """A service outside of a stack only gets an entry when it changes or crashes, so service calls pay nothing."""
 
-    def __init__(self, saved: Iterable[SavedReleases] = ()) -> None:
+    def __init__(self, saved: Sequence[SavedReleases] = ()) -> None:
         self.histories = {entry.subject: _load_history(entry) for entry in saved}
         self.crashing = {
             name: None
@@ -88,6 +90,23 @@ class ReleaseTable:
             if versions[-1].runs.keeps_crashing
         }
         """At least the services whose current version keeps crashing."""
+        self.backup_waits = {entry.subject: entry.backup_wait for entry in saved if entry.backup_wait is not None}
+
+    def store_wait(self, subject: Subject, wait: BackupWait) -> None:
+        """Store a wait, and give its backups to the releases that share it."""
+        self.backup_waits[subject] = wait
+        releases = self.histories[subject].releases
+        for position, release in enumerate(releases):
+            if release.number >= wait.release:
+                releases[position] = replace(release, backups=wait.backups)
+
+    def record_backup(self, ended: ReleaseBackup) -> None:
+        """Store the result of a backup, if a release still waits for it."""
+        for subject, wait in list(self.backup_waits.items()):
+            backups = {backup.volume: backup for backup in wait.backups}
+            if ended.volume in backups and backups[ended.volume].state == "running":
+                backups[ended.volume] = ended
+                self.store_wait(subject, replace(wait, backups=tuple(backups.values())))
 
     def of_stack(self, stack: str) -> ReleaseHistory | None:
         return self.histories.get(subject_of(stack))
@@ -112,10 +131,11 @@ class ReleaseTable:
                 history.versions[name] = tuple([replace(version, spec=rewrite(version.spec)) for version in versions])
 
     def dump(self) -> tuple[SavedReleases, ...]:
-        return tuple([_dump_history(subject, history) for subject, history in self.histories.items()])
+        waits = self.backup_waits
+        return tuple([_dump_history(subject, one, waits.get(subject)) for subject, one in self.histories.items()])
 
 
-def _dump_history(subject: Subject, history: ReleaseHistory) -> SavedReleases:
+def _dump_history(subject: Subject, history: ReleaseHistory, wait: BackupWait | None) -> SavedReleases:
     specs: list[ServiceSpec] = []
     positions: dict[bytes, int] = {}
 
@@ -134,12 +154,14 @@ def _dump_history(subject: Subject, history: ReleaseHistory) -> SavedReleases:
         documents=documents,
         versions=versions,
         releases=[(documents.index(release.document), replace(release, document="")) for release in history.releases],
+        backup_within_s=history.backup_within_s,
+        backup_wait=wait,
     )
 
 
 def _load_history(saved: SavedReleases) -> ReleaseHistory:
     history = ReleaseHistory()
-    history.last_change = saved.last_change
+    history.last_change, history.backup_within_s = saved.last_change, saved.backup_within_s
     history.releases = [replace(release, document=saved.documents[position]) for position, release in saved.releases]
     for name, versions in saved.versions.items():
         history.versions[name] = tuple([replace(version, spec=saved.specs[position]) for position, version in versions])

@@ -150,6 +150,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """What the leader has decided. None while older rules hold for the service."""
     departure: Departure | None = None
     """If it has left the file of its stack (`state/releases/departure_choice.py`)."""
+    awaits_backup: bool = False
+    """Whether its new version waits for the backups before its release (`state/releases/backups.py`)."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""

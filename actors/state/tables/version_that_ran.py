@@ -30,7 +30,7 @@ BY_STEP = -1
 
 def is_update_held(tables: ClusterTables, service: Service) -> bool:
     """Check whether no replica of the new version may start yet."""
-    return bool(jobs_under_way(service, tables.services))
+    return service.awaits_backup or bool(jobs_under_way(service, tables.services))
 
 
 def is_decided_here(tables: ClusterTables, service: Service) -> bool:
@@ -53,6 +53,12 @@ def choose_version(tables: ClusterTables, service: Service) -> int | None:
     if takes_turns(service, tables.services):
         return service.template  # Its dependencies hold it back until the steps have run.
     return max(tables.replicas_of(service).not_of_version(service.template).version_numbers(), default=None)
+
+
+def has_older_to_start(tables: ClusterTables, service: Service) -> bool:
+    """Check whether additional replicas would have another version than the current one."""
+    version = choose_version(tables, service) if is_decided_here(tables, service) else None
+    return version is not None and version != service.template and not service.changes_standbys_since(version)
 
 
 def find_version_that_ran(tables: ClusterTables, service: Service) -> int | None:

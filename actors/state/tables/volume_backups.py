@@ -28,6 +28,8 @@ class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     step: Literal["", "before", "copy"] = ""
     is_cancelled: bool = False
     accepts_loss: bool = False
+    release: int = 0
+    """The one that waits for this backup."""
 
 
 class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -28,6 +28,7 @@ from .history import HistoryEntry, ProblemChange
 from .major_upgrades import Phase
 from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
+from .releases import ReleaseBackup
 from .removals import Definition
 from .replacements import Replacement
 from .standbys import Decision
@@ -101,6 +102,13 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("Pin.volume_paths", "AnonymousPath", "Snapshot.lacks"), int(Rules.BACKUPS_KNOW_THEIR_GAPS)),
     **dict.fromkeys(("EndBackupJob.empty", "EndBackupJob.cleanup_problem"), int(Rules.BACKUPS_KNOW_THEIR_GAPS)),
     "RestoreVolume.accepts_loss": int(Rules.BACKUPS_KNOW_THEIR_GAPS),
+    **dict.fromkeys(
+        (
+            *("DecideReleaseBackups", "ReleaseBackup", "PutStack.backup_within_s", "PutService.backup_within_s"),
+            *("StartBackupJob.release", "StartBackupJob.skips_before", "Snapshot.release"),
+        ),
+        int(Rules.RELEASES_WAIT_FOR_BACKUPS),
+    ),
     "CreateTemporaryService": 8,
     **dict.fromkeys(("CreateToken", "ReplaceToken", "RemoveToken", "Authored", "Authored.stacks"), 8),
     **dict.fromkeys(("CreateToken.proof_key", "ReplaceToken.proof_key"), 8),
@@ -325,6 +333,8 @@ class PutService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
     """Whether the registry is asked for it, whatever `pull_policy` is."""
     at_ms: int = 0
     """When the user decided this, in milliseconds since 1970. 0 if it is unknown."""
+    backup_within_s: float | None = None
+    """For how long new versions may wait for backups (`state/releases/backups.py`). 0 also ends an earlier wait."""
 
 
 class CreateTemporaryService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="create-temporary"):
@@ -488,6 +498,8 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     """By service: labels of Compose that only the user's files reveal, without their prefix."""
     commit: str = ""
     """The Git commit of the project, if it is known."""
+    backup_within_s: float | None = None
+    """As in PutService."""
 
     leavers: tuple[Leaver, ...] = ()
     """The omitted services that are not removed at once."""
@@ -845,6 +857,25 @@ class StartBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     kind: BackupJobKind
     node: str = ""
     handled_ms: int = 0
+    release: int = 0
+    """The one that waits for this backup."""
+    skips_before: bool = False
+    """No replica runs, so the data is at rest, and `before` could not run."""
+
+
+class DecideReleaseBackups(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="decide-release-backups"):
+    """The next step for the wait of a stack, or of a service without one, unless an entry after `index` has added to
+    it. backups: those that are new or have failed. is_over: the services start, and backups that have not ended fail
+    with `problem`."""
+
+    stack: str
+    service: str
+    index: int
+    until_ms: int
+    backups: tuple[ReleaseBackup, ...] = ()
+    starts: tuple[StartBackupJob, ...] = ()
+    is_over: bool = False
+    problem: str = ""
 
 
 class RestoreVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restore-volume"):
@@ -1189,6 +1220,7 @@ Command = (
     | StartBackupJob
     | EndBackupJob
     | CancelBackupJob
+    | DecideReleaseBackups
     | RecordClusterBackup
     | StopClusterBackups
     | SeeDirectory

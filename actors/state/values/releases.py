@@ -73,6 +73,34 @@ class Version(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
         return self.progress == "failed" or self.runs.keeps_crashing
 
 
+class ReleaseBackup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """The backup of a volume before a release. Once it is made, it has a `snapshot`, with its time since 1970."""
+
+    volume: str
+    state: Literal["due", "running", "made", "failed"] = "due"
+    snapshot: str = ""
+    time_ms: int = 0
+    problem: str = ""
+
+    @property
+    def has_ended(self) -> bool:
+        return self.state in ("made", "failed")
+
+
+class BackupWait(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """Services whose new versions wait for backups (`state/releases/backups.py`)."""
+
+    release: int
+    """The first one that waits. Later ones share its backups."""
+    index: int = 0
+    """The last entry that has added services."""
+    services: tuple[str, ...] = ()
+    within_s: float = 0.0
+    until_ms: int = 0
+    """On the cluster clock. 0 until the leader has set it."""
+    backups: tuple[ReleaseBackup, ...] = ()
+
+
 class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """A stack as a user's change has left it. Its outcome follows from the versions of the services in `changes`."""
 
@@ -97,6 +125,7 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     variables: dict[str, str] = {}
     absent: tuple[str, ...] = ()
     """Services that its file has kept while they were down. They become part of it when they return."""
+    backups: tuple[ReleaseBackup, ...] = ()
 
 
 class SavedReleases(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -109,3 +138,5 @@ class SavedReleases(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     documents: tuple[str, ...]
     versions: dict[str, list[tuple[int, Version]]]
     releases: list[tuple[int, Release]]
+    backup_within_s: float = 0.0
+    backup_wait: BackupWait | None = None

@@ -27,6 +27,8 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     is_replaced: bool = False
     history: str = ""
     lacks: tuple[str, ...] = ()
+    release: int = 0
+    """The one before which it was made."""
 
 
 class AnonymousPath(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

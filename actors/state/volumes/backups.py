@@ -11,6 +11,7 @@ from ..tables.volume_places import tell_engines
 from ..values.changes import Change
 from ..values.commands import CancelBackupJob, EndBackupJob, StartBackupJob
 from ..values.records import Outcome, Refused
+from ..values.releases import ReleaseBackup
 from ..values.volume_backups import IN_TRIAL
 from .backed_up import backed_up
 from .restores import check_rests, end_restore
@@ -36,7 +37,9 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
     else:
         engine = nodes.engine_of(nodes.known(command.node).number)
     prepares = tables.rules >= Rules.BACKUPS_HAVE_STEPS and command.kind == "backup" and bool(known[name].before)
-    job = BackupJob(id=change.index, kind=command.kind, engine=engine, step="before" if prepares else "")
+    job = BackupJob(id=change.index, kind=command.kind, engine=engine, release=command.release)
+    if prepares:
+        job = msgspec.structs.replace(job, step="copy" if command.skips_before else "before")
     tables.backups[name] = msgspec.structs.replace(record, handled_ms=command.handled_ms or record.handled_ms, job=job)
     tell_engines(tables, change, engine)
     return Outcome(services=True)
@@ -78,14 +81,19 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
         record = msgspec.structs.replace(record, snapshots=snapshots, unlisted=unlisted, must_list=False)
     if job.kind == "restore":
         return end_restore(tables, change, record, job, command)
+    if job.release:
+        tables.releases.record_backup(_describe_result(job, command))
     if job.kind == "check":
         if tables.rules >= Rules.CHECKS_ARE_REMEMBERED:
             record = msgspec.structs.replace(record, passed_before_ms=record.passed_ms)
         record = msgspec.structs.replace(record, checked_ms=command.now_ms, check_problem=problem)
+    elif job.release and job.is_cancelled:
+        pass  # The release has its own warning, and the repository may be well.
     elif job.kind == "backup" or problem:
         record = msgspec.structs.replace(record, problem=problem)
     if job.kind == "backup" and not problem:
-        record = msgspec.structs.replace(record, empty=command.empty, cleanup_problem=command.cleanup_problem)
+        cleanup_problem = record.cleanup_problem if job.release else command.cleanup_problem  # It deletes nothing.
+        record = msgspec.structs.replace(record, empty=command.empty, cleanup_problem=cleanup_problem)
     tables.backups[command.volume] = msgspec.structs.replace(record, job=None, ended_ms=command.now_ms)
     is_repeated = has_steps and job.kind == "list" and problem == was_problem
     if problem and not is_repeated:
@@ -95,6 +103,14 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
         change.emit("volume-backup", volume=command.volume)
     tell_engines(tables, change, job.engine)
     return Outcome(services=True)
+
+
+def _describe_result(job: BackupJob, command: EndBackupJob) -> ReleaseBackup:
+    made = [one for one in command.snapshots or () if one.release == job.release]
+    if command.problem or not made:
+        problem = command.problem or "the repository does not list it"
+        return ReleaseBackup(volume=command.volume, state="failed", time_ms=command.now_ms, problem=problem)
+    return ReleaseBackup(volume=command.volume, state="made", snapshot=made[-1].id, time_ms=made[-1].time_ms)
 
 
 def cancel_job(tables: ClusterTables, change: Change, command: CancelBackupJob) -> Outcome:

@@ -64,13 +64,19 @@ def _list_needed(services: ServiceTable) -> list[Service]:
 def _find_data(services: ServiceTable, job: Service) -> set[str]:
     """Find the volumes that a job may change: its own, and those of all services that it depends on. If there are none,
     it may connect to any service of its stack."""
-    reached = [job]
-    for service in reached:
-        others = filter(None, map(services.find, service.spec.depends_on))
-        reached += [other for other in others if all(other is not known for known in reached)]
+    reached = list_with_dependencies(services, job)
     if not any(service.volumes for service in reached):
         reached = list(services.of_stack(job.stack))
     return {name for service in reached for name in service.volumes}
+
+
+def list_with_dependencies(services: ServiceTable, first: Service) -> list[Service]:
+    """List a service, and all that it depends on, directly or not."""
+    reached = [first]
+    for service in reached:
+        others = filter(None, map(services.find, service.spec.depends_on))
+        reached += [other for other in others if all(other is not known for known in reached)]
+    return reached
 
 
 def _waits_for_any(service: Service, jobs: Collection[str]) -> bool:

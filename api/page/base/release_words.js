@@ -25,3 +25,16 @@ export function releaseSentence({stack, release, restores, commit, changes, imag
   const details = [restores && `rollback to ${restores}`, ...groupChanges(described, stack), commit && `commit ${shortCommit(commit)}`].filter(Boolean);
   return `Release ${release} of ${stack}${details.length ? ` (${details.join('; ')})` : ''}`;
 }
+
+/** A backup before a release. */
+export function describeBackup({volume, state, id, problem}) {
+  if (state === 'made') return `${volume} was backed up first, as ${id}`;
+  return state === 'failed' ? `${volume} was not backed up first: ${problem}` : `${volume} is being backed up first`;
+}
+
+/** How to get back the data that undone releases may have damaged. */
+export function restoreAdvice({undoing_backups: backups = []}) {
+  const lines = backups.map(({volume, release, command, problem}) => (command ? `If ${volume} is damaged, restore its backup from before release ${release} afterwards: ${command}`
+    : `${volume} has no backup from before release ${release}: ${problem}`));
+  return backups.some(({command}) => command) ? [...lines, 'Later writes are then only in the replaced data.'] : lines;
+}

@@ -6,7 +6,7 @@ import {Listing} from './listing.js';
 import {ask} from '../base/rest.js';
 import {cell, heading, row, sheet, titled} from './sheet.js';
 import {stateMark} from '../services/states.js';
-import {groupChanges, outcomeOf, shortCommit} from '../base/release_words.js';
+import {describeBackup, groupChanges, outcomeOf, shortCommit} from '../base/release_words.js';
 import {age} from '../base/words.js';
 
 const COLUMNS = [['what', 'Release'], ['who', 'Deployed'], ['changed', 'Changes'], ['how', 'Outcome'], ['buttons', 'Actions']];
@@ -46,13 +46,14 @@ export class Releases {
       sheet('releases', COLUMNS, releases.map(release => this.#row(release)))];
   }
 
-  #row({number, age_s: since, author, commit, changes, outcome, restores}) {
+  #row({number, age_s: since, author, commit, changes, outcome, restores, backups = []}) {
     const app = this.#app, mark = outcomeOf(outcome), onclick = () => app.ask.rollBackStack(this.#stack, number);
     return row(number, '',
       heading(`Release ${number}`, restores != null && (restores ? `rollback to ${restores}` : 'rollback')),
       titled('who', 'Deployed', [since != null && `${age(since)} ago`, author && `by ${author}`].filter(Boolean).join(' '),
         commit && h('small', {title: commit}, `commit ${shortCommit(commit)}`)),
-      titled('changed', 'Changes', groupChanges(changes, this.#stack).map(line => h('div', null, line))),
+      titled('changed', 'Changes', groupChanges(changes, this.#stack).map(line => h('div', null, line)),
+        backups.map(backup => h('small', null, describeBackup(backup)))),
       cell('how', stateMark(mark), number === this.#target && h('small', null, 'a rollback returns here')),
       cell('buttons', h('button', changing(app, {'data-key': 'r', 'aria-label': `Roll back to release ${number}`, onclick}, this.#stack), 'Roll back…')));
   }

@@ -17,8 +17,8 @@ export async function restoreQuestion({actions, cluster}, {name, pool, services}
   const hosts = optionsOf(machines.filter(machine => machine.is_reachable && (machine === own || machine.availability === 'active')), machines);
   if (!hosts.length) throw new Error(`No host can take ${name} at the moment.`);
   const dateOf = time => new Date(time).toLocaleString(undefined, {dateStyle: 'medium', timeStyle: 'medium'});
-  const textOf = ({age_s: since, is_empty: isEmpty, is_replaced: isReplaced, lacks, size_mib: size, time}) =>
-    [dateOf(time), since != null && `${age(since)} old`, isEmpty ? 'empty' : size != null && bytes(size), lacks && 'incomplete', isReplaced && 'replaced by a restore'].filter(Boolean).join(' · ');
+  const textOf = ({age_s: since, is_empty: isEmpty, is_replaced: isReplaced, lacks, release, size_mib: size, time}) =>
+    [dateOf(time), since != null && `${age(since)} old`, isEmpty ? 'empty' : size != null && bytes(size), lacks && 'incomplete', release && `before release ${release}`, isReplaced && 'replaced by a restore'].filter(Boolean).join(' · ');
   const lacksOf = id => backups.find(backup => backup.id === id).lacks;
   const linesFor = (id, node, present) => [
     `Everything written since ${dateOf(backups.find(backup => backup.id === id).time)} will be missing from the volume.`,

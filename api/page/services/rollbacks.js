@@ -1,6 +1,6 @@
 // The questions before a rollback. The server chooses where it goes, and says what that changes.
 
-import {groupChanges, outcomeOf} from '../base/release_words.js';
+import {groupChanges, outcomeOf, restoreAdvice} from '../base/release_words.js';
 import {ask} from '../base/rest.js';
 import {difference, imageChange, versionsOf} from './versions.js';
 import {age} from '../base/words.js';
@@ -29,7 +29,7 @@ export async function stackRollback({actions, cluster}, stack, release) {
     lines: [...lines, ...risks, ...dangers.map(({sentence}) => sentence),
       ...kept.map(name => `${name} stays as it is, because no earlier version of it has worked.`),
       ...expired.map(name => `${name} cannot return, because it was removed more than seven days ago.`),
-      'The data in volumes is not rolled back. Domains keep their passwords and address lists.'],
+      'The data in volumes is not rolled back. Domains keep their passwords and address lists.', ...restoreAdvice(plan)],
     confirm: `Roll back ${stack}${risks.length ? ' anyway' : ''}`, isDanger: risks.length > 0, requests: [actions.rollBackStack(stack, plan.version, bodyFor(plan, release))],
   };
 }
@@ -46,7 +46,7 @@ export async function serviceRollback({actions, cluster}, name) {
   const linesFor = value => {
     const version = value === CHOSEN ? chosen : others.find(other => other.version === Number(value));
     const lines = version ? difference(service.spec, version.spec, ['replicas', 'force_update']) : linesOf(plan, service.stack);
-    return [version && imageChange(service, version), ...lines, ...(value === CHOSEN ? plan.risks ?? [] : [])];
+    return [version && imageChange(service, version), ...lines, ...(value === CHOSEN ? [...plan.risks ?? [], ...restoreAdvice(plan)] : [])];
   };
   return {title: `Roll ${name} back?`, fields: [{label: 'Version', options, value: CHOSEN}], isCode: true, confirm: `Roll back ${name}`, linesFor,
     requestsFor: value => [actions.rollBack(name, service.version, value === CHOSEN ? bodyFor(plan) : {to_version: Number(value)})]};

@@ -31,6 +31,7 @@ _DEPLOYMENT_OPTIONS = (
         metavar="IMAGE",
         help="Image for --import-data; it needs tar.",
     ),
+    click.option("--no-backup", "skips_backup", is_flag=True, help="Do not back up volumes before the release."),
     click.option("-y", "--yes", "is_agreed", is_flag=True, help="Answer yes to all questions."),
 )
 

@@ -15,6 +15,7 @@ from ...client.lookups import find_service, find_stack
 from ...client.short_names import full_service_name
 from ...errors import Invalid
 from ...output.printing import Answer, Column, Rows, Table
+from ...output.release_backups import summarize_backups
 from ...output.release_words import group_changes, shorten_commit
 from ..options import with_selection
 from ..selection import Selection, require_project_name
@@ -32,12 +33,16 @@ def _lay_out(answer: Answer) -> Iterator[Rows | str]:
             parts.insert(0, f"rollback to {release['restores']}" if release["restores"] else "rollback")
         return "; ".join(parts) or "keeps what the release before has left"
 
+    backups: Column[ReleaseView] = Column("backup before", lambda one: summarize_backups(one.get("backups", ())))
+    has_backups = any("backups" in release for release in answer["results"])
+
     table: Table[ReleaseView] = Table(
         Column("release", "number"),
         Column("age", lambda release: span(release["age_s"]) if "age_s" in release else ""),
         Column("author", "author"),
         Column("commit", lambda release: shorten_commit(release.get("commit", ""))),
         Column("outcome", lambda release: _OUTCOMES.get(release["outcome"], release["outcome"])),
+        *([backups] if has_backups else []),
         Column("changes", describe_changes, is_note=True),
         Column("images", "images", is_wide=True, is_note=True),
     )

@@ -16,6 +16,7 @@ from ...client.lookups import current_project, find_service, find_stack
 from ...client.short_names import name_in_project
 from ...errors import Failed, Invalid
 from ...output.printing import Answer
+from ...output.release_backups import echo_restore_advice
 from ...output.release_words import group_changes
 from ...output.rollout import follow, follow_services, wait_options, with_wait
 from ..dangers import echo_dangers, is_attended
@@ -61,6 +62,7 @@ def rollback(
     from `raftyard releases`, as in `raftyard rollback 7`.
 
     The data in volumes is not rolled back, and neither are your files, so the next `raftyard up` deploys them again.
+    If the data was backed up before the undone releases, this prints the command that restores it.
     A second rollback continues the first until that has succeeded, and then undoes it.
     """
     selection, to_release = _split_release(client, selection)
@@ -141,15 +143,19 @@ def _roll_back_stack(client: Client, name: str, version: int | None, options: Ro
     plan = client.ask("GET", path, to_release=options.to_release)
     _echo_plan(f"stack {name}", plan, name)
     if options.is_dry_run:
+        echo_restore_advice(plan.get("undoing_backups", ()), is_rolled_back=False)
         return
     _confirm_risks([plan], options)
     deployed = client.ask(
         "POST", path, _make_body(plan, options), version=plan["version"] if version is None else version
     )
     if options.wait_s is not None and (code := follow(client, cast("StackDetail", deployed), options.wait_s)):
+        # The earlier release may only work with the earlier data.
+        echo_restore_advice(plan.get("undoing_backups", ()), is_rolled_back=True, err=True)
         raise click.exceptions.Exit(code)
     number = f"release {deployed['release']}" if "release" in deployed else f"version {deployed['version']}"
     click.echo(f"stack {name} rolled back, now at {number}")
+    echo_restore_advice(plan.get("undoing_backups", ()), is_rolled_back=True)
 
 
 def roll_back_services(client: Client, names: Sequence[str], options: RollbackOptions) -> None:
@@ -174,8 +180,12 @@ def roll_back_services(client: Client, names: Sequence[str], options: RollbackOp
         if not plan:
             _echo_target(service)
         changed.append(service)
+    code = 0 if options.wait_s is None else follow_services(client, changed, options.wait_s)
+    backups = [backup for service in changed for backup in service.get("rollback", {}).get("undoing_backups", ())]
+    backups.sort(key=lambda backup: -backup["release"])  # The oldest one of each volume remains.
+    echo_restore_advice([*{backup["volume"]: backup for backup in backups}.values()], is_rolled_back=True)
     if options.wait_s is not None:
-        raise click.exceptions.Exit(follow_services(client, changed, options.wait_s))
+        raise click.exceptions.Exit(code)
 
 
 def _make_body(plan: Answer, options: RollbackOptions) -> Answer | None:

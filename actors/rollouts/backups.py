@@ -1,0 +1,32 @@
+"""Adds the backups before a release to the verdict on it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ..responses import ProblemView, ReleaseBackupView, RolloutView
+from .facts import RolloutFacts
+
+
+def add_backups(view: RolloutView, services: Iterable[RolloutFacts | None]) -> None:
+    """A backup that has failed is only a warning. After a failure, name the backups that undo the release."""
+    for facts in services:
+        if facts is None or "backups" not in facts:
+            continue
+        own, undoing = facts["backups"]["own"], facts["backups"]["undoing"]
+        if own:
+            view["backups"] = [*view.get("backups", ()), *own]
+            view["problems"] += [_warn_of_failure(backup) for backup in own if backup["state"] == "failed"]
+        if undoing and view["state"] == "failed":
+            view["undoing_backups"] = [*view.get("undoing_backups", ()), *undoing]
+
+
+def _warn_of_failure(backup: ReleaseBackupView) -> ProblemView:
+    return {
+        "kind": "release-backup-failed",
+        "severity": "warning",
+        "sentence": f"Release {backup['release']} went ahead without a backup of {backup['volume']}.",
+        "reason": f"The backup failed: {backup.get('problem', '').rstrip('.')}.",
+        "command": "",
+        "about": f"{backup['volume']} before release {backup['release']}",
+    }

@@ -1,0 +1,113 @@
+"""Which volumes are backed up before a release, and which backups undo it. The log only gets the results, so this file
+can change without new log rules."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from itertools import takewhile
+
+from ..specs.service import ServiceSpec
+from ..specs.volumes import is_among
+from ..tables.cluster_tables import ClusterTables
+from ..tables.releases import ReleaseHistory, Subject, subject_of
+from ..tables.services import Service
+from ..values.releases import BackupWait, Release, ReleaseBackup
+from ..volumes.backed_up import BackedUp, backed_up
+from ..volumes.undone_jobs import list_with_dependencies
+from .reading import Timeline
+
+DEFAULT_WITHIN_S = 60.0
+"""The time for the backups of a release whose caller has not stated a limit."""
+
+
+def list_endangered(tables: ClusterTables, subject: Subject, wait: BackupWait) -> list[BackedUp]:
+    """List the volumes with backups that the waiting services may change in a new way."""
+    history = tables.releases.histories[subject]
+    candidates = [one for one in backed_up(tables.services) if _belongs_to(tables, subject, one)]
+    endangered: list[BackedUp] = []
+    for name in wait.services:
+        service = tables.services.find(name)
+        if service is None or not service.awaits_backup:
+            continue
+        if service.spec.is_job:
+            # Any job may be a migration, and may connect to a database that it does not name.
+            endangered += _select_reached(tables, service, candidates) or candidates
+        elif _has_new_program(tables, history, service):  # Applications also migrate when they start.
+            endangered += _select_reached(tables, service, candidates)
+    return [one for one in candidates if one in endangered and one.settings.before_release and _has_data(tables, one)]
+
+
+def _select_reached(tables: ClusterTables, service: Service, candidates: list[BackedUp]) -> list[BackedUp]:
+    names = tuple([name for other in list_with_dependencies(tables.services, service) for name in other.volumes])
+    return [one for one in candidates if is_among(one.volume, names)]
+
+
+def _has_new_program(tables: ClusterTables, history: ReleaseHistory, service: Service) -> bool:
+    """Compare a service with what runs, or else with its version before."""
+    images = dict(service.images)
+    templates = tables.replicas_of(service).version_numbers()
+    former = [(service.template_at(template), images.get(template, "")) for template in templates]
+    if not former:
+        former = [(version.spec, version.image) for version in history.versions[service.name][-2:-1]]
+    return not former or any(_runs_other_program(service, spec, image) for spec, image in former)
+
+
+def _runs_other_program(service: Service, spec: ServiceSpec, image: str) -> bool:
+    if image:
+        return image != service.next_image  # One that no host has resolved yet may be new.
+    if spec.image or service.spec.image:
+        return (spec.image, spec.force_update) != (service.spec.image, service.spec.force_update)
+    return spec.command != service.spec.command  # A process has no image.
+
+
+def _belongs_to(tables: ClusterTables, subject: Subject, one: BackedUp) -> bool:
+    owner = tables.services.known(one.service)
+    return subject_of(owner.stack, owner.name) == subject
+
+
+def _has_data(tables: ClusterTables, one: BackedUp) -> bool:
+    """A volume that is new, or waits for a restore, has nothing to lose."""
+    return bool(tables.volumes.copies(one.volume)) and one.volume not in tables.volumes.without_data
+
+
+def list_kept_snapshots(tables: ClusterTables, volume: str) -> tuple[str, ...]:
+    """List the backups of a volume that belong to a listed release."""
+    releases = [release for history in tables.releases.histories.values() for release in history.releases]
+    ids = [backup.snapshot for release in releases for backup in release.backups if backup.volume == volume]
+    return tuple([id for id in dict.fromkeys(ids) if id])
+
+
+def list_failed_releases(timeline: Timeline) -> list[Release]:
+    """List the newest release and those before it, back to the last one that worked or was a rollback."""
+    *earlier, newest = timeline.releases
+
+    def has_failed(release: Release) -> bool:
+        return release.restores is None and timeline.judge_release(release) != "worked"
+
+    return [*reversed([*takewhile(has_failed, reversed(earlier))]), newest]
+
+
+def list_undone_releases(timeline: Timeline, target: int, services: Collection[str]) -> list[Release]:
+    """List the releases of these services that a rollback undoes, unless an earlier one has undone them already."""
+    undone: list[Release] = []
+    for release in timeline.releases:
+        is_return = release.restores == target and not release.restores_one_service
+        if release.number <= target or (is_return and timeline.judge_release(release) == "worked"):
+            undone = []
+        elif any(name in services for name in release.changes):
+            undone.append(release)
+    return undone
+
+
+def choose_undoing_backups(tables: ClusterTables, undone: Iterable[Release]) -> list[tuple[int, ReleaseBackup]]:
+    """Choose for each volume the backup from before the oldest of these releases, and return it with that release.
+    Later ones may contain the damage. If a user has restored the volume since, that data is the new beginning."""
+    chosen: dict[str, tuple[int, ReleaseBackup]] = {}
+    for release in undone:
+        for backup in release.backups:
+            record, known = tables.backups.get(backup.volume), chosen.get(backup.volume)
+            restored_ms = 0 if record is None else record.restored_ms
+            is_superseded = known is not None and known[1].time_ms < restored_ms < backup.time_ms
+            if backup.has_ended and (known is None or is_superseded):
+                chosen[backup.volume] = release.number, backup
+    return [*chosen.values()]

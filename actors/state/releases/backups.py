@@ -1,0 +1,130 @@
+"""Lets a release wait while its data is backed up.
+
+A deployment that allows time for it holds back every service that it has changed, if the stack has backups. The
+previous release serves meanwhile. That is all that `apply` decides: the leader says which volumes are backed up, if
+any, and when the wait is over (`leader/volumes/release_backups.py`). The results become part of the release.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from ..specs.service import is_temporary
+from ..tables.cluster_tables import ClusterTables, Handlers
+from ..tables.releases import ReleaseHistory, Subject, subject_of
+from ..tables.services import Service, is_completed
+from ..values import commands as c
+from ..values.changes import Change
+from ..values.records import Outcome, Refused
+from ..values.releases import BackupWait, ReleaseBackup
+from ..volumes.backups import cancel_job, start_job
+
+SKIPPED = "a later change did not wait for it"
+
+
+def review_wait(
+    tables: ClusterTables, change: Change, command: c.Command, subject: Subject, services: list[Service]
+) -> None:
+    """Hold back or let go the services of an entry whose release has just been recorded."""
+    history = tables.releases.histories[subject]
+    if isinstance(command, c.RestoreRelease):
+        history.backup_within_s = 0.0
+        _let_go(tables, change, subject, services)
+        return
+    if isinstance(command, c.PutStack | c.PutService) and command.backup_within_s is not None:
+        history.backup_within_s, deployed_at = command.backup_within_s, change.index
+        if subject in tables.releases.backup_waits:
+            # The deployment may also have returned to what still runs.
+            unchanged = [service for service in services if _has_started(tables, service)]
+            _let_go(tables, change, subject, unchanged if command.backup_within_s else services)
+    elif isinstance(command, c.Observe):
+        deployed_at = history.last_change.index  # A host has found an image that this deployment asked for.
+    else:
+        return
+    # A first release has none to return to.
+    is_released = len(history.releases) > 1 and history.releases[-1].origin.index == deployed_at
+    if not (is_released and history.backup_within_s and _has_backups(tables, subject)):
+        return
+    if changed := [service for service in services if _has_new_version(tables, change, service)]:
+        _hold(tables, change, subject, history, changed)
+
+
+def _has_backups(tables: ClusterTables, subject: Subject) -> bool:
+    own = [service for service in tables.services.backed_up() if subject_of(service.stack, service.name) == subject]
+    return any(settings.before_release for service in own for settings in service.spec.backups)
+
+
+def _has_new_version(tables: ClusterTables, change: Change, service: Service) -> bool:
+    """Check whether this entry has given a service a version that has yet to start."""
+    if service.updated_index != change.index or service.spec.is_cron or is_temporary(service.spec):
+        return False
+    return bool(service.replicas or service.spec.is_global) and not _has_started(tables, service)
+
+
+def _has_started(tables: ClusterTables, service: Service) -> bool:
+    return is_completed(service) or bool(tables.replicas_of(service).of_version(service.template))
+
+
+def _hold(
+    tables: ClusterTables, change: Change, subject: Subject, history: ReleaseHistory, services: list[Service]
+) -> None:
+    """A release that overtakes a waiting one shares its backups, because that one has touched nothing yet."""
+    newest = history.releases[-1]
+    wait = tables.releases.backup_waits.get(subject) or BackupWait(release=newest.number, backups=newest.backups)
+    names = tuple(dict.fromkeys([*wait.services, *[service.name for service in services]]))
+    for service in services:
+        service.awaits_backup = True
+    wait = replace(wait, index=change.index, services=names, within_s=history.backup_within_s)
+    tables.releases.store_wait(subject, wait)
+
+
+def _let_go(tables: ClusterTables, change: Change, subject: Subject, services: list[Service]) -> None:
+    wait = tables.releases.backup_waits.get(subject)
+    if wait is None:
+        return
+    for service in services:
+        service.awaits_backup = False
+    if not any(service.awaits_backup for service in _find_services(tables, wait.services)):
+        _end_wait(tables, change, subject, SKIPPED)
+
+
+def decide(tables: ClusterTables, change: Change, command: c.DecideReleaseBackups) -> Outcome:
+    """Carry out the leader's next step for a release that waits."""
+    subject = subject_of(command.stack, command.service)
+    wait = tables.releases.backup_waits.get(subject)
+    if wait is None or wait.index != command.index:
+        return Outcome(duplicate=True)
+    backups = {backup.volume: backup for backup in (*wait.backups, *command.backups)}
+    for start in command.starts:
+        try:
+            start_job(tables, change, start)
+            backups[start.volume] = ReleaseBackup(volume=start.volume, state="running")
+        except Refused as refusal:
+            backups[start.volume] = ReleaseBackup(volume=start.volume, state="failed", problem=refusal.outcome.reason)
+    tables.releases.store_wait(subject, replace(wait, until_ms=command.until_ms, backups=tuple(backups.values())))
+    if command.is_over:
+        _end_wait(tables, change, subject, command.problem)
+    return Outcome(services=True)
+
+
+def _end_wait(tables: ClusterTables, change: Change, subject: Subject, problem: str) -> None:
+    """Let all services start. Backups that have not ended are cancelled, and have failed with this problem."""
+    wait, backups = tables.releases.backup_waits[subject], []
+    for backup in wait.backups:
+        record = tables.backups.get(backup.volume)
+        if backup.state == "running" and record is not None and record.job is not None and record.job.release:
+            cancel_job(tables, change, c.CancelBackupJob(volume=backup.volume))
+        backups.append(backup if backup.has_ended else replace(backup, state="failed", problem=problem))
+    tables.releases.store_wait(subject, replace(wait, backups=tuple(backups)))
+    del tables.releases.backup_waits[subject]
+    for service in _find_services(tables, wait.services):
+        service.awaits_backup = False
+
+
+def _find_services(tables: ClusterTables, names: Iterable[str]) -> list[Service]:
+    return [service for name in names if (service := tables.services.find(name)) is not None]
+
+
+HANDLERS: Handlers = {c.DecideReleaseBackups: decide}

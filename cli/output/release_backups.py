@@ -1,0 +1,49 @@
+"""Words for the backups before releases."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
+
+import click
+
+from raftyard.actors.parsing.printable import printable
+from raftyard.actors.problems.words import span
+
+from ..wrapping import echo_wrapped
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import ReleaseBackupView
+
+
+def describe_progress(backup: ReleaseBackupView) -> str:
+    """Say how far a backup is, in words that follow the name of its volume."""
+    if backup["state"] == "made":
+        return f"backed up as {backup['id']}"
+    if backup["state"] == "failed":
+        return "not backed up"
+    doing = "backing up" if backup["state"] == "running" else "waiting for its backup"
+    return doing + (f" (at most {backup['within_s']:g} s)" if "within_s" in backup else "")
+
+
+def summarize_backups(backups: Iterable[ReleaseBackupView]) -> str:
+    """`shop_data 4f2a9c1e, shop_files failed`"""
+    return ", ".join([f"{backup['volume']} {backup.get('id', backup['state'])}" for backup in backups])
+
+
+def echo_restore_advice(backups: Sequence[ReleaseBackupView], *, is_rolled_back: bool, err: bool = False) -> None:
+    """Print how to get the data back that undone releases may have damaged."""
+    for backup in backups:
+        if "command" not in backup:
+            missing = f"{backup['volume']} has no backup from before release {backup['release']}"
+            echo_wrapped(printable(f"{missing}: {backup.get('problem', '')}"), err=err)
+    made = [backup for backup in backups if "command" in backup]
+    if not made:
+        return
+    oldest = min(made, key=lambda backup: backup["release"])
+    age = f" ({span(oldest['age_s'])} old)" if "age_s" in oldest else ""
+    when = "restore" if is_rolled_back else "go back first, and then restore"
+    echo_wrapped(f"If the data is damaged, {when} the backup from before release {oldest['release']}{age}:", err=err)
+    for backup in made:
+        click.echo(f"  {printable(backup['command'])}", err=err)
+    echo_wrapped("Later writes are then only in the replaced data, which is backed up first.", err=err)

@@ -1,0 +1,286 @@
+"""A release waits for a backup of the data that it may change, but never fails because of it."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from copied_shop import copied_shop
+from database_hosts import BACKUP, DatabaseHosts
+from engine_yard import EngineYard
+
+from raftyard.actors.messages import Author
+from raftyard.actors.requests import (
+    BackUpVolume,
+    ChangeService,
+    ChangeStack,
+    DescribeHealth,
+    DescribeReleases,
+    DescribeRollout,
+    DescribeStackRollback,
+    DescribeVolumeBackups,
+    RestartService,
+    RestoreVolume,
+    RollBackStack,
+)
+from raftyard.actors.state.machine import ClusterState
+
+SLOW_S = 8
+
+
+def job(image: str, exit_code: int = 0) -> dict[str, Any]:
+    ending = {"simulate": {"run_s": 0.2, "exit_code": exit_code}}
+    return {"image": image, "restart": "no", "depends_on": ["db"], "x-raftyard": ending}
+
+
+def document(*, backup: Any = None, **changed: Any) -> dict[str, Any]:
+    web = {"image": "web:1", "depends_on": {"migrate": {"condition": "service_completed_successfully"}}}
+    db = {"image": "db:1", "volumes": ["data:/data"]}
+    services = {"db": db, "migrate": job("migrate:1"), "web": web, "static": {"image": "static:1"}}
+    for name in services | changed:
+        services[name] = {"restart": "always"} | services.get(name, {}) | changed.get(name, {})
+    volumes = {"data": {"x-raftyard": {"backup": BACKUP | (backup or {})}}}
+    return {"services": services, "volumes": volumes, "x-raftyard": {"like_compose": True}}
+
+
+class Shop(EngineYard):
+    def deploy(self, within_s: float | None = None, by: Author = Author(), **changed: Any) -> None:  # noqa: B008
+        self.ask(ChangeStack(stack="shop", body=document(**changed), backup_within_s=within_s, by=by))
+
+    def release(self, **changed: Any) -> Any:
+        self.deploy(**changed)
+        return self.finish()
+
+    def verdict(self) -> Any:
+        return self.ask(DescribeRollout(stack="shop"))
+
+    def finish(self, within_s: float = 40) -> Any:
+        return self.until(lambda: (verdict := self.verdict())["is_final"] and verdict, within_s, step_s=0.25)
+
+    def images(self) -> list[str]:
+        running = [one.wanted for one in self.engine._replicas.values() if one.state == "running"]
+        return sorted(one.spec.image for one in running)
+
+    def backups(self) -> list[Any]:
+        return self.ask(DescribeVolumeBackups(volume="shop_data"))["results"]
+
+    def back_up(self) -> None:
+        self.ask(BackUpVolume(volume="shop_data"))
+        self.until(lambda: not self.ask(DescribeVolumeBackups(volume="shop_data"))["under_way"])
+
+    def slow_down(self, kind: str = "backup", seconds: float = SLOW_S) -> None:
+        self.engine.volumes.repositories.takes_s[kind] = seconds
+
+
+OLD = ["db:1", "static:1", "web:1"]
+
+
+@pytest.fixture
+def shop() -> Iterator[Shop]:
+    with Shop(nodes=1) as shop:
+        shop.engine.volumes.repositories.epoch_ns = shop.system.wall_ns
+        assert shop.release()["state"] == "succeeded"
+        assert shop.backups() == []
+        yield shop
+
+
+@pytest.mark.parametrize(
+    "changed",
+    [
+        {"migrate": job("migrate:2")},
+        {"migrate": {"command": "other"}},
+        {"web": {"image": "web:2"}},
+        {"db": {"image": "db:2"}},
+        {"worker": {"image": "worker:1", "depends_on": ["db"]}},
+        {"static": {"pre_start": [{"command": "migrate"}]}},
+    ],
+    ids=["job", "job's command", "dependent", "owner", "new service", "step"],
+)
+def test_nothing_new_starts_before_the_backup_has_ended(shop: Shop, changed: Any) -> None:
+    shop.slow_down()
+    starts = len(shop.engine.starts)
+    shop.deploy(**changed, by=Author(name="ci", stacks=("shop",)))
+    shop.run(SLOW_S - 1)
+    assert (len(shop.engine.starts), shop.images()) == (starts, OLD)
+    assert shop.verdict()["backups"] == [{"volume": "shop_data", "release": 2, "state": "running", "within_s": 60}]
+    verdict = shop.finish()
+    [made] = shop.backups()
+    assert (verdict["state"], verdict["backups"][0]["id"], made["release"]) == ("succeeded", made["id"], 2)
+    assert len(shop.engine.starts) > starts
+
+
+@pytest.mark.parametrize(
+    "changed",
+    [
+        {"web": {"environment": ["A=1"]}},
+        {"static": {"image": "static:2"}},
+        {"web": {"deploy": {"replicas": 3}}},
+        {"migrate": job("migrate:2"), "within_s": 0},
+        {"migrate": job("migrate:2"), "backup": {"before_release": False}},
+    ],
+    ids=["variable", "unrelated image", "scaling", "skipped", "turned off"],
+)
+def test_other_changes_make_no_backup(shop: Shop, changed: Any) -> None:
+    verdict = shop.release(**changed)
+    assert (verdict["state"], verdict.get("backups"), shop.backups()) == ("succeeded", None, [])
+
+
+def test_a_newer_image_with_the_same_tag_waits_too(shop: Shop) -> None:
+    shop.slow_down()
+    shop.engine.images.registry.publish("web:1")
+    starts = len(shop.engine.starts)
+    shop.ask(ChangeStack(stack="shop", body=document(), pull=True))
+    shop.run(SLOW_S - 1)
+    assert len(shop.engine.starts) == starts
+    assert shop.finish()["backups"][0]["state"] == "made"
+
+
+def test_a_single_service_waits_but_its_restart_and_rollback_do_not(shop: Shop) -> None:
+    shop.ask(ChangeService(service="shop_web", body={"image": "web:2"}, is_patch=True))
+    assert shop.finish()["backups"][0]["state"] == "made"
+    for request in RestartService(service="shop_db"), RollBackStack(stack="shop"):
+        shop.ask(request)
+        assert shop.finish()["state"] == "succeeded"
+    assert (len(shop.backups()), shop.images()) == (1, OLD)
+
+
+@pytest.mark.parametrize("slow", ["prepare", "backup"])
+def test_a_backup_or_its_dump_is_cancelled_after_its_time(shop: Shop, slow: str) -> None:
+    shop.slow_down(slow, 1_000)
+    shop.deploy(10, web={"image": "web:2"}, backup={"before": "dump"})
+    shop.run(9)
+    assert shop.images() == OLD
+    shop.until(lambda: "web:2" in shop.images(), 3)
+    verdict = shop.finish()
+    assert verdict["state"] == "succeeded"
+    [warning] = [problem for problem in verdict["problems"] if problem["kind"] == "release-backup-failed"]
+    assert warning["reason"] == "The backup failed: it did not end within 10 s."
+    shown = shop.ask(DescribeVolumeBackups(volume="shop_data"))
+    assert (shown["under_way"], shown["problem"], shown["results"]) == ("", "", [])
+
+
+def test_a_long_backup_fails_no_release(shop: Shop) -> None:
+    shop.slow_down(seconds=140)
+    shop.deploy(150, migrate=job("migrate:2"), web={"image": "web:2"}, worker={"image": "worker:1"})
+    for _ in range(13):
+        shop.run(10)
+        assert shop.verdict()["state"] == "in-progress"
+        assert [one for one in shop.ask(DescribeHealth())["problems"] if one["severity"] == "error"] == []
+    assert shop.finish()["state"] == "succeeded"
+
+
+def test_a_release_continues_at_once_if_its_backup_fails(shop: Shop) -> None:
+    shop.engine.volumes.repositories.problem = "connection refused"
+    shop.deploy(web={"image": "web:2"})
+    shop.until(lambda: "web:2" in shop.images(), 3)
+    assert shop.finish()["backups"][0]["problem"] == "connection refused"
+
+
+@pytest.mark.parametrize("is_rollback", [True, False])
+def test_a_rollback_or_a_deployment_without_a_backup_ends_the_wait(shop: Shop, is_rollback: bool) -> None:
+    shop.slow_down(seconds=1_000)
+    shop.deploy(web={"image": "web:2"})
+    shop.run(2)
+    if is_rollback:
+        shop.ask(RollBackStack(stack="shop"))
+    else:
+        shop.deploy(0, web={"image": "web:2"})
+    assert shop.finish(20)["state"] == "succeeded"
+    assert not shop.ask(DescribeVolumeBackups(volume="shop_data"))["under_way"]
+    assert shop.images()[-1] == ("web:1" if is_rollback else "web:2")
+
+
+def test_a_release_that_overtakes_another_shares_its_backup(shop: Shop) -> None:
+    shop.slow_down()
+    shop.deploy(web={"image": "web:2"})
+    shop.run(2)
+    assert shop.release(web={"image": "web:3"})["state"] == "succeeded"
+    [made], releases = shop.backups(), shop.ask(DescribeReleases(stack="shop"))["results"]
+    assert [release["backups"][0]["id"] for release in releases[:2]] == [made["id"]] * 2
+
+
+def test_the_wait_outlasts_the_server(shop: Shop) -> None:
+    shop.slow_down(seconds=20)
+    shop.deploy(web={"image": "web:2"})
+    shop.run(1)
+    copy = ClusterState()
+    copy.restore(shop.state().snapshot())
+    assert copy.backup_waits == shop.state().backup_waits != {}
+    shop.kill_program()
+    shop.start_program()
+    shop.run(5)
+    assert shop.images() == OLD
+    assert shop.finish()["backups"][0]["state"] == "made"
+
+
+def test_a_lost_replica_returns_with_its_old_image_meanwhile(shop: Shop) -> None:
+    shop.slow_down(seconds=30)
+    shop.deploy(web={"image": "web:2"})
+    shop.run(1)
+    shop.engine.kill(shop.system.now_ns, count=3)
+    shop.until(lambda: shop.images() != OLD)
+    shop.until(lambda: shop.images() == OLD, 20)
+    assert shop.verdict()["backups"][0]["state"] == "running"
+
+
+def test_a_backup_that_is_under_way_does_not_count_because_it_lacks_later_writes(shop: Shop) -> None:
+    shop.slow_down(seconds=3)
+    shop.ask(BackUpVolume(volume="shop_data"))
+    shop.release(web={"image": "web:2"})
+    assert [backup.get("release") for backup in shop.backups()] == [2, None]
+
+
+def test_failures_name_the_backup_from_before_the_first_of_them(shop: Shop) -> None:
+    shop.release(web={"image": "web:2"})
+    first = shop.release(migrate=job("migrate:2", 1), web={"image": "web:3"})
+    second = shop.release(migrate=job("migrate:3", 1), web={"image": "web:3"})
+    wanted = f"raftyard volume restore shop_data {first['backups'][0]['id']}"
+    for answer in first, second, shop.ask(DescribeStackRollback(stack="shop")):
+        assert [(one["release"], one["command"]) for one in answer["undoing_backups"]] == [(3, wanted)]
+    assert shop.ask(DescribeStackRollback(stack="shop", to_release=1))["undoing_backups"][0]["release"] == 2
+
+    shop.ask(RollBackStack(stack="shop"))
+    shop.finish()
+    assert "restored_from" not in shop.ask(DescribeVolumeBackups(volume="shop_data"))
+    shop.ask(RestoreVolume(volume="shop_data", snapshot=first["backups"][0]["id"]))
+    shop.run(10)
+    later = shop.release(migrate=job("migrate:4", 1), web={"image": "web:4"})
+    for answer in later, shop.ask(DescribeStackRollback(stack="shop")):
+        assert [one["release"] for one in answer["undoing_backups"]] == [6]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("keep", [{"last": 1}, {}])
+def test_they_stay_while_their_releases_are_listed_and_displace_no_others(shop: Shop, keep: Any) -> None:
+    for number in range(2, 14):
+        shop.release(web={"image": f"web:{number}"}, backup={"keep": keep})
+        if number == 2:
+            shop.back_up()
+    assert len(shop.backups()) == 13
+    shop.back_up()
+    listed = [backup.get("release") for backup in shop.backups()]
+    assert listed == [None, *range(13, 3, -1), *([] if keep else [None] * 3)]
+
+
+@pytest.mark.slow
+def test_a_database_with_standbys_keeps_its_primary() -> None:
+    with DatabaseHosts() as hosts:
+        backup, web = {"pause": True}, {"image": "web:1", "depends_on": ["db"]}
+        primary, epoch = hosts.protect(backup=backup, more={"web": web}), hosts.database().group.epoch
+        hosts.repositories.takes_s["backup"] = 6
+        hosts.deploy(backup=backup, more={"web": web | {"image": "web:2"}})
+        hosts.soon(lambda: not hosts.state().backup_waits)
+        assert [backup.state for backup in hosts.state().newest_release("shop").backups] == ["made"]
+        assert (hosts.until_complete(), hosts.database().group.epoch) == (primary, epoch)
+
+
+@pytest.mark.slow
+def test_a_stack_with_copies_stays_on_its_host() -> None:
+    data = {"backup": BACKUP | {"pause": True}}
+    with copied_shop(data=data) as shop:
+        source = shop.source
+        shop.engine(source).volumes.repositories.takes_s["backup"] = 6
+        shop.deploy(data=data, db={"image": "db:2", "volumes": ["data:/data"]})
+        shop.until(lambda: not shop.state.backup_waits)
+        assert [backup.state for backup in shop.state.newest_release("shop").backups] == ["made"]
+        shop.sim.wait(15)
+        assert (shop.source, shop.is_running(), shop.is_protected()) == (source, True, True)
