@@ -38,6 +38,7 @@ def web(*domains: dict | str, name: str = "web") -> dict:
     return {name: {"image": "web", "x-raftyard": {"domains": list(domains)}}}
 
 
+WIKI, MAILER = "sha256:" + "a" * 64, "sha256:" + "b" * 64
 GUARDED = {"name": "shop.test", "password": ["ann:secret"], "allow": ["10.0.0.0/8"]}
 OFFICE = {"name": "shop.test", "allow": ["10.0.0.0/8"]}
 
@@ -50,6 +51,8 @@ OFFICE = {"name": "shop.test", "allow": ["10.0.0.0/8"]}
         (db("data:/data"), web(), "service-removed data-left", "the volume shop_data is left behind"),
         (db("data:/data"), db("data:/data", name="pg"), "service-removed", "shop_db is removed"),
         (db("/data"), db("/data", name="pg"), "service-removed data-left starts-empty", "shop_pg starts empty"),
+        (db("/data", image=WIKI), db(name="mail", image=MAILER), "service-removed data-left", "after seven days"),
+        (db("/data", image=WIKI), db(name="pg", image=WIKI), "service-removed data-left starts-empty", "shop_pg"),
         (db("data:/data"), db("other:/data"), "data-left starts-empty", "shop_other replaces the volume shop_data"),
         (db("data:/data"), db("data:/date"), "starts-empty", "shop_db starts empty at /data"),
         (db("data:/data"), db("theirs:/data"), "data-left other-data", "continues with other data"),

@@ -59,3 +59,30 @@ def test_scaling_asks_before_it_adds_a_second_writer(visit, pictures):
             page.get_by_role("button", name="Scale anyway").click()
         assert served.client.service("shop_db")["replicas"] == 2
         page.close()
+
+
+def test_removing_a_service_names_the_volume_of_its_image(visit):
+    with served_simulation() as served:
+        served.client.ask("PUT", "services/db", {"image": "declares-volume"})
+        served.sleep(10)
+        page = visit(url=f"{served.url}/#0/services/db")
+        page.get_by_role("button", name="Remove…").click()
+        page.get_by_role("dialog").get_by_text("The data in /declared is deleted after seven days.").wait_for()
+        page.close()
+
+
+def test_the_plan_says_that_a_stack_without_the_line_is_interrupted_and_not_rolled_back(visit, pictures):
+    file = "services:\n  web:\n    image: web:1\n    ports: ['8080:80']\n"
+    with served_simulation() as served:
+        served.client.ask("PUT", "stacks/shop", {"document": file})
+        served.sleep(10)
+        page = visit(url=f"{served.url}/#0/deploy/shop")
+        page.get_by_role("button", name="Deploy shop", exact=True).wait_for()
+
+        page.get_by_role("textbox", name="Compose file").fill(file.replace("web:1", "web:2"))
+
+        plan = page.get_by_label("plan")
+        assert "like_compose: true" in plan.get_by_text("It will be interrupted").inner_text()
+        assert "like_compose: true" in plan.get_by_text("A failed update is not rolled back").inner_text()
+        pictures(page, "interruption")
+        page.close()

@@ -172,3 +172,24 @@ def test_every_rule_catches_its_breach_and_lets_the_rest_pass() -> None:
         assert not [f"{path} may {source}" for source in sources if not breaches(path, source)]
     for path, sources in GOOD.items():
         assert not [text for source in sources for text in breaches(path, source)]
+
+
+FREE_CHOICES = """
+    releases.choice  releases.plans  releases.wording
+    specs.service_data  specs.database_files  specs.database_images  older_rollbacks.shared_databases
+"""
+ONLY_ANSWER = ("queries/", "services/volume_sharing.py")
+"""The latter only uses databases for the assignments of hosts, which are not part of the state."""
+
+
+@pytest.mark.slow
+def test_what_may_change_without_new_rules_is_not_used_to_apply_entries() -> None:
+    free = tuple(f"raftyard.actors.state.{name}" for name in FREE_CHOICES.split())
+    users = set()
+    for file in (ROOT / "actors/state").rglob("*.py"):
+        path = file.relative_to(ROOT).as_posix()
+        if any(is_in(module, free) for module, _ in imports(path, file.read_text(encoding="utf-8"))):
+            users.add(path.removeprefix("actors/state/"))
+    users -= {f"{name.replace('.', '/')}.py" for name in FREE_CHOICES.split()}
+    assert "queries/releases.py" in users
+    assert not [user for user in users if not user.startswith(ONLY_ANSWER)], "decide this before the log"

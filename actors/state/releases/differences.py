@@ -1,4 +1,8 @@
-"""Names what differs between two versions of a service. Names are never secret, unlike values."""
+"""Names what differs between two versions of a service. Names are never secret, unlike values.
+
+Log entries depend on this file, so another result needs new rules. To improve the choice of a rollback, filter or
+extend the result in `plans.py` or `choice.py`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Gives the versions that a rollback restores the guards of the releases that it passes, with their owners."""
+"""Gives the versions that a rollback restores the guards of the releases that it passes, with their owners.
+
+Log entries depend on this file, so another result needs new rules. To improve the choice of a rollback, filter or
+extend the result in `plans.py` or `choice.py`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Reads a history of releases together with the services that exist now."""
+"""Reads a history of releases together with the services that exist now.
+
+Log entries depend on this file, so another result needs new rules. To improve the choice of a rollback, filter or
+extend the result in `plans.py` or `choice.py`.
+"""
 
 from __future__ import annotations
 

@@ -50,6 +50,7 @@ def why_needs_our_networks(specs: Mapping[str, ServiceSpec]) -> str:
         # Traefik follows containers by itself. Other neighbours may remember the address of the old one.
         is_routed = any(label.startswith("traefik.") for label in spec.container_labels)
         has_neighbours = not is_routed and (name in needed or not spec.ports)
+        # This is part of `apply`, so it keeps the rule that it has always had.
         if has_neighbours and spec.starts_first(spec.update) and not why_runs_once(spec, Owner(name)):
             return f"{name} starts first, so other services need an address that outlasts its containers"
     return ""
