@@ -130,6 +130,8 @@ def _replicas(
             is_name_rejected=template.is_name_rejected,
             awaits_lookup=template.awaits_lookup,
             must_reopen_ports=template.must_reopen_ports,
+            may_finish_start=template.may_finish_start,
+            is_last_attempt=template.is_last_attempt,
             port_aliases=template.port_aliases,
             is_spare=template.is_spare,
             has_data=data.is_written_to_disk,

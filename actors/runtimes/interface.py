@@ -83,6 +83,8 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     is_name_rejected: bool = False
     awaits_lookup: bool = False
     must_reopen_ports: bool = False
+    may_finish_start: bool = False
+    is_last_attempt: bool = False
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
     """For these, see `Template`."""
     is_spare: bool = False

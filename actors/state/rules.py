@@ -222,3 +222,6 @@ class Rules(IntEnum):
     """A service that leaves its stack can stay until the release has worked (`releases/departures.py`)."""
     RELEASES_WAIT_FOR_BACKUPS = 19
     """A deployment can hold its new versions back while volumes are backed up (`releases/backups.py`)."""
+    RUNNING_JOBS_FINISH = 19
+    """A job that has started is only replaced or removed after its end, unless a user ends it
+    (`services/running_jobs.py`)."""

@@ -480,6 +480,8 @@ class Engine(Actor):
             return False
         if self._predecessors.are_writing(wanted):
             return False  # The previous replica of its slot still has the data open.
+        if self._monitor.failed_starts.is_in_way(wanted):
+            return False  # An earlier attempt may still be migrating, and stops first.
         if self._ports.awaits_port(wanted, self._predecessors.with_bindings):
             return False  # Another service is giving up a port that this replica binds.
         return self._volumes.allow_start(wanted)  # No restore is replacing its data, or has to come first.
@@ -547,6 +549,8 @@ class Engine(Actor):
         """Check whether a replica can be stopped without anybody noticing. A check may begin what it waits for, and
         is only asked once those above it have passed."""
         checks = (
+            # It has had the time to finish a migration with which it has failed its release.
+            self._monitor.failed_starts.may_stop,
             # The user's own Traefik has switched to another replica. This takes longest.
             self._traefik.may_stop,
             # Our proxy sends it no more clients.

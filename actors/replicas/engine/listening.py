@@ -105,6 +105,10 @@ class ListeningReplicas:
         where = say_where_it_listens(port, sockets, watched.ports)
         return f"nothing listened on port {port} within {limit_s:.0f} s. {where or advice}"
 
+    def has_sockets(self, seen: ObservedReplica) -> bool:
+        """Check whether a replica is known to listen on any address and port."""
+        return seen.id in self._watched and bool(self._watched[seen.id].last_check.sockets)
+
     def _is_awaited(self, wanted: DesiredReplica) -> bool:
         if not (wanted.listening or wanted.must_reopen_ports) or wanted.key not in self._table.wanted:
             return False

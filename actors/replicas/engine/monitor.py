@@ -17,6 +17,7 @@ from ..listing import Listing
 from ..replica_table import ReplicaTable
 from ..runtime_calls import LIMITS, RuntimeCalls
 from .disk_waits import DiskWaits
+from .failed_starts import KEEPS_RUNNING, FailedStarts
 from .health import HealthChecks
 from .listening import ListeningReplicas
 from .output_secrets import without_own_secrets
@@ -62,6 +63,7 @@ class ReplicaMonitor:
         self._timer: Timer | None = None
         self._asking: set[str] = set()
         self.checks = HealthChecks()
+        self.failed_starts = FailedStarts(context, table, calls, self.checks, refresh)
         self.health: dict[str, bool | None] = {}
         self.service_ranks: dict[str, dict[str, str]] = {}
         """Both as of the last list, see `Routing`."""
@@ -76,6 +78,8 @@ class ReplicaMonitor:
 
     def listed(self, listing: Listing) -> None:
         """Follow the health of the running replicas, and start the checks that are due."""
+        if self.failed_starts.starts:
+            self.failed_starts.listed(listing)
         self._watch_health(listing.known)
         self._run_due_checks()
 
@@ -87,6 +91,8 @@ class ReplicaMonitor:
             if not replica.is_member:
                 wanted = self._table.wanted[replica.key]
                 checks.append((id, self._slow_starts.check_of(wanted, wanted.spec.healthcheck or replica.healthcheck)))
+        if self.failed_starts.starts:
+            checks += self.failed_starts.list_checks()
         now_ns = self._context.now_ns()
         self.checks.watch(checks, now_ns)
         for tracked in [self._table.tracked[replica.key] for replica in running.values()]:
@@ -111,7 +117,7 @@ class ReplicaMonitor:
         context, calls = self._context, self._calls
         now_ns = context.now_ns()
         for id, check in self.checks.due(now_ns, LIMITS["check"] - calls.count("check")):
-            self._run_check(self._table.running[id], check)
+            self._run_check(self._table.running.get(id) or self.failed_starts.starts[id].replica, check)
         next_ns = self.checks.next_ns()
         if self._timer is not None:
             self._timer.cancel()
@@ -193,6 +199,9 @@ class ReplicaMonitor:
             if self._guard.protects(replica):
                 tracked.overdue = reason
                 return TaskState.STARTING
+            # A program that listens anywhere has finished its start.
+            if not self._listening.has_sockets(replica) and self.failed_starts.let_finish(replica, port=port):
+                reason += f" {KEEPS_RUNNING.capitalize()}."
             tracked.has_ended, tracked.end = True, Ended(task=replica.key.task, reason=reason)
             return TaskState.FAILED
         return TaskState.STARTING if port else TaskState.RUNNING
@@ -225,9 +234,17 @@ class ReplicaMonitor:
         """Describe the end of a replica whose health check has failed."""
         reason = write_unhealthy(self.checks.problem(replica.id))
         started_s = self.checks.started_for_s(replica.id, self._context.now_ns())
-        if started_s is not None:
-            reason += f"; {self._slow_starts.was_too_slow(self._table.wanted[replica.key], started_s)}"
-        return Ended(task=replica.key.task, reason=reason)
+        if started_s is None:
+            return Ended(task=replica.key.task, reason=reason)
+        wanted = self._table.wanted[replica.key]
+        allowed_s = self._slow_starts.allow_more_time(wanted, started_s)
+        parts = [reason, f"not healthy {started_s:.0f} s after its start"]
+        if self.failed_starts.let_finish(replica, check=wanted.spec.healthcheck or replica.healthcheck):
+            parts.append(KEEPS_RUNNING)
+        elif not wanted.is_last_attempt:
+            parts.append(f"the next attempt gets {allowed_s:.0f} s")
+        parts.append("if it needs more time to start, increase start_period of its health check")
+        return Ended(task=replica.key.task, reason="; ".join(parts))
 
     def _find_reason(self, key: ReplicaKey) -> None:
         """Ask the engine why a replica has ended."""

@@ -31,14 +31,11 @@ class SlowStarts:
             return check
         return msgspec.structs.replace(check, start_period_s=allowed_s)
 
-    def was_too_slow(self, wanted: DesiredReplica, after_s: float) -> str:
+    def allow_more_time(self, wanted: DesiredReplica, after_s: float) -> float:
         """Allow more time after a replica was stopped this long after its start without ever having been healthy.
-        Returns what to tell the user."""
+        Returns the new time."""
         version = wanted.service_version
         self._allowed_s[version] = next_s = 2 * max(after_s, self._allowed_s.pop(version, 0.0))
         while len(self._allowed_s) > MAX_VERSIONS:
             del self._allowed_s[next(iter(self._allowed_s))]
-        return (
-            f"not healthy {after_s:.0f} s after its start; the next attempt gets {next_s:.0f} s; "
-            "if it needs more time to start, increase start_period of its health check"
-        )
+        return next_s

@@ -38,6 +38,7 @@ from . import (
     nested,
     pre_start,
     removals,
+    running_jobs,
     served,
     updates,
 )
@@ -226,6 +227,8 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
     if not service.replicas:
         raise Refused("invalid", f"{command.name} has no replicas; scale it to 1 or more")
     restart(tables, change, service, in_place=command.in_place and command.slot is None)
+    if command.in_place:  # The other kind is a part of `up --force-recreate`.
+        running_jobs.interrupt_runs(tables, change, service)
     return Outcome(services=True, version=service.version)
 
 

@@ -13,6 +13,7 @@ from ..tables.pre_start import find_owner, steps_of, stops_for_steps, takes_turn
 from ..tables.services import Service, ServiceTable, has_finished, jobs_under_way
 from ..tables.version_that_ran import BY_STEP
 from ..values.task_states import TaskState
+from .running_jobs import list_awaited_runs
 
 LONGEST_CIRCLE = 50
 """The maximum number of services that are searched for a circular dependency to report."""
@@ -22,6 +23,8 @@ BACKUPS = "the backup before the release"
 def unmet(service: Service, tables: ClusterTables, most: int | None = None) -> tuple[str, ...]:
     """What the service still waits for, in words. Conditions that can never be met are
     reported as such, with a suggestion. `most` is the maximum number of conditions, None = all."""
+    if service.spec.is_job and (runs := list_awaited_runs(tables, service)):
+        return runs
     return _not_so(_list_conditions(service, tables), tables, most) or _unmet_for_step(service, tables)
 
 
@@ -90,7 +93,9 @@ def is_waiting(service: Service, tables: ClusterTables, met: dict[tuple[str, str
             met[name, condition] = _is_met(tables.services.find(name), condition, tables)
         if not met[name, condition]:
             return True
-    return bool(service.spec.pre_start_of and _unmet_for_step(service, tables))
+    if not service.spec.is_job:
+        return False
+    return bool(list_awaited_runs(tables, service) or (service.spec.pre_start_of and _unmet_for_step(service, tables)))
 
 
 def wait_for_dependencies(services: ServiceTable, service: Service) -> None:
@@ -101,8 +106,8 @@ def wait_for_dependencies(services: ServiceTable, service: Service) -> None:
 
 
 def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]:
-    """The dependencies that replicas of a new version wait for: jobs that have not finished, and the updates of
-    services with which it restarts. Before all that, its release waits for its backups."""
+    """The dependencies that replicas of a new version wait for: jobs that have not finished, runs that they would
+    disturb, and the updates of services with which it restarts. Before all that, its release waits for its backups."""
     if service.awaits_backup:
         return (BACKUPS,)
     jobs = _not_so([(name, "completed") for name in jobs_under_way(service, tables.services)], tables)
@@ -112,7 +117,8 @@ def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]
     if is_updating and has_docker_networks(service.spec):
         # Names lead to containers there, so a program that resolves them once has to start after their replacement.
         awaited += [name for name in service.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
-    return (*jobs, *[f"{name} to be updated" for name in dict.fromkeys(awaited)])
+    runs = list_awaited_runs(tables, service) if service.update is not None and service.update.is_active else ()
+    return (*runs, *jobs, *[f"{name} to be updated" for name in dict.fromkeys(awaited)])
 
 
 def _is_being_replaced(service: Service | None, tables: ClusterTables) -> bool:

@@ -503,6 +503,7 @@ class ServiceTable:
         self._limited: dict[int, None] = {}
         self._restarting: dict[int, None] = {}
         self._departing: dict[int, None] = {}
+        self._replaced_jobs: dict[int, None] = {}
         self.returning: Returning | None = None
         """What `ClusterTables.returning` has calculated, until one of these services changes."""
         self.undecided = UndecidedServices()
@@ -547,6 +548,7 @@ class ServiceTable:
             self._limited,
             self._restarting,
             self._departing,
+            self._replaced_jobs,
         )
         for numbers in listed:
             numbers.pop(service.number, None)
@@ -656,6 +658,10 @@ class ServiceTable:
         """Services with replicas that wait for their restart, in the order of creation."""
         return [self.all[number] for number in sorted(self._restarting)] if self._restarting else []
 
+    def replaced_jobs(self) -> list[Service]:
+        """Jobs with replicas whose update is not complete, in the order of creation."""
+        return [self.all[number] for number in sorted(self._replaced_jobs)] if self._replaced_jobs else []
+
     def _watching(self) -> list[Service]:
         return [self.all[number] for number in sorted(self._watched)] if self._watched else []
 
@@ -675,6 +681,11 @@ class ServiceTable:
             self._limited[service.number] = None
         elif self._limited:
             self._limited.pop(service.number, None)
+        is_replaced = service.update is not None and service.update.completed_ms is None
+        if is_replaced and service.placed and spec.is_job and not service.is_removed:
+            self._replaced_jobs[service.number] = None
+        elif self._replaced_jobs:
+            self._replaced_jobs.pop(service.number, None)
         is_restarting = service.held > service.done and not service.is_removed
         if is_restarting or self._restarting:
             self.returning = None

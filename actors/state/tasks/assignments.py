@@ -7,6 +7,7 @@ import msgspec
 from ..releases.departures import is_successor
 from ..releases.images import list_next_rollback_images, may_be_local_image
 from ..rules import Rules
+from ..services.failed_starts import with_consequences
 from ..services.image_lookups import lookups_of
 from ..services.kept_images import list_rejected
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
@@ -129,6 +130,8 @@ def _templates(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun], tas
                 template = msgspec.structs.replace(template, must_reopen_ports=True)
             if version == services[number].template and leavers and is_successor(leavers, services[number]):
                 template = msgspec.structs.replace(template, listening="required")
+            if version == services[number].template:
+                template = with_consequences(template, services[number])
             allowed = sharing.allowed_writers(services[number], template.spec)
             volumes = tuple(dict.fromkeys(expected.get(number, ())))
             found.append(msgspec.structs.replace(template, allowed_writers=allowed, expected_volumes=volumes))

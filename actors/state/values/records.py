@@ -343,6 +343,10 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """No replica is coming. The host only keeps the image for a failover, if it has time and room."""
     is_name_rejected: bool = False
     """Whether the name of its image has come to mean one that was rolled back, which must not stand in for `image`."""
+    may_finish_start: bool = False
+    """Whether a replica that fails before it is ready may keep running for a while, since nothing needs its place."""
+    is_last_attempt: bool = False
+    """Whether such a failure rolls the update back."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

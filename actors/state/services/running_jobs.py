@@ -1,0 +1,58 @@
+"""A job that has started may be a migration, so no deployment or rollback interrupts it.
+
+Its next version waits for the end of the run, and so does whatever would disturb the run: the services and jobs that
+it depends on, and the other `pre_start` steps of its service. The services that depend on the job wait for its next
+version anyway. Runs of a schedule hold up nothing. See `docs/decisions/interruptions.md`.
+"""
+
+from __future__ import annotations
+
+from ..rules import Rules
+from ..specs.service import is_temporary
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service
+from ..tables.tasks import NO_TASKS, Tasks
+from ..values.changes import Change
+from ..values.task_states import TaskState
+
+
+def select_runs(tables: ClusterTables, job: Service) -> Tasks:
+    """Select the replicas of a job that have started. Those on nodes that are down cannot be waited for."""
+    spec = job.spec
+    if not spec.is_job or spec.is_cron or is_temporary(spec) or tables.rules < Rules.RUNNING_JOBS_FINISH:
+        return NO_TASKS
+    return tables.replicas_of(job).on(tables.nodes.ready).at_least(TaskState.STARTING)
+
+
+def _select_outdated_runs(tables: ClusterTables, job: Service) -> Tasks:
+    return select_runs(tables, job).not_of_version(job.template)
+
+
+def list_awaited_runs(tables: ClusterTables, service: Service) -> tuple[str, ...]:
+    """Say which runs have to end before the new version of a service starts, and how to end them."""
+    return tuple(
+        [
+            describe_run(job.name, "restart")
+            for job in tables.services.replaced_jobs()
+            if _would_disturb(service, job) and _select_outdated_runs(tables, job)
+        ]
+    )
+
+
+def describe_run(job: str, ending_command: str) -> str:
+    """Name the end of a run, in words that follow "waiting for"."""
+    return f"the running job {job} to finish (to end it now: raftyard service {ending_command} {job})"
+
+
+def _would_disturb(service: Service, job: Service) -> bool:
+    if service is job:
+        return True
+    if service.spec.is_cron or is_temporary(service.spec):
+        return False
+    is_sibling = bool(job.spec.pre_start_of) and job.spec.pre_start_of == service.spec.pre_start_of
+    return is_sibling or service.name in job.spec.depends_on
+
+
+def interrupt_runs(tables: ClusterTables, change: Change, job: Service) -> None:
+    """End the runs that the current version of a job waits for, because a user has asked for that."""
+    tables.release(change, _select_outdated_runs(tables, job), "tasks-stopped")

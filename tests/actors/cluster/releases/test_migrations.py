@@ -1,0 +1,154 @@
+"""Deployments and rollbacks do not interrupt migrations, whether a job runs them or an application at its start."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from released_shop import ReleasedShop, released_shop
+
+from raftyard.actors.replicas.engine.failed_starts import MAX_FINISH_S
+from raftyard.actors.requests import RemoveStack, RestartService
+
+pytestmark = pytest.mark.slow
+
+CHECK = {"test": "true", "interval": "1s", "retries": 3}
+
+
+@pytest.fixture
+def shop() -> Iterator[ReleasedShop]:
+    with released_shop() as shop:
+        assert shop.release(1)["state"] == "succeeded"
+        yield shop
+
+
+def begin_migration(shop: ReleasedShop, **simulate: Any) -> None:
+    services = shop.services(2)
+    services["migrate"]["x-raftyard"]["simulate"] = {"run_s": 30} | simulate
+    shop.deploy(services)
+    shop.wait(5)
+    assert shop.running("migrate") == {2}
+
+
+def assert_says(shop: ReleasedShop, words: str) -> None:
+    assert any(words in verdict["message"] for verdict in shop.verdicts), shop.verdicts
+
+
+@pytest.mark.parametrize("exit_code", [0, 1])
+@pytest.mark.parametrize("release", [1, 3])
+def test_a_deployment_or_rollback_waits_for_the_running_job(shop: ReleasedShop, release: int, exit_code: int) -> None:
+    begin_migration(shop, exit_code=exit_code)
+    change = shop.deploy(shop.services(3)) if release == 3 else shop.begin_rollback()
+    shop.wait(20)
+    assert (shop.running("migrate"), shop.running("web"), shop.running("worker")) == ({2}, {1}, {release})
+    assert shop.follow(change)["state"] == "succeeded"
+    assert_says(shop, "shop_migrate to finish (to end it now: raftyard service restart shop_migrate)")
+    assert (shop.migrations, shop.running("web")) == ([1, 2, release], {release})
+
+
+@pytest.mark.parametrize("recreate", [False, True])
+def test_a_restart_ends_the_job_unless_it_is_part_of_a_deployment(shop: ReleasedShop, recreate: bool) -> None:
+    begin_migration(shop)
+    change = shop.deploy(shop.services(3))
+    shop.sim.ask(RestartService(service="shop_migrate", recreate=recreate), "restart")
+    shop.wait(15)
+    assert shop.migrations == ([1, 2] if recreate else [1, 2, 3])
+    assert shop.follow(change)["state"] == "succeeded"
+
+
+def test_the_database_of_a_running_job_is_replaced_after_it(shop: ReleasedShop) -> None:
+    def services(release: int, database: int) -> dict[str, Any]:
+        services = shop.services(release) | {"db": {"image": f"db:{database}", "restart": "always"}}
+        services["migrate"] |= {"depends_on": ["db"], "x-raftyard": {"simulate": {"run_s": 30}}}
+        return services
+
+    shop.deploy(services(2, 1))
+    shop.wait(5)
+    change = shop.deploy(services(3, 2))
+    shop.wait(15)
+    assert (shop.running("migrate"), shop.running("db")) == ({2}, {1})
+    assert shop.follow(change)["state"] == "succeeded" and shop.running("db") == {2}
+
+
+def test_no_step_starts_while_a_later_one_of_the_overtaken_release_runs(shop: ReleasedShop) -> None:
+    def services(release: int) -> dict[str, Any]:
+        services = shop.services(release)
+        services["web"]["pre_start"] = [{"command": "chown"}, {"command": "migrate"}]
+        return services
+
+    def end_step(number: int) -> None:
+        engine = shop.hosts[0].engine
+        [step] = [one for one in engine.seen() if one.service.endswith(f"-{number}") and one.state == "running"]
+        engine._end(engine._replicas[step.id], 0)
+        shop.wait(3)
+
+    shop.hosts[0].engine.start_times_s |= {f"shop_web-pre_start-{number}": 1_000 for number in (0, 1)}
+    shop.deploy(services(2))
+    shop.wait(10)
+    end_step(0)
+    shop.deploy(services(3))
+    shop.wait(15)
+    assert (shop.running("web-pre_start-0"), shop.running("web-pre_start-1")) == (set(), {2})
+    end_step(1)
+    assert (shop.running("web-pre_start-0"), shop.running("web")) == ({3}, {1})
+
+
+def test_the_run_of_a_schedule_holds_up_nothing(shop: ReleasedShop) -> None:
+    def services(release: int) -> dict[str, Any]:
+        nightly = {"mode": "cron", "schedule": "* * * * *", "simulate": {"run_s": 1_000}}
+        report = {"image": f"shop:{release}", "depends_on": ["worker"], "x-raftyard": nightly}
+        return shop.services(release) | {"report": report}
+
+    shop.deploy(services(2))
+    shop.wait(70)
+    assert shop.follow(shop.deploy(services(3)))["state"] == "succeeded"
+    assert (shop.running("report"), shop.running("worker")) == ({2}, {3})
+
+
+def fail_slow_start(shop: ReleasedShop, start_s: float, *, has_check: bool = True) -> None:
+    services = shop.services(2)
+    services["web"]["x-raftyard"]["simulate"] = {"start_s": start_s}
+    services["web"] |= {"healthcheck": CHECK} if has_check else {}
+    change = shop.deploy(services)
+    shop.wait(0 if has_check else 100)
+    verdict = shop.follow(change)
+    assert verdict["state"] == "failed" and "next attempt" not in str(verdict)
+    assert "up to 10 minutes to finish without clients" in str(verdict)
+
+
+@pytest.mark.parametrize(("has_check", "start_s"), [(True, 40), (False, 150)])
+def test_an_application_that_fails_its_release_finishes_its_start_without_clients(
+    shop: ReleasedShop, has_check: bool, start_s: int
+) -> None:
+    began_s = shop.sim.now
+    fail_slow_start(shop, start_s, has_check=has_check)
+    assert shop.sim.now - began_s < start_s - 20
+    while shop.running("web") == {1, 2}:
+        assert not shop.hosts_serving(2) and shop.hosts_serving(1)
+        shop.wait(0.5)
+    assert start_s <= shop.sim.now - began_s < start_s + 15 and shop.running("web") == {1}
+
+
+def test_its_time_is_bounded(shop: ReleasedShop) -> None:
+    fail_slow_start(shop, 10_000)
+    shop.sim.wait(MAX_FINISH_S - 10)
+    assert shop.running("web") == {1, 2}
+    shop.sim.wait(25)
+    assert shop.running("web") == {1}
+
+
+def test_the_next_release_ends_it_before_it_starts(shop: ReleasedShop) -> None:
+    fail_slow_start(shop, 10_000)
+    shop.deploy(shop.services(3))
+    for _ in range(80):
+        shop.wait(0.25)
+        assert not {2, 3} <= shop.running("web")
+    assert shop.running("web") == {3}
+
+
+def test_it_ends_with_its_stack(shop: ReleasedShop) -> None:
+    fail_slow_start(shop, 10_000)
+    shop.sim.ask(RemoveStack(stack="shop"), "down")
+    shop.wait(5)
+    assert not shop.running("web")
