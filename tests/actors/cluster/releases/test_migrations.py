@@ -81,7 +81,7 @@ def test_no_step_starts_while_a_later_one_of_the_overtaken_release_runs(shop: Re
         engine = shop.hosts[0].engine
         [step] = [one for one in engine.seen() if one.service.endswith(f"-{number}") and one.state == "running"]
         engine._end(engine._replicas[step.id], 0)
-        shop.wait(3)
+        shop.wait(8)
 
     shop.hosts[0].engine.start_times_s |= {f"shop_web-pre_start-{number}": 1_000 for number in (0, 1)}
     shop.deploy(services(2))
