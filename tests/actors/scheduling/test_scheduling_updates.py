@@ -35,6 +35,12 @@ class Loop(ControlLoop):
             self.do(c.ReportTasks(node=node.name, incarnation=1, updates=report_updates(states)))
         return template
 
+    def finish_runs(self):
+        """All replicas on ready nodes complete."""
+        for node in [node.name for node in self.state.nodes() if node.status == "ready"]:
+            states = [(task.id, TaskState.COMPLETE) for task in self.state.tasks_of(node)]
+            self.do(c.ReportTasks(node=node, incarnation=1, updates=report_updates(states)))
+
     def images(self):
         """The image of each template, by its number."""
         return dict(self.made)
@@ -422,8 +428,10 @@ def test_start_first_does_not_ask_for_slots_that_were_given_up():
 def test_a_job_never_runs_more_than_it_may_at_a_time_also_while_it_is_replaced():
     spec = {"mode": "replicated-job", "max_concurrent": 3, "update": {"order": "start-first", "parallelism": 0}}
     loop = Loop(**spec)
-    assert loop.of("a") == 3
     loop.update()
+    loop.round()
+    assert (loop.of("a"), loop.of("b")) == (3, 0)
+    loop.finish_runs()
     for _ in range(5):
         loop.round()
         assert loop.of("a") + loop.of("b") <= 3
@@ -445,6 +453,7 @@ def test_the_update_of_a_job_is_complete_when_as_many_run_as_may_though_others_w
     loop.status("n2", "down")
     assert loop.state.service("web").lost == 3
     loop.update(max_concurrent=2)
+    loop.finish_runs()
     for _ in range(5):
         loop.round()
     assert loop.of("b") == 2

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 import pytest
 from served_simulation import VisitedProxy
 
-from raftyard.actors.replicas.engine import listening
+from raftyard.actors.replicas.engine import failed_starts, listening
 from raftyard.actors.requests import (
     ChangeStack,
     DescribeHealth,
@@ -95,13 +95,14 @@ SHAPES = pytest.mark.parametrize(("hosts", "replicas"), [(1, 1), (1, 3), (3, 1),
 def test_a_bad_release_ends_no_old_replica_and_a_good_one_fails_no_request(hosts, replicas, monkeypatch):
     monkeypatch.setattr(machine, "NumberingProxy", VisitedHostProxy)
     monkeypatch.setattr(listening, "MAX_START_S", 4.0)
+    monkeypatch.setattr(failed_starts, "MAX_FINISH_S", 1.0)
     with running_shop(hosts, web=web(replicas=replicas)) as shop:
         before = shop.containers()
 
-        def fails(bad, reason, *, is_reached=False):
+        def fails(bad, reason, *, is_reached=False, stops_within_s=0.5):
             verdict = shop.release(web=bad)
             assert (verdict["state"], verdict["services"][0]["cause"]) == ("failed", "rolled-back")
-            shop.sim.wait(0.5)  # A replica that its host has found to be broken is stopped after it has failed.
+            shop.sim.wait(stops_within_s)  # A replica that its host has found to be broken stops after it has failed.
             assert shop.containers() == before
             assert 0 not in shop.reached and len(shop.reached) == 1 + is_reached
             assert reason in verdict["message"]
@@ -109,7 +110,7 @@ def test_a_bad_release_ends_no_old_replica_and_a_good_one_fails_no_request(hosts
             assert [problem["kind"] for problem in shop.problems()] == ["rolled-back"]
 
         fails(web("missing", replicas), "missing")
-        fails(web("web:2", replicas, start_s=NEVER), "nothing listened on port 80 within 4 s")
+        fails(web("web:2", replicas, start_s=NEVER), "nothing listened on port 80 within 4 s", stops_within_s=3)
         assert any("until the new replica listens on port 80" in verdict["message"] for verdict in shop.verdicts)
         failed = f"1 of {replicas} replicas failed with exit code"
         fails(web("web:2", replicas, run_s=0.01, exit_code=3), f"{failed} 3")
