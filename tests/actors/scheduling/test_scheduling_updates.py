@@ -876,6 +876,6 @@ def test_a_restart_starts_a_job_again_and_refuses_what_has_no_replicas_to_restar
     loop.settle()
     assert [one.service for one in loop.state.tasks_of("n0")] == ["job"]
     assert "scale it to 1 or more" in loop.do(c.RestartService(name="none")).reason
-    assert "start a run now" in loop.do(c.RestartService(name="cron")).reason
+    assert "raftyard service run cron" in loop.do(c.RestartService(name="cron")).reason
     assert loop.do(c.RestartService(name="nobody")).code == "unknown-service"
     assert loop.do(c.RestartService(name="job", version=9)).code == "stale-version"
