@@ -770,7 +770,7 @@ class ServiceRollout(TypedDict):
     progress: str
     cause: NotRequired[str]
     """Why it has failed: `rolled-back`, `update-failed`, `rollback-failed`, `paused`, `job-failed`, `overtaken`,
-    `removed`, `displaced`, `unreachable` or `stuck`. New versions can add more."""
+    `removed`, `displaced`, `first-start-failed`, `unreachable` or `stuck`. New versions can add more."""
     problem: NotRequired[ProblemView]
     """The failure in words."""
     is_rolling_back: NotRequired[bool]
@@ -893,7 +893,10 @@ class ReleaseView(TypedDict):
     number: int
     outcome: str
     """Of the services that it has changed: `worked`, `in-progress`, `failed`, `crashing` if they passed their update
-    but have kept crashing since their start, or `overtaken` if they were replaced or removed without a result."""
+    but have kept crashing since their start, `overtaken` if they were replaced or removed without a result, or
+    `untested` if none of them has had anything to run. A rollback has also failed if it has left a service broken."""
+    untested: NotRequired[list[str]]
+    """The changed services that have had no replicas, or no run of their schedule."""
     changes: dict[str, str]
     """By service, in words. Variables and secrets appear without their values."""
     images: dict[str, str]

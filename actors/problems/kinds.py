@@ -223,6 +223,13 @@ KINDS: Mapping[str, Kind] = {
         command='raftyard service update {service} --patch \'{{"restart": {{"condition": "on-failure"}}}}\'',
         fails_after_s=0,
     ),
+    "first-start-failed": Kind(
+        severity="error",
+        sentence="The database {service} ended{exit} during its first start.",
+        reason="If it was importing data into a new volume, any later start serves an incomplete import. In that case, "
+        "fix the cause and remove that volume before you deploy again.{more}",
+        command=LOGS,
+    ),
     "crashing": Kind(
         severity="error",
         sentence="{service} keeps crashing.",

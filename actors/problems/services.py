@@ -33,6 +33,7 @@ from ..causes.stored import decode, decode_any, decode_failure, describe, split_
 from ..responses import ProblemView
 from ..state.machine import ClusterState
 from ..state.queries.waiting_reasons import Obstacle, obstacle
+from ..state.services.evidence import has_failed_first_start
 from ..state.specs.directories import is_directory
 from ..state.tables import restarts
 from ..state.tables.exit_history import KEPT, Exit
@@ -115,6 +116,7 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """The node whose replica cannot be updated, because the node is broken and has its data."""
     image_problem: str = ""
     """Why a deployment has not found out whether there is a newer image."""
+    has_failed_first_start: bool = False
 
 
 Found = ProblemView | None
@@ -125,6 +127,14 @@ def _restored_job(service: ServiceFacts) -> Found:
         return None
     how = "" if service.exit is None else f" with {_how(service.exit)}"
     return problem("job-failed-in-rollback", service=service.name, exit=how) | _output(service.exit)
+
+
+def _first_start(service: ServiceFacts) -> Found:
+    if not service.has_failed_first_start:
+        return None
+    how = "" if service.exit is None else f" with {_how(service.exit)}"
+    more = " It has been restarted since. To accept its data, deploy it again." if service.running else ""
+    return problem("first-start-failed", service=service.name, exit=how, more=more) | _output(service.exit)
 
 
 def _update(service: ServiceFacts) -> Found:
@@ -395,6 +405,7 @@ FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
     _other_writer,
     _second_database,
     _restored_job,
+    _first_start,
     _update,
     _blocked,
     _overdue,
@@ -495,6 +506,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         is_job=record.spec.is_job,
         stack_of_step=record.stack if record.spec.pre_start_of else "",
         has_failed_in_rollback=record.has_failed_in_rollback,
+        has_failed_first_start=has_failed_first_start(record),
         has_clients=bool(record.spec.ports or record.spec.domains),
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,
         runs_once=record.spec.restart.condition == "none" and not record.spec.is_job,

@@ -135,6 +135,7 @@ def _replicas(
             port_aliases=template.port_aliases,
             is_spare=template.is_spare,
             has_data=data.is_written_to_disk,
+            is_first_start=template.is_first_start,
         )
         for offset in range(run.count)
     ]

@@ -10,7 +10,7 @@ from ..messages import EngineOutage, ImageStatus, Message, ServiceUsage, VolumeJ
 from ..runtimes.interface import DesiredReplica, Kind, PullProgress
 from ..standbys.driver import MemberOrder
 from ..state.specs.service import HostPort, ServiceSpec
-from ..state.values.commands import Ended, Notice
+from ..state.values.commands import Ended, Listener, Notice
 from ..state.values.like_compose import KeptSlot
 from ..state.values.records import ImageLookup
 from ..state.values.registry_logins import RegistryLogin
@@ -75,7 +75,8 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     notices: tuple[Notice, ...] = ()
     """About assigned replicas that have not ended."""
     hostnames: tuple[tuple[int, str], ...] = ()
-    """See `Observe`."""
+    listeners: tuple[Listener, ...] = ()
+    """For both, see `Observe`."""
     images: tuple[ImageStatus, ...] = ()
     """Those of versions that will run here soon."""
     lost: str = ""

@@ -220,7 +220,12 @@ class EngineReplicas:
         notices = [notice for message in known for notice in message.notices if notice.task in self._tasks]
         hostnames = [named for message in known for named in message.hostnames]
         return msgspec.structs.replace(
-            self.offers(), pins=tuple(pins), ended=tuple(ended), notices=tuple(notices), hostnames=tuple(hostnames)
+            self.offers(),
+            pins=tuple(pins),
+            ended=tuple(ended),
+            notices=tuple(notices),
+            hostnames=tuple(hostnames),
+            listeners=tuple([listener for message in known for listener in message.listeners]),
         )
 
 

@@ -48,6 +48,8 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     """Whether it is unhealthy because somebody is stopping it. None until the engine has answered."""
     second_writer: Cause | None = None
     """Which container of another program writes to its data while it runs."""
+    has_listened: bool = False
+    """For a database in its first start: whether that has ended."""
     late_port: int = 0
     """A port on which it has to listen before it gets clients, once that is worth a notice."""
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()

@@ -120,3 +120,9 @@ class RolloutFacts(TypedDict):
     """Those of its stack. Only one of its services has them."""
     removed: NotRequired[list[str]]
     """With `release`: the services that it has omitted, and that are gone."""
+    has_unopened_port: NotRequired[bool]
+    """Whether a domain leads to a port on which no replica of this version has listened yet."""
+    is_database_starting: NotRequired[bool]
+    """Whether it is a new database that runs, but does not listen yet."""
+    has_failed_first_start: NotRequired[bool]
+    """Whether it is a new database that has exited since the change, even if it runs again."""

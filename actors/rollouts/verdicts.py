@@ -103,7 +103,8 @@ class Rollout:
         lasting = self._lasting_obstacle(name, obstacles)
         failure = _find_failure(facts, own) or (None if lasting is None else ("stuck", lasting))
         parts = [describe_replicas(service)]
-        if is_ready and not obstacles and failure is None:
+        awaited = _describe_missing_evidence(facts) if is_ready else ""
+        if is_ready and not obstacles and not awaited and failure is None:
             parts += () if own else describe_remarks(facts)
             verdict = ServiceRollout(name=name, state="succeeded", progress="; ".join(parts))
             if "memory_lack" in facts and facts.get("is_changed"):
@@ -111,6 +112,8 @@ class Rollout:
             return verdict
         if obstacles and obstacles[0]["kind"] in _AWAITED:
             parts.append(_AWAITED[obstacles[0]["kind"]])
+        elif awaited:
+            parts.append(awaited)
         progress = "; ".join((*parts, *describe_delays(facts)))
         if failure is None:
             verdict = ServiceRollout(name=name, state="in-progress", progress=progress)
@@ -225,6 +228,8 @@ def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure |
         return failure("overtaken", f"Another change{author} has overtaken this one: {now}.")
     if facts["fate"] == "rolled-back":
         return failure("rolled-back", f"The update of {name} was rolled back{why}.", *_OF_UPDATES)
+    if facts.get("has_failed_first_start"):
+        return failure("first-start-failed", f"{name} exited during its first start.", "first-start-failed")
     if state.endswith("paused") and decode(message, PausedByRequest):
         return failure("paused", f"The update of {name} was paused by request. Resume it, or roll it back.")
     if service["mode"] in JOBS and (service["given_up"] or state == "paused"):
@@ -237,7 +242,16 @@ def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure |
         return failure("update-failed", f"The update of {name} failed{why}.", "update-failed")
     if "exited" in reported and reported["exited"].get("stops") == "clients":
         return "stuck", reported["exited"]
+    if facts.get("has_unopened_port") and service["completed"] >= service["replicas"]:
+        return failure("stuck", f"{name} has exited without ever listening on the port of its domain.")
     return None
+
+
+def _describe_missing_evidence(facts: RolloutFacts) -> str:
+    """Say what a service whose replicas are ready has yet to show. That it has no problem is not enough."""
+    if facts.get("has_unopened_port"):
+        return _AWAITED["port-pending"]
+    return "initializing its database" if facts.get("is_database_starting") else ""
 
 
 def _judge_removed(name: str) -> ServiceRollout:

@@ -91,6 +91,8 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     """See `Template`."""
     has_data: bool = False
     """Whether it can write to a directory or volume that outlives it, including those that its image declares."""
+    is_first_start: bool = False
+    """See `Template`."""
 
     @property
     def is_kept(self) -> bool:
@@ -239,6 +241,8 @@ class PortCheck(msgspec.Struct, frozen=True, kw_only=True):
     closed: tuple[int, ...] = ()
     sockets: tuple[tuple[str, int], ...] = ()
     instead: int = 0
+    has_any_port: bool | None = True
+    """If no ports were named: whether it listens on any that others can reach. None if its sockets cannot be seen."""
 
 
 class EngineCall(msgspec.Struct, frozen=True, kw_only=True):

@@ -88,6 +88,11 @@ def check_process(seen: ObservedReplica, ports: Iterable[int]) -> PortCheck:
     )
 
 
+def has_outside_port(sockets: Iterable[Socket]) -> bool:
+    """Check whether any of these sockets can be reached from another container."""
+    return any(not _is_loopback(address) for address, _ in sockets)
+
+
 def _is_loopback(address: str) -> bool:
     return address.startswith("127.") or address == "::1"
 

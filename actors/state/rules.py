@@ -225,3 +225,5 @@ class Rules(IntEnum):
     RUNNING_JOBS_FINISH = 19
     """A job that has started is only replaced or removed after its end, unless a user ends it
     (`services/running_jobs.py`)."""
+    SUCCESS_NEEDS_EVIDENCE = 19
+    """Hosts report that sites and new databases listen, and nothing has worked before (`services/evidence.py`)."""

@@ -481,6 +481,9 @@ EXAMPLES = {
     "The job shop_migrate failed with exit code 1 when it was rolled back, and its services continued without it.": (
         problem("job-failed-in-rollback", service="shop_migrate", exit=" with exit code 1")
     ),
+    "The database db ended with exit code 3 during its first start.": problem(
+        "first-start-failed", service="db", exit=" with exit code 3"
+    ),
     "node_2 still has replaced data in shop_data.": copies("data-kept"),
     "Copies do not include shop_db, because it has standbys.": copies("standbys-not-copied", "shop_db"),
     "Cluster big: web keeps crashing.": problem("other-cluster", cluster="big", problem="web keeps crashing."),

@@ -135,6 +135,7 @@ class Stacks(Part):
         variables = hidden_values(project.referenced_variables())
         document = self._document_to_store(request.stack, project.document, read.by_itself, variables)
         can_keep = self._door.view is None or self._sender.has_rules(commands.NEWER["PutStack.keeps"])
+        has_evidence = self._sender.has_rules(Rules.SUCCESS_NEEDS_EVIDENCE)
         return commands.PutStack(
             name=request.stack,
             services=stack.services,
@@ -147,6 +148,7 @@ class Stacks(Part):
             variables=variables if document else {},
             like_compose=stack.like_compose,
             compose_labels=stack.compose_labels,
+            inferred_restarts=stack.inferred_restarts if has_evidence else (),
             commit=request.commit if self._sender.has_rules(Rules.RELEASES_ARE_RECORDED) else "",
             backup_within_s=self._settings.choose_backup_time(request.backup_within_s),
         )

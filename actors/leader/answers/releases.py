@@ -15,6 +15,7 @@ from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanReq
 from ...state.machine import ClusterState
 from ...state.releases.choice import RollbackRequest
 from ...state.releases.images import list_undone_builds
+from ...state.releases.listing import list_untested, state_release_outcome, state_version_outcome
 from ...state.releases.plans import Rollback
 from ...state.releases.reading import Timeline
 from ...state.releases.wording import ALREADY_UNDONE, describe_release, describe_rollback, list_risks
@@ -134,12 +135,14 @@ def _describe_release(source: Source, timeline: Timeline, release: Release) -> r
     origin, versions = release.origin, timeline.versions_in(release)
     view: responses.ReleaseView = {
         "number": release.number,
-        "outcome": timeline.judge_release(release),
+        "outcome": state_release_outcome(timeline, release, source.now_ms),
         "changes": describe_release(timeline, release),
         "images": {
             name: version.image or version.spec.image for name, version in versions.items() if version.spec.image
         },
     }
+    if untested := list_untested(timeline, release):
+        view["untested"] = untested
     if origin.at_ms and source.loop is not None:
         view["age_s"] = max(0, source.loop.term.wall_ms() - origin.at_ms) / 1_000
     if origin.author:
@@ -153,7 +156,7 @@ def _describe_release(source: Source, timeline: Timeline, release: Release) -> r
     return view
 
 
-def add_outcomes(view: responses.ServiceDetail, state: ClusterState) -> None:
+def add_outcomes(view: responses.ServiceDetail, state: ClusterState, now_ms: int) -> None:
     """Add the exact image and the outcome to the versions of a service, and where its rollback would go."""
     name = view["name"]
     if state.rules < Rules.RELEASES_ARE_RECORDED:
@@ -163,7 +166,7 @@ def add_outcomes(view: responses.ServiceDetail, state: ClusterState) -> None:
     for numbered in shown:
         if version := timeline.find_version(timeline.services[name], numbered["version"]):
             numbered["release"] = version.release
-            numbered["outcome"] = timeline.judge_version(name, version)
+            numbered["outcome"] = state_version_outcome(timeline, name, version, now_ms)
             if version.image:
                 numbered["exact_image"] = version.image
     with suppress(Refused):

@@ -16,6 +16,7 @@ from ...responses import ChangedService, ServiceDetail
 from ...rollouts.facts import Delays, Fate, RolloutFacts, Versions
 from ...rollouts.guards import guard_digests
 from ...rollouts.request_failures import is_judged
+from ...state.services.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
@@ -141,10 +142,22 @@ def _gather_facts(
         service = state.service_table().known(name)
         before = previous_template(service)
         facts["compared"] = [(service.data_number, service.template), (service.data_number, before)]
+    _add_evidence(facts, source, record, log_index)
     if record.spec.domains:
         nodes = state.node_table()
         facts["engine_hosts"] = sorted({node.host_id for node in nodes.among(nodes.is_present & nodes.is_real)})
     return facts
+
+
+def _add_evidence(facts: RolloutFacts, source: Source, record: ServiceRecord, log_index: int) -> None:
+    """Add what the service has yet to prove, or has failed to."""
+    state = source.state
+    if record.spec.domains and state.has_unopened_port(record.name):
+        facts["has_unopened_port"] = True
+    if state.is_database_starting(record.name, source.now_ms):
+        facts["is_database_starting"] = True
+    if has_failed_first_start(record) and record.first_start_failure > log_index:
+        facts["has_failed_first_start"] = True
 
 
 def _list_versions(source: Source, record: ServiceRecord, changed_to: int, *, is_current_new: bool) -> Versions:

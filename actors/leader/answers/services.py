@@ -159,7 +159,7 @@ def _service_detail(
         for version, spec in reversed(earlier_specs(record).items())
     ]
     add_ages((view, *view["earlier"]), record, loop)
-    add_outcomes(view, state)
+    add_outcomes(view, state, now_ms)
     usage.add_usage_and_schedule(view, state, record, loop)
     return view
 

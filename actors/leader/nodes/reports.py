@@ -71,7 +71,10 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
     news, pins = (runtimes, engine, notices, volumes, machine), _new_pins(observed.pins, state)
     hostnames = observed.hostnames if state.rules >= Rules.CONTAINERS_ARE_LIKE_COMPOSE else ()
     hostnames = tuple([named for named in hostnames if state.is_new_hostname(*named)])
-    if all(field is None for field in news) and not pins and not ended and not hostnames:
+    listeners = tuple(filter(state.is_new_listener, observed.listeners))
+    if state.rules < Rules.SUCCESS_NEEDS_EVIDENCE:
+        listeners, ended = (), tuple([msgspec.structs.replace(end, was_first_start=False) for end in ended])
+    if all(field is None for field in news) and not (pins or ended or hostnames or listeners):
         return None
     since = 0 if runtimes is None or state.rules < Rules.SIMULATIONS_STAY else since
     return msgspec.structs.replace(
@@ -86,6 +89,7 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
         volumes=volumes,
         machine=machine,
         hostnames=hostnames,
+        listeners=listeners,
     )
 
 

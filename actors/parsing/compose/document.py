@@ -89,6 +89,8 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     like_compose: bool | None = None
     compose_labels: dict[str, dict[str, str]] = {}
     """For both, see `PutStack`."""
+    inferred_restarts: tuple[str, ...] = ()
+    """The services whose restart policy is not from the document."""
     networking: StatedNetworking = msgspec.field(default_factory=StatedNetworking)
 
 
@@ -140,6 +142,7 @@ def _read(stack: str, document: object, leaves_labels: bool, destination: Destin
         inactive=inactive,
         is_partial=not drafts.keys().isdisjoint(inactive),
         like_compose=read_likeness(document, by_default=reader.networking.starts_with_docker),
+        inferred_restarts=tuple([name for name, spec in services.items() if spec.restart != specs[name].restart]),
         networking=reader.networking.stated,
         compose_labels=read_compose_labels(stack, document),
     )

@@ -67,6 +67,7 @@ from .predecessors import Predecessors, without_superseded
 from .questions import EngineQuestions
 from .reconcile import reconcile
 from .reports import AgentReports
+from .start_evidence import StartEvidence
 from .traefik_health import TraefikHealth
 from .worker import EngineWatcher, EngineWorker, MayHaveChanged
 
@@ -169,6 +170,7 @@ class Engine(Actor):
         # Health and traffic
         self._members = EngineMembers(context, runtime, table, refresh)
         self._listening = ListeningReplicas(context, table, calls, refresh)
+        self._evidence = StartEvidence(context, table, calls, refresh, self._listening)
         self._monitor = ReplicaMonitor(
             context,
             kind,
@@ -188,7 +190,16 @@ class Engine(Actor):
         # Reports and answers
         self._channels = EngineChannels(context, runtime, table)
         self._reports = AgentReports(
-            context, kind, table, self._images, self._volumes, checks, self._predecessors, self._outage, self._habits
+            context,
+            kind,
+            table,
+            self._images,
+            self._volumes,
+            checks,
+            self._predecessors,
+            self._outage,
+            self._habits,
+            self._evidence,
         )
         questions = EngineQuestions(
             context,
@@ -214,6 +225,7 @@ class Engine(Actor):
             self._pools,
             self._second_writers,
             self._listening,
+            self._evidence,
         )
 
     def _order_steps(self) -> Sequence[Callable[[Listing], None]]:
@@ -230,6 +242,7 @@ class Engine(Actor):
             self._correct_differences,
             # These read the new states.
             self._listening.listed,
+            self._evidence.listed,
             self._reports.listed,
             self._images.listed,  # Images for later versions are pulled after those that replicas wait for.
             self._ports.listed,

@@ -92,6 +92,17 @@ class ListeningReplicas:
             return needed[0]
         return 0 if age_s >= MAX_OTHER_PORTS_S or self._are_unused(closed, seen) else closed[0]
 
+    def list_open_domain_ports(self, wanted: DesiredReplica, seen: ObservedReplica) -> tuple[int, ...]:
+        """Select the `domain_ports` on which a running replica was found to listen."""
+        if not _has_ports(seen):
+            # Without a network of its own, it has no address at which to look.
+            return wanted.domain_ports if wanted.spec.network_mode else ()
+        watched = self._watched.get(seen.id)
+        if watched is None or not watched.is_known:
+            return ()
+        closed = watched.last_check.closed
+        return tuple([port for port in wanted.domain_ports if (port or DEFAULT_PORT.target) not in closed])
+
     def why_too_late(self, seen: ObservedReplica) -> str:
         """Say why a replica that is still awaited has failed. Empty while it has time."""
         watched, port = self._watched.get(seen.id), self.find_awaited_port(seen)
@@ -242,7 +253,8 @@ class ListeningReplicas:
                 pause_s = min(max(_MIN_PAUSE_S, self._age_s(watched) * _PAUSE_SHARE), _SOON_S)
                 watched.due_ns = now_ns + ns_from_s(pause_s)
                 self._context.after(pause_s, _CheckPorts())
-            if result.value.instead != before.instead or (is_awaited and result.value.closed != before.closed):
+            is_news = (is_awaited or bool(wanted.domain_ports)) and result.value.closed != before.closed
+            if is_news or result.value.instead != before.instead:
                 self._refresh()
 
         watched.is_checking = True

@@ -250,7 +250,7 @@ class ReplicaMonitor:
         """Ask the engine why a replica has ended."""
         tracked, calls = self._table.tracked[key], self._calls
         tracked.has_ended = True
-        replica = tracked.current
+        replica, is_first_start = tracked.current, self._table.wanted[key].is_first_start
         can_be_stopped = self._table.wanted[key].is_kept and not self._is_fenced(key)
         if replica is None:
             # What vanished while nobody watched may have been lost with a disk.
@@ -284,7 +284,11 @@ class ReplicaMonitor:
                     reason = "stopped because its host was cut off, and the stack might have failed over"
                 elif tracked.was_interrupted:
                     reason = f"ended because the engine or its machine stopped\n{reason}".strip()
-                tracked.end = Ended(task=key.task, exit_code=replica.exit_code, reason=reason)
+                has_failed = bool(replica.exit_code) and not tracked.was_interrupted
+                was_first_start = has_failed and is_first_start and not tracked.has_listened
+                tracked.end = Ended(
+                    task=key.task, exit_code=replica.exit_code, reason=reason, was_first_start=was_first_start
+                )
                 self._refresh()
 
         if can_be_stopped:

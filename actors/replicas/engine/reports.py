@@ -31,6 +31,7 @@ from .compose_habits import ComposeHabits
 from .health import HealthChecks
 from .outage import Outage
 from .predecessors import Predecessors
+from .start_evidence import StartEvidence
 
 
 class AgentReports:
@@ -47,7 +48,9 @@ class AgentReports:
         predecessors: Predecessors,
         outage: Outage,
         habits: ComposeHabits,
+        evidence: StartEvidence,
     ) -> None:
+        self._evidence = evidence
         self._habits = habits
         self._context = context
         self._kind = kind
@@ -84,6 +87,7 @@ class AgentReports:
             newest=self._images.newest.answers(assigned.cluster),
             notices=tuple([notice for wanted in assigned.wanted for notice in self._notices(wanted)]),
             hostnames=tuple(self._list_hostnames(assigned.wanted)),
+            listeners=tuple(self._evidence.list_listeners(assigned.wanted)),
             images=self._images.list_statuses(assigned),
             lost=table.away if table.is_lost else "",
             outage=outage,

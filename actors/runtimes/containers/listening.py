@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 
 from ..interface import ObservedReplica, PortCheck
-from ..listening import check_container, has_reachable_socket, sockets_of
+from ..listening import check_container, has_outside_port, has_reachable_socket, sockets_of
 from .client.api import EngineApi, refusing
 
 
@@ -16,7 +16,12 @@ def check_ports(api: EngineApi, seen: ObservedReplica, ports: tuple[int, ...], d
     with refusing(api) as client:
         details = client.inspect_container(seen.id)
     process = Path(f"/proc/{details['State']['Pid']}")
-    sockets = sockets_of(process) if not api.is_remote and _belongs_to(process, seen.id) else []
+    is_here = not api.is_remote and _belongs_to(process, seen.id)
+    sockets = sockets_of(process) if is_here else []
+    if not ports:
+        # gVisor has a network stack of its own.
+        is_visible = is_here and "runsc" not in (details["HostConfig"].get("Runtime") or "")
+        return PortCheck(has_any_port=has_outside_port(sockets) if is_visible else None)
     is_own_network = details["HostConfig"].get("NetworkMode") != "host"
     found = check_container(seen, ports, sockets, is_own_network=is_own_network)
     # If the engine publishes ports, no others can be reached.

@@ -291,6 +291,8 @@ class SimulatedEngine:
 
     def _check_ports(self, seen: ObservedReplica, ports: tuple[int, ...], default: int) -> Steps[PortCheck]:
         replica = self._replicas.get(seen.id)
+        if not ports and (replica is None or replica.state != "running"):
+            return PortCheck(has_any_port=False)
         is_awaited = replica is not None and (replica.wanted.listening or replica.wanted.must_reopen_ports)
         if is_awaited and (yield Step(kind="test", id=seen.id)):
             return PortCheck(closed=ports)

@@ -11,7 +11,7 @@ import msgspec
 from ...causes.delays import Delay, Noticed
 from ...causes.kinds import Cause
 from ..older_rollbacks.shared_databases import stop_database_first
-from ..services import like_compose, nested
+from ..services import evidence, first_starts, like_compose, nested
 from ..services.dependencies import is_in_way_of_step, is_waiting, unmet, unmet_for_update
 from ..services.retries import waits_for_newer_image
 from ..services.updates import order_of, policy_of
@@ -27,6 +27,7 @@ from ..tables.tasks import NO_TASKS
 from ..tables.version_that_ran import as_placed
 from ..tasks import assignments
 from ..tasks.notices import notice_of
+from ..values.commands import Listener
 from ..values.needs import Needs, needs_of
 from ..values.number_runs import Ints
 from ..values.records import (
@@ -311,6 +312,18 @@ class ServiceQueries:
     def is_new_hostname(self, task: int, hostname: str) -> bool:
         """Check whether the state has yet to record this host name of a running replica."""
         return like_compose.is_new_hostname(self._tables, task, hostname)
+
+    def is_new_listener(self, listener: Listener) -> bool:
+        """Check whether the state has yet to record that this replica listens."""
+        return evidence.is_news(self._tables, listener)
+
+    def has_unopened_port(self, service: str) -> bool:
+        """Check whether a domain leads to a port on which the current version of a service has yet to listen."""
+        return evidence.has_unopened_port(self._tables, self._tables.services.known(service))
+
+    def is_database_starting(self, service: str, now_ms: int) -> bool:
+        """Check whether a service is a new database that runs, but does not listen yet."""
+        return first_starts.is_database_starting(self._tables, self._tables.services.known(service), now_ms)
 
     def notice_about(self, service: str) -> Noticed | None:
         """Return the first notice about a replica of the service."""

@@ -19,6 +19,7 @@ from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
 
+from ..services.first_starts import is_database_starting
 from ..services.outcomes import CRASHES
 from ..services.updates import monitored_ms
 from ..services.volume_sharing import written_volumes
@@ -175,7 +176,7 @@ def _judge_member(timeline: Timeline, member: Service, departure: Departure, now
     # A new service may crash until its database is up, and still succeed.
     if outcome == "failed" and not is_first_start:
         return "failed"
-    if outcome != "worked" or member.is_looking:
+    if outcome != "worked" or member.is_looking or is_database_starting(tables, member, now_ms):
         return "pending"
     if not is_first_start or member.completed >= member.replicas:
         return "worked"

@@ -163,6 +163,7 @@ class _Recorder:
             spec=replace(last.spec, replicas=now.spec.replicas),
             image=now.image or last.image,
             progress=last.progress,
+            trial=last.trial,
             runs=last.runs,
             is_fallback=last.is_fallback,
             number=last.number if last.service_number == now.service_number else now.number,

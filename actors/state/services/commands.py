@@ -44,6 +44,7 @@ from . import (
 )
 from .copy_checks import check_copied_once, check_keeps_copies
 from .cron import replace_run
+from .evidence import prepare_deployment
 from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
@@ -100,6 +101,8 @@ def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, s
             spec = in_notation_of(spec, service.spec)
     is_scaled = command.scales and service is not None and _is_scaled(service, spec)
     service = service or tables.add_service(command.name)
+    if not command.scales:
+        prepare_deployment(tables, service, spec)
     if service.may_fail:
         service.may_fail = False
     if tables.rules >= Rules.WRITERS_ARE_CHECKED and (stack or spec.volumes != service.spec.volumes):

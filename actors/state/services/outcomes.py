@@ -1,7 +1,10 @@
 """Records whether the current version of a service works.
 
-A version has worked once its update is complete, a job once it has completed, and a new service once it runs. Later
-trouble does not count against it, unless its replicas have kept crashing since its start.
+A version has worked once its update is complete, a job once it has completed, and a new service once it runs. A site
+also has to have listened (`evidence.py`). Later trouble does not count against it, unless its replicas have kept
+crashing since its start.
+
+A version that has nothing to run holds nothing up, and a rollback can return to it. It is judged once it runs.
 """
 
 from __future__ import annotations
@@ -12,12 +15,13 @@ from msgspec.structs import replace
 
 from ..rules import Rules
 from ..specs.service import is_temporary
-from ..tables import restarts
+from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.releases import subject_of
 from ..tables.services import Service, has_finished
 from ..values.releases import Progress, Runs, Version
-from . import served
+from ..values.task_states import TaskState
+from . import evidence, served
 
 CRASHES = 3
 """After so many crashes of a replica, the status also says that it keeps crashing."""
@@ -29,6 +33,50 @@ MAX_LASTING_MS = 300_000
 
 def observe_version(tables: ClusterTables, service: Service, version: Version) -> Version:
     """Add to the current version of a service what its replicas show now."""
+    runs = _observe_runs(tables, service, version.runs, tables.clock_ms)
+    if tables.rules < Rules.SUCCESS_NEEDS_EVIDENCE:
+        return replace(version, progress=_advance_progress(tables, service, version), runs=runs)
+    return replace(_observe_evidence(tables, service, version), runs=runs)
+
+
+def _observe_evidence(tables: ClusterTables, service: Service, version: Version) -> Version:
+    """Advance a version as far as its replicas have proved."""
+    if evidence.has_failed_first_start(service):
+        return replace(version, progress="failed", trial="")
+    if (version.progress == "worked" and not version.trial) or service.is_stopped:
+        return version
+    if service.spec.is_cron:
+        return _observe_cron_runs(service, version)
+    if version.trial:
+        if not service.replicas:
+            return version
+        version = replace(version, progress="pending", trial="")  # It has been scaled up.
+    progress = _advance_progress(tables, service, version)
+    if progress == "worked":
+        return replace(version, progress=progress, trial="" if service.replicas else "due")
+    return replace(version, progress="failed" if _has_failed_unproven(tables, service, version) else progress)
+
+
+def _has_failed_unproven(tables: ClusterTables, service: Service, version: Version) -> bool:
+    """Check whether replicas have failed before any has worked, while no update is there to count them."""
+    if service.update is not None and service.update.completed_ms is None:
+        return False
+    if version.runs.crashes and evidence.has_unopened_port(tables, service):
+        return True
+    return restarts.has_failures(service.restarts) and not served.is_up(tables, service)
+
+
+def _observe_cron_runs(service: Service, version: Version) -> Version:
+    """Judge a cron service by the runs of its current version. One success is enough."""
+    rows = exit_history.rows_of(service.history)
+    ends = rows[rows[:, exit_history.VERSION] >= version.number, exit_history.STATE].tolist()
+    if TaskState.COMPLETE in ends:
+        return replace(version, progress="worked", trial="")
+    has_failed = version.trial == "failed" or TaskState.FAILED in ends or TaskState.REJECTED in ends
+    return replace(version, progress="worked", trial="failed" if has_failed else "due")
+
+
+def _advance_progress(tables: ClusterTables, service: Service, version: Version) -> Progress:
     progress = version.progress
     if progress != "worked" and not service.is_stopped:
         observed = _observe_progress(tables, service)
@@ -37,13 +85,15 @@ def observe_version(tables: ClusterTables, service: Service, version: Version) -
         # Restarting or trying again takes nothing back before there is a result.
         if progress == "pending" or observed in ("worked", "failed"):
             progress = observed
-    return replace(version, progress=progress, runs=_observe_runs(tables, service, version.runs, tables.clock_ms))
+    return progress
 
 
 def _lacks_evidence(tables: ClusterTables, service: Service, version: Version) -> bool:
     """An update also completes if its service is stopped or scaled to zero, which proves nothing."""
     if not service.replicas:
         return version.progress == "failed"
+    if evidence.has_unopened_port(tables, service):
+        return True
     return service.update is not None and not service.spec.is_job and not served.is_up(tables, service)
 
 

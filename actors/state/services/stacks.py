@@ -61,6 +61,8 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
         service = tables.services.find(name)
         assert service is not None
         service.stack = command.name
+        if command.looks_up:  # A rollback has no document.
+            service.has_inferred_restart = name in command.inferred_restarts
         if service.rerun == "due":
             service_commands.restart(tables, change, service)
             service.rerun, is_changed = "begun", True

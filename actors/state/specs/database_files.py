@@ -48,7 +48,7 @@ def find_database_files(spec: ServiceSpec, stack: str = "") -> DatabaseFiles | N
     database = find_database(spec.image)
     if database is None:
         return _find_in_own_image(spec)
-    words = re.findall(r"[;&|\n]|[^\s;&|='\"]+", " ".join((*(spec.entrypoint or ()), *spec.command)))
+    words = _split_command(spec)
     is_server = _runs_server(database, words)
     if database is REDIS and (not is_server or "--sentinel" in words):
         return None
@@ -56,6 +56,21 @@ def find_database_files(spec: ServiceSpec, stack: str = "") -> DatabaseFiles | N
     # Redis servers can share a directory if their configurations name different files.
     may_differ = database is REDIS and any(word.endswith((".conf", "filename")) for word in words)
     return files if files is None or (is_server and not may_differ) else DatabaseFiles(mount=files.mount)
+
+
+def is_database_server(spec: ServiceSpec) -> bool:
+    """Check whether a service runs the server of a database, with or without a mount for its files."""
+    if spec.is_job or spec.standbys:
+        return False
+    if (database := find_database(spec.image)) is not None:
+        return _runs_server(database, _split_command(spec))
+    if not spec.volumes or _find_in_own_image(spec) is None:
+        return False
+    return any(_runs_server(database, _split_command(spec)) for database in (POSTGRES, MYSQL))
+
+
+def _split_command(spec: ServiceSpec) -> list[str]:
+    return re.findall(r"[;&|\n]|[^\s;&|='\"]+", " ".join((*(spec.entrypoint or ()), *spec.command)))
 
 
 def _find_in_own_image(spec: ServiceSpec) -> DatabaseFiles | None:

@@ -152,6 +152,14 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """If it has left the file of its stack (`state/releases/departure_choice.py`)."""
     awaits_backup: bool = False
     """Whether its new version waits for the backups before its release (`state/releases/backups.py`)."""
+    opened_ports: tuple[int, tuple[int, ...]] = (0, ())
+    """A template, and the ports of domains on which its replicas have listened (`state/services/evidence.py`)."""
+    is_first_start: bool = False
+    """Whether no replica has listened since it was created, or got a new volume. It only matters for databases."""
+    first_start_failure: int = 0
+    """The log entry in which such a database has last exited. 0 if it has not since its last deployment."""
+    has_inferred_restart: bool = False
+    """Whether its restart policy is not from its Compose file."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Any change makes views of the service outdated."""
@@ -433,6 +441,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             stopped_slots=self.stopped_slots,
             is_joined=self.is_joined,
             replacement=self.recorded_replacement or derive_replacement(self),
+            first_start_failure=self.first_start_failure,
             has_failed_in_rollback=self.has_failed_in_rollback,
             departure=self.departure,
         )

@@ -8,7 +8,7 @@ import msgspec
 from ...causes.memory import read_kill
 from ..older_rollbacks import tracking
 from ..rules import Rules
-from ..services import image_lookups
+from ..services import evidence, image_lookups
 from ..services.kept_images import record_brought
 from ..services.like_compose import record_hostname, set_stopped
 from ..simulation import stay_simulated as simulation
@@ -55,9 +55,10 @@ def observe(tables: ClusterTables, change: Change, command: Observe) -> Outcome:
     )
     is_noticed = command.notices is not None and take_notices(tables, record.number, command.notices)
     named = [task for task, hostname in command.hostnames if record_hostname(tables, task, hostname)]
-    if not is_other and not pinned and not ended and not is_noticed and not is_found and not named:
+    listening = [listener for listener in command.listeners if evidence.record_listener(tables, listener)]
+    if not (is_other or pinned or ended or is_noticed or is_found or named or listening):
         return Outcome(duplicate=True)
-    return Outcome(nodes=is_other, services=bool(pinned or ended or is_noticed or is_found))
+    return Outcome(nodes=is_other, services=bool(pinned or ended or is_noticed or is_found or listening))
 
 
 def _pin(tables: ClusterTables, change: Change, pin: Pin) -> bool:
@@ -100,6 +101,8 @@ def _take_exit(tables: ClusterTables, change: Change, node: int, ended: Ended) -
     if tables.rules >= Rules.RUNS_AND_KILLS_ARE_COUNTED and (cause := read_kill(reason)) is not None:
         kill = MemoryKill(version=task.version, at_ms=tables.clock_ms, of_host=cause.of_host)
         service.memory_kills = with_kill(service.memory_kills, kill)
+    if ended.was_first_start:
+        evidence.record_failed_start(tables, ended.task, change.index)
     set_stopped(tables, change, service, slot, is_stopped=ended.is_stopped)
     change.emit(
         "replica-exited", service=service.name, slot=slot, id=ended.task, exit_code=ended.exit_code, reason=reason

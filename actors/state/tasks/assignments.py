@@ -8,6 +8,7 @@ from ..releases.departures import is_successor
 from ..releases.images import list_next_rollback_images, may_be_local_image
 from ..rules import Rules
 from ..services.failed_starts import with_consequences
+from ..services.first_starts import is_new_database
 from ..services.image_lookups import lookups_of
 from ..services.kept_images import list_rejected
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
@@ -173,6 +174,7 @@ def template_of_version(services: dict[int, Service], service: Service, version:
         attempt=service.attempt,
         has_docker_networks=has_docker_networks(service.spec),
         has_volumes=service.has_volumes,
+        is_first_start=version == service.template and is_new_database(service),
     )
 
 

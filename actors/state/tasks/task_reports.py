@@ -10,7 +10,7 @@ import numpy as np
 
 from ..older_rollbacks import deployments
 from ..rules import Rules
-from ..services import host_faults, jobs, like_compose, outcomes, served, updates
+from ..services import evidence, host_faults, jobs, like_compose, outcomes, served, updates
 from ..specs.service import restart_of
 from ..tables import exit_history, restarts, version_that_ran, volume_places
 from ..tables.cluster_tables import ClusterTables
@@ -94,6 +94,8 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
         crashed = mine & (failed.states == TaskState.FAILED) & (failed.versions == service.template)
         if crashed.any() and not service.stopped_slots:
             outcomes.record_crashes(tables, service, int(crashed.sum()), int((were_running * age_ms)[crashed].max()))
+        if service.spec.is_cron and tables.rules >= Rules.SUCCESS_NEEDS_EVIDENCE:
+            outcomes.record_outcome(tables, service)  # Its history only keeps the last runs.
         load = service.spec.simulate
         updates.count_failures(service, change, failures, tables.clock_ms, keeps_count=bool(tables.rules))
         if failures:
@@ -125,6 +127,7 @@ def _record(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints)
     slots, succeeded, ran_ms = slots[current], states[current] == TaskState.COMPLETE, ran_ms[current]
     spec = service.spec
     policy = restart_of(spec, is_real=bool(ended.on(tables.nodes.is_real)))
+    policy = evidence.without_hiding_restart(service, policy)
     if not tables.rules:
         service.set_restarts(restarts.ended(service.restarts, slots, succeeded, ran_ms, policy, spec.is_job, now_ms))
         return

@@ -52,6 +52,10 @@ NEWER: dict[str, int] = {
         ("PutStack.leavers", "RestoreRelease.leavers", "Leaver", "Obstacle", "AdvanceDeparture", "Departure"),
         int(Rules.REMOVALS_AWAIT_THE_RELEASE),
     ),
+    **dict.fromkeys(
+        ("Observe.listeners", "Listener", "Ended.was_first_start", "PutStack.inferred_restarts"),
+        int(Rules.SUCCESS_NEEDS_EVIDENCE),
+    ),
     "Notice.cause": int(Rules.CAUSES_ARE_VALUES),
     "RecordNotes": int(Rules.NOTES_ARE_RECORDED),
     "SetNodeStatus.health": int(Rules.HOSTS_HAVE_CONDITIONS),
@@ -500,6 +504,8 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     """The Git commit of the project, if it is known."""
     backup_within_s: float | None = None
     """As in PutService."""
+    inferred_restarts: tuple[str, ...] = ()
+    """The services that restart after a failure although the document does not ask for that."""
 
     leavers: tuple[Leaver, ...] = ()
     """The omitted services that are not removed at once."""
@@ -610,6 +616,15 @@ class Ended(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     reason: str = ""
     is_stopped: bool = False
     """Somebody has stopped or removed a container that is like Compose's."""
+    was_first_start: bool = False
+    """A new database has exited with an error before it listened."""
+
+
+class Listener(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """A task whose replica listens. `ports` are those of its domains that are open, as in `Template.domain_ports`."""
+
+    task: int
+    ports: tuple[int, ...] = ()
 
 
 class Notice(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -662,6 +677,7 @@ class Observe(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="o
     """None if unchanged."""
     hostnames: tuple[tuple[int, str], ...] = ()
     """(task, host name) of running containers whose spec has none."""
+    listeners: tuple[Listener, ...] = ()
 
 
 class RebalanceMove(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -209,6 +209,8 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     """For these four, see `Service`."""
     replacement: Replacement = CAUTIOUS
     departure: Departure | None = None
+    first_start_failure: int = 0
+    """See `Service`."""
 
     @property
     def is_leaving(self) -> bool:
@@ -347,6 +349,8 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Whether a replica that fails before it is ready may keep running for a while, since nothing needs its place."""
     is_last_attempt: bool = False
     """Whether such a failure rolls the update back."""
+    is_first_start: bool = False
+    """Whether it is a database that has never listened (`state/services/evidence.py`)."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

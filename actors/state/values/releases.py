@@ -58,6 +58,9 @@ class Version(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     has_volumes: bool = False
     token_guards: tuple[str, ...] = ()
     like_compose: bool = False
+    trial: Literal["", "due", "failed"] = ""
+    """If it only counts as `worked` because it had nothing to run. due: it has had no replicas, or no run of its
+    schedule. failed: all runs of its schedule have failed."""
 
     @property
     def is_sound_fallback(self) -> bool:

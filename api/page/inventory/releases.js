@@ -46,7 +46,7 @@ export class Releases {
       sheet('releases', COLUMNS, releases.map(release => this.#row(release)))];
   }
 
-  #row({number, age_s: since, author, commit, changes, outcome, restores, backups = []}) {
+  #row({number, age_s: since, author, commit, changes, outcome, restores, untested, backups = []}) {
     const app = this.#app, mark = outcomeOf(outcome), onclick = () => app.ask.rollBackStack(this.#stack, number);
     return row(number, '',
       heading(`Release ${number}`, restores != null && (restores ? `rollback to ${restores}` : 'rollback')),
@@ -54,7 +54,8 @@ export class Releases {
         commit && h('small', {title: commit}, `commit ${shortCommit(commit)}`)),
       titled('changed', 'Changes', groupChanges(changes, this.#stack).map(line => h('div', null, line)),
         backups.map(backup => h('small', null, describeBackup(backup)))),
-      cell('how', stateMark(mark), number === this.#target && h('small', null, 'a rollback returns here')),
+      cell('how', stateMark(mark), untested && h('small', null, `not run: ${untested.map(name => name.slice(this.#stack.length + 1)).join(', ')}`),
+        number === this.#target && h('small', null, 'a rollback returns here')),
       cell('buttons', h('button', changing(app, {'data-key': 'r', 'aria-label': `Roll back to release ${number}`, onclick}, this.#stack), 'Roll back…')));
   }
 }

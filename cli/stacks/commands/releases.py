@@ -31,6 +31,8 @@ def _lay_out(answer: Answer) -> Iterator[Rows | str]:
         parts = group_changes(release["changes"], answer["stack"])
         if "restores" in release:
             parts.insert(0, f"rollback to {release['restores']}" if release["restores"] else "rollback")
+        if untested := [name.removeprefix(f"{answer['stack']}_") for name in release.get("untested", ())]:
+            parts.append(f"not run: {', '.join(untested)}")
         return "; ".join(parts) or "keeps what the release before has left"
 
     backups: Column[ReleaseView] = Column("backup before", lambda one: summarize_backups(one.get("backups", ())))

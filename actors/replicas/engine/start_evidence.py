@@ -1,0 +1,113 @@
+"""Collects the evidence that replicas have started, which `state/services/evidence.py` records.
+
+For a site, that is the port of its domain. For a database in its first start, any port will do that others can reach:
+the images of databases import their dumps with a temporary server that has none, but can pass a health check.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+
+import msgspec
+
+from ...messages import Message
+from ...runtimes.interface import DesiredReplica, ObservedReplica, PortCheck, Runtime
+from ...state.values.commands import Listener
+from ...system import Context
+from ...units import NS_PER_S
+from ..engine_messages import CallResult
+from ..listing import Listing
+from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
+from .listening import ListeningReplicas
+
+MAX_FIRST_START_S = 3_600.0
+"""A database that has run for this long without a port has none, as when its clients use a Unix socket."""
+UNSEEN_START_S = 5.0
+"""If the sockets of a database cannot be seen, as on another machine, it has started once it has run for this long."""
+_MIN_PAUSE_S, _MAX_PAUSE_S, _PAUSE_SHARE = 0.1, 5.0, 0.05
+"""The time between two checks is this share of the replica's age, within these bounds."""
+
+
+class _CheckDatabase(Message, frozen=True, kw_only=True, gc=False):
+    """To the Engine itself: look at the sockets of this replica again."""
+
+    id: str
+
+
+class _FirstStart(msgspec.Struct, kw_only=True):
+    began_ns: int
+    are_sockets_visible: bool = False
+
+
+class StartEvidence:
+    """Part of an Engine."""
+
+    def __init__(
+        self,
+        context: Context,
+        table: ReplicaTable,
+        calls: RuntimeCalls,
+        refresh: Callable[[], None],
+        listening: ListeningReplicas,
+    ) -> None:
+        self._context = context
+        self._table = table
+        self._calls = calls
+        self._refresh = refresh
+        self._listening = listening
+        self._starting: dict[str, _FirstStart] = {}
+        """The databases that are being watched, by the engine's ID."""
+
+    def receive(self, message: object) -> bool:
+        """Handle its own timer. Returns False for all other messages."""
+        if isinstance(message, _CheckDatabase):
+            self._check(message.id)
+        return isinstance(message, _CheckDatabase)
+
+    def listed(self, listing: Listing) -> None:
+        """Begin to watch the databases that have started."""
+        for id, seen in self._table.running.items():
+            if id not in self._starting and self._is_awaited(seen):
+                self._starting[id] = _FirstStart(began_ns=self._context.now_ns())
+                self._check(id)
+
+    def list_listeners(self, replicas: Iterable[DesiredReplica]) -> Iterator[Listener]:
+        """List the sites and new databases that listen."""
+        for wanted in replicas:
+            if not (wanted.domain_ports or wanted.is_first_start):
+                continue
+            tracked = self._table.tracked[wanted.key]
+            if tracked.current is None or tracked.current.state != "running":
+                continue
+            ports = self._listening.list_open_domain_ports(wanted, tracked.current)
+            if ports or tracked.has_listened:
+                yield Listener(task=wanted.key.task, ports=ports)
+
+    def _is_awaited(self, seen: ObservedReplica) -> bool:
+        wanted = self._table.wanted.get(seen.key)
+        return wanted is not None and wanted.is_first_start and not self._table.tracked[seen.key].has_listened
+
+    def _check(self, id: str) -> None:
+        seen, start = self._table.running.get(id), self._starting[id]
+        if seen is None or not self._is_awaited(seen):
+            del self._starting[id]
+            return
+
+        def done(result: CallResult[PortCheck]) -> None:
+            age_s = (self._context.now_ns() - start.began_ns) / NS_PER_S
+            if not result.problem and self._is_awaited(seen) and _has_started(start, result.value, age_s):
+                self._table.tracked[seen.key].has_listened = True
+                self._refresh()
+            pause_s = min(max(_MIN_PAUSE_S, age_s * _PAUSE_SHARE), _MAX_PAUSE_S)
+            self._context.after(pause_s, _CheckDatabase(id=id))
+
+        self._calls.run(Runtime.check_ports, seen, (), 0, lane="ports", then=done)
+
+
+def _has_started(start: _FirstStart, check: PortCheck, age_s: float) -> bool:
+    if check.has_any_port is None:
+        # Sockets that were visible before have gone with their process.
+        return age_s >= UNSEEN_START_S and not start.are_sockets_visible
+    start.are_sockets_visible = True
+    return check.has_any_port or age_s >= MAX_FIRST_START_S

@@ -1,0 +1,24 @@
+"""Says whose first start is watched (`evidence.py`). No log entry depends on this."""
+
+from __future__ import annotations
+
+from ..specs.database_files import is_database_server
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service
+from .evidence import is_real
+
+AWAITED_MS = 120_000
+"""How long a deployment waits for a running database to listen. It may have no port at all."""
+
+
+def is_new_database(service: Service) -> bool:
+    """Check whether a service is a database that has never listened."""
+    return service.is_first_start and is_database_server(service.spec)
+
+
+def is_database_starting(tables: ClusterTables, service: Service, now_ms: int) -> bool:
+    """Check whether a new database runs, but may still be importing its data."""
+    if not is_new_database(service):
+        return False
+    running = tables.replicas_of(service).of_version(service.template).running()
+    return bool(running) and now_ms - running.first_change_ms() < AWAITED_MS and is_real(tables, service)
