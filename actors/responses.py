@@ -147,6 +147,21 @@ class UsageHistoryView(TypedDict):
     services: dict[str, ServiceHistory]
 
 
+class TrafficView(TypedDict):
+    """The requests to the domains of a service on all hosts, in each interval. The last one has not ended yet."""
+
+    interval_s: int
+    ages_s: list[int]
+    """How long ago each interval began."""
+    requests: list[int]
+    errors: list[int]
+    """Requests with a status of 500 or more."""
+    p95_ms: list[int | None]
+    """The time within which 95 % of the requests ended, rounded up."""
+    omitted: list[str]
+    """What is missing, and why."""
+
+
 class DomainView(TypedDict):
     """Where browsers reach a service, and why they do not."""
 

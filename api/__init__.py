@@ -22,6 +22,7 @@ if TYPE_CHECKING:
         CommandOutput as CommandOutput,
         CommandResult as CommandResult,
         LogLine as LogLine,
+        RequestLine as RequestLine,
     )
     from .calling.specs import Spec as Spec
     from .client import Client as Client
@@ -42,6 +43,7 @@ _HOMES = {
     "NodePort": "interface",
     "PortInUse": "errors",
     "Problem": "errors",
+    "RequestLine": "calling.output",
     "Server": "server",
     "Spec": "calling.specs",
     "UnsafeAddress": "security",

@@ -18,11 +18,12 @@ KEY = "raftyard.caller"
 ADMIN = "admin"
 """The name of whoever has the server's own token."""
 
-Need = Literal["nothing", "read", "own-read", "own-deploy", "own-part", "own-exec", "exec", "admin"]
+Need = Literal["nothing", "read", "own-read", "own-deploy", "own-part", "own-requests", "own-exec", "exec", "admin"]
 """nothing: no token at all, because the Guard has none for these paths (security.py). own-read, own-deploy: to read or
 change the stack or service in the path, for which the right to deploy that stack is also enough. own-part: the answer
 only concerns the stacks that the caller may see. own-exec: to deploy the stack of the service in the path, and to run
-commands. exec: to run commands, in all replicas or those of their stacks, which the cluster checks."""
+commands. exec: to run commands, in all replicas or those of their stacks, which the cluster checks.
+own-requests: to deploy a stack, whose requests are then the only ones in the answer."""
 
 
 class KnownToken(Protocol):

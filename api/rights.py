@@ -48,6 +48,8 @@ SERVER_RIGHTS: Mapping[str, Need] = {
     "GET /clusters/{cluster}/history": "read",
     "GET /clusters/{cluster}/events": "read",
     "GET /clusters/{cluster}/services/{service}/logs": "own-read",
+    "GET /clusters/{cluster}/requests": "own-requests",
+    "GET /clusters/{cluster}/services/{service}/requests": "own-deploy",
     "POST /clusters/{cluster}/service": "admin",
     "GET /clusters/{cluster}/tasks/{task}/logs": "read",
 }
@@ -83,7 +85,7 @@ class Rights:
         stacks = caller.stacks_in(cluster) or ()
         if need in ("own-exec", "exec") and "exec" not in caller.rights:
             return False
-        if need in ("own-part", "exec"):
+        if need in ("own-part", "own-requests", "exec"):
             return bool(stacks)
         if need not in ("own-read", "own-deploy", "own-exec"):
             return False
@@ -109,7 +111,7 @@ def _is_met(need: Need, caller: Caller) -> bool:
             return caller.reads_all
         case "exec":
             return caller.commands_all
-        case "own-deploy" | "own-exec" | "admin":
+        case "own-deploy" | "own-exec" | "own-requests" | "admin":
             return caller.is_admin
 
 
@@ -118,6 +120,7 @@ def _refusal(need: Need, caller: Caller, operation: str, params: Mapping[str, An
     cluster, stack = params.get("cluster", "0"), params.get("stack", "STACK")
     deploy = f"deploy:{stack if cluster == '0' else f'{cluster}/{stack}'}"
     needed = {"own-read": ["read"], "own-part": ["read"], "own-deploy": [deploy], "own-exec": [deploy, "exec"]}
+    needed["own-requests"] = [deploy]
     rights = needed.get(need, [need])
     plural = "s" if len(rights) > 1 else ""
     options = " ".join(f"--{right.replace(':', ' ')}" for right in rights)

@@ -122,6 +122,41 @@ class LogList(msgspec.Struct, kw_only=True):
     results: list[LogLine]
 
 
+class RequestLine(msgspec.Struct, kw_only=True):
+    """A request to a domain. Text has only printable ASCII, other bytes are percent-encoded, and `-` is unknown."""
+
+    time: str
+    """When it ended, in UTC."""
+    name: str
+    """Its replica, or else its service."""
+    text: str
+    """The fields from `visitor` to `size_bytes` in one line."""
+    visitor: str
+    domain: str
+    method: str
+    path: str
+    """Without the query string."""
+    status: int
+    """499 if the visitor has left before the answer began."""
+    duration_ms: int
+    size_bytes: int
+    """Of the answer, with its headers."""
+    stack: str | None
+    service: str | None
+    replica: str | None
+    host: str | None
+    """The host that has received it."""
+    forwarded_to: str | None
+    """The host of its replica, if only that is known."""
+
+
+class RequestList(msgspec.Struct, kw_only=True):
+    """Requests to domains, ordered by time."""
+
+    metadata: LogMetadata
+    results: list[RequestLine]
+
+
 class CountView(msgspec.Struct, kw_only=True):
     """`{"count": 4}`"""
 

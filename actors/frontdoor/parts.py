@@ -17,6 +17,7 @@ from .dns.part import Dns
 from .domains.certificates import Certificates
 from .domains.domain_list import DomainLists
 from .domains.domains import Domains
+from .domains.request_log import RequestLog
 from .domains.sites import Sites
 from .history.lists import HistoryLists
 from .history.problem_watch import ProblemWatch
@@ -93,6 +94,7 @@ class Parts:
         self.all: list[Part] = [
             replicas,
             Logs(shared, engines, offer.cluster),
+            RequestLog(shared, offer.cluster),
             health,
             metrics,
             removal_checks,

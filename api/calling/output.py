@@ -43,6 +43,27 @@ class LogLine(TypedDict):
     text: str
 
 
+class RequestLine(TypedDict):
+    """A request to a domain. `time` is when it ended, `host` has received it, and `forwarded_to` is the host of its
+    replica if only that is known."""
+
+    time: str
+    name: str
+    text: str
+    visitor: str
+    domain: str
+    method: str
+    path: str
+    status: int
+    duration_ms: int
+    size_bytes: int
+    stack: str | None
+    service: str | None
+    replica: str | None
+    host: str | None
+    forwarded_to: str | None
+
+
 class ClusterEvent(TypedDict):
     """Something that has happened. `t_ns` counts from the server's start; `cause` is the `seq` of an earlier event."""
 
@@ -113,6 +134,42 @@ class OutputVerbs(HttpClient):
         path = path_of("services", service, "logs")
         if follow:
             return Following(self._follow_logs(path, query))
+        return self._read_log(path, query, service)
+
+    @overload
+    def requests(
+        self, service: str | None = None, *, stack: str | None = None, errors: bool = False, tail: Tail = None,
+        since: str | datetime | None = None, until: str | datetime | None = None, search: str | None = None,
+        follow: Literal[False] = False,
+    ) -> list[RequestLine]: ...
+
+    @overload
+    def requests(
+        self, service: str | None = None, *, stack: str | None = None, errors: bool = False, tail: Tail = None,
+        since: str | datetime | None = None, until: str | datetime | None = None, search: str | None = None,
+        follow: Literal[True],
+    ) -> Following[RequestLine]: ...
+
+    def requests(
+        self, service: str | None = None, *, stack: str | None = None, errors: bool = False, tail: Tail = None,
+        since: str | datetime | None = None, until: str | datetime | None = None, search: str | None = None,
+        follow: bool = False,
+    ) -> Iterable[RequestLine]:
+        """Return the requests to the domains of a service, a replica such as `web.2`, a stack, or the whole cluster.
+        `errors` selects those with a status of 500 or more, and `tail` counts for each host. The other arguments are
+        those of `logs`."""
+        path, slot = "requests", None
+        if service is not None:
+            service, slot = self._find_service(service)
+            path = path_of("services", service, "requests")
+        query: Answer = {"tail": tail, "search": search, "slot": slot, "stack": stack, "errors": errors or None}
+        for name, time in (("since", since), ("until", until)):
+            query[name] = time.astimezone().isoformat() if isinstance(time, datetime) else time
+        if follow:
+            return Following(cast("Generator[RequestLine, None, None]", self._follow_logs(path, query)))
+        return self._read_log(path, query, service or "")
+
+    def _read_log(self, path: str, query: Answer, service: str) -> list[Any]:
         answer = self.ask("GET", path, **query)
         for omission in answer["metadata"].get("omitted", ()):
             import logging  # Imported here, because commands start faster without it.

@@ -52,7 +52,7 @@ HISTORY = {
 _UNTIL = {"type": "string", "pattern": f"^executed$|{DURATION}"}
 WAIT = {"wait": _UNTIL | {"examples": ["executed", "5s"]}, "timeout": _DURATION}
 VERDICT = WAIT | {"wait": _UNTIL | {"examples": ["5m"], "description": "Wait this long for the verdict, at most 1h."}}
-LOGS = {
+LOGS: dict[str, dict[str, Any]] = {
     "tail": {
         "anyOf": [_WHOLE, {"type": "string", "enum": ["all"]}],
         "description": f"Lines of each replica. The default is {DEFAULT_TAIL}, or all with since, until or search.",
@@ -66,6 +66,11 @@ LOGS = {
     "pages": {"type": "boolean", "default": False},
 }
 """Values for a resource's `asks`: parameters with their JSON schemas. One of the functions below reads each group."""
+REQUESTS = {name: schema for name, schema in LOGS.items() if name != "previous"} | {
+    "tail": LOGS["tail"] | {"description": f"Requests of each host. The default is {DEFAULT_TAIL}, as for logs."},
+    "errors": {"type": "boolean", "default": False},
+    "stack": {"type": "string"},
+}
 
 
 def check_names(req: Request, known: Collection[str]) -> None:
@@ -301,6 +306,11 @@ def _tail(req: Request, default: int) -> int:
 def wants_pages(req: Request) -> bool:
     """`?pages=true`"""
     return _flag(req, "pages")
+
+
+def wants_errors(req: Request) -> bool:
+    """`?errors=true`"""
+    return _flag(req, "errors")
 
 
 def is_followed(req: Request) -> bool:

@@ -5,13 +5,14 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Iterator
+from typing import Any
 
 from falcon import Request, Response
 from msgspec.structs import replace
 
 from raftyard.actors.errors import command_line
 from raftyard.actors.messages.replicas import ALL_LINES
-from raftyard.actors.requests import DescribeLogs
+from raftyard.actors.requests import DescribeLogs, DescribeRequests
 
 from ..access import caller_of
 from ..errors import NotFound, Problem
@@ -29,7 +30,7 @@ POLL_S = 0.5
 class LogsResource(Resource):
     """/clusters/{cluster}/services/{service}/logs and /clusters/{cluster}/tasks/{task}/logs"""
 
-    gives = {"GET": LogList}
+    gives: dict[str, Any] = {"GET": LogList}
     asks = {"GET": LOGS}
     streams = (JSON_LINES, TEXT)
 
@@ -48,6 +49,10 @@ class LogsResource(Resource):
         caller = caller_of(req.env)
         stacks = None if caller.reads_all else caller.stacks_in(cluster)
         query = log_query(req, service, None if task is None else int(task), time.time_ns(), stacks)
+        self.respond(req, resp, cluster, query)
+
+    def respond(self, req: Request, resp: Response, cluster: str, query: DescribeLogs) -> None:
+        """Send the selected lines in the format that the request asks for."""
         format = _select_format(req)
         reading = _Reading(query, format, is_followed=is_followed(req), has_tail=req.has_param("tail"))
         # The first page decides the status, and is usually the only one.
@@ -90,12 +95,14 @@ class _Reading:
         """Advance past a page, and encode it."""
         is_missing_logs = not page.is_complete
         if page.has_earlier and not self._has_tail:
-            omission = f"only the last {self.query.tail:,} lines of each replica are included; add tail=all"
+            lines = "requests of each host" if isinstance(self.query, DescribeRequests) else "lines of each replica"
+            omission = f"only the last {self.query.tail:,} {lines} are included; add tail=all"
             page = page._replace(is_complete=False, omitted=(*page.omitted, omission))
         self.has_caught_up = not page.has_more
         if page.has_more:
             # A request that was deferred has asked under the name from its first pass.
-            self.query = replace(self.query, reading=page.reading, step="continue")
+            after = {**self.query.after, **page.after}
+            self.query = replace(self.query, reading=page.reading, step="continue", after=after)
         elif self.is_followed and not self._is_period_over:
             after, since_ns = {**self.query.after, **page.after}, self.query.since_ns
             if is_missing_logs and self.query.tail < ALL_LINES:

@@ -33,7 +33,7 @@ class LogPrinter:
         self._like_compose = like_compose
 
     def echo(self, lines: Iterable[Answer]) -> None:
-        for is_error, group in groupby(lines, lambda line: not self._like_compose and line["stream"] == "stderr"):
+        for is_error, group in groupby(lines, lambda line: not self._like_compose and line.get("stream") == "stderr"):
             is_terminal = (sys.stderr if is_error else sys.stdout).isatty()
             text = "\n".join([self._format(line, is_terminal) for line in group])
             click.echo(text, err=is_error, color=self._like_compose or None)
@@ -49,9 +49,10 @@ class LogPrinter:
 class LogSummary:
     """Collects the metadata of several logs. `default_tail` is the limit if the user has not chosen one."""
 
-    def __init__(self, default_tail: int | None) -> None:
+    def __init__(self, default_tail: int | None, lines: str = "lines of each replica") -> None:
+        self._lines = lines
         self._default_tail = default_tail
-        self._count = 0
+        self.count = 0
         self.replicas = 0
         self._is_printed: dict[str, bool] = {}
         """For each omission."""
@@ -59,7 +60,7 @@ class LogSummary:
     def read(self, pages: Iterable[Answer]) -> Iterator[list[Answer]]:
         """Yield the lines of each page, and add its metadata."""
         for page in pages:
-            self._count += len(page["results"])
+            self.count += len(page["results"])
             self.add(page["metadata"])
             yield page["results"]
 
@@ -70,7 +71,7 @@ class LogSummary:
         self.replicas += metadata["replicas"]
         omitted = list(metadata.get("omitted", ()))
         if metadata.get("has_earlier") and self._default_tail is not None:
-            omitted.append(f"only the last {self._default_tail:,} lines of each replica are shown; use --tail all")
+            omitted.append(f"only the last {self._default_tail:,} {self._lines} are shown; use --tail all")
         for omission in omitted:
             self._is_printed.setdefault(omission, False)
 
@@ -82,7 +83,7 @@ class LogSummary:
                 self._is_printed[omission] = True
 
     def as_metadata(self) -> Answer:
-        metadata: Answer = {"count": self._count, "replicas": self.replicas, "is_complete": not self._is_printed}
+        metadata: Answer = {"count": self.count, "replicas": self.replicas, "is_complete": not self._is_printed}
         if self._is_printed:
             metadata["omitted"] = list(self._is_printed)
         return metadata

@@ -17,6 +17,7 @@ class YardSettings(TypedDict, total=False):
     web_host: str | None
     web_ports: object
     trusted_proxies: object
+    request_log: bool | str | None
     certificates: str | None
     certificates_root: object
     capacity: int | str | None

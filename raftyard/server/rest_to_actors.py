@@ -25,6 +25,7 @@ from raftyard.actors.requests import (
     CreateClusterRequest,
     DescribeCluster,
     DescribeLogs,
+    DescribeRequests,
     DescribeMetrics,
     ListClusters,
     RemoveClusterRequest,
@@ -116,7 +117,7 @@ class ActorClusters:
 
     def logs(self, cluster: str, query: DescribeLogs) -> interface.LogLines:
         """The output of replicas."""
-        return _log_lines(self.ask(cluster, query))
+        return _log_lines(query, self.ask(cluster, query))
 
     def logs_later(
         self, cluster: str, query: DescribeLogs, done: Callable[[interface.LogLines | Problem], None]
@@ -125,7 +126,7 @@ class ActorClusters:
 
         def answered(promise: Promise) -> None:
             error = promise.error
-            done(_log_lines(promise.value) if error is None else _problem(error, ANSWER_S))
+            done(_log_lines(query, promise.value) if error is None else _problem(error, ANSWER_S))
 
         try:
             self._system.ask_later(cluster_actor(cluster), query).on_settled(answered)
@@ -235,7 +236,10 @@ class PortKeeper:
                 self._server.close(port)
 
 
-def _log_lines(page: Answer) -> interface.LogLines:
+def _log_lines(query: DescribeLogs, page: Answer) -> interface.LogLines:
+    if isinstance(query, DescribeRequests):
+        requests = [{"time": _utc(line.pop("time_ns"))} | line for line in page["lines"]]
+        return interface.LogLines(**page)._replace(lines=requests, omitted=tuple(page["omitted"]))
     lines = [
         {
             "time": _utc(line["time_ns"]),

@@ -185,10 +185,16 @@ def _websites(settings: Settings, runtimes: Runtimes, data: Path, owner: int | N
     hosts = tuple([one for one in (host, OTHER_FAMILY.get(host)) if one and (one == host or _is_own(one))])
     http_port, https_port = settings.web_ports
     addresses = WebAddresses(
-        hosts=hosts, http_port=http_port, https_port=https_port, trusted_proxies=settings.trusted_proxies
+        hosts=hosts,
+        http_port=http_port,
+        https_port=https_port,
+        trusted_proxies=settings.trusted_proxies,
+        has_request_log=settings.request_log,
     )
+    server = HAProxy(data, addresses, owner)
     return Websites(
-        server=HAProxy(data, addresses, owner),
+        server=server,
+        request_log=server.request_log,
         issuer=Certbot(data, settings.certificates, settings.certificates_root)
         if settings.certificates
         else LocalIssuer(),

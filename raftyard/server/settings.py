@@ -69,6 +69,7 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     web_ports: tuple[int, int] = (80, 443)
     """For HTTP and HTTPS."""
     trusted_proxies: tuple[str, ...] = ()
+    request_log: bool = True
     """The networks of load balancers in front of domains, whose X-Forwarded-* headers are believed."""
     certificates: str = ""
     """The ACME directory that issues certificates for domains. Empty: the cluster's own authority."""
@@ -301,6 +302,7 @@ _SETTINGS: dict[str, tuple[str, Callable[[str], _Value]]] = {
     "WEB_HOST": ("web_host", ip_address),
     "WEB_PORTS": ("web_ports", _two_ports),
     "TRUSTED_PROXIES": ("trusted_proxies", _networks),
+    "REQUEST_LOG": ("request_log", yes_or_no),
     "CERTIFICATES": ("certificates", _acme_directory),
     "CERTIFICATES_ROOT": ("certificates_root", Path),
     "NODES": ("nodes", whole_number(1, 5_000)),

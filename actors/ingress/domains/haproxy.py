@@ -12,6 +12,7 @@ DATA/.domains/       only its owner can read it
   certificates       which file each domain uses
   NAME.pem           the certificate of a domain, with its key
   authority.crt      the certificate of the cluster's own authority, for users
+  requests/          the request log
   log                its messages
 """
 
@@ -33,6 +34,7 @@ from ...runtimes.supervision import ControlSocket, Unresponsive, end_process
 from ...runtimes.updated_code import UpdateWatch
 from ...storage.durable_files import replace_file
 from ..daemon import DaemonFolder, detach, spawn, wait_until_ready
+from ..requests.haproxy_log import FOLDER as REQUESTS, LogWriter
 from .haproxy_config import CERTIFICATES, WebAddresses, config_of, control_of
 from .haproxy_forwarding import RELAY_DESCRIPTOR, RELAY_FOLDER
 from .haproxy_readiness import READINESS, decode_readiness, encode_readiness
@@ -59,7 +61,7 @@ server=$!
 is_needed() {{
     [ -e next.cfg ] || [ -S "$control" ] && {{ [ -z "$owner" ] || kill -0 "$owner"; }}
 }}
-(while sleep 5; do is_needed || kill -KILL "$server"; done) &
+(while sleep 5; do is_needed || kill -KILL "$server"; done) >/dev/null &
 watch=$!
 wait "$server"
 code=$?
@@ -79,6 +81,9 @@ class HAProxy:
         self._daemon = DaemonFolder(self._folder)
         self._addresses = addresses or WebAddresses()
         self._owner = owner
+        self.request_log = self._folder / REQUESTS if self._addresses.has_request_log else None
+        """The folder of the request log, unless that is turned off."""
+        self._log_writer = None if self.request_log is None else LogWriter(self.request_log)
         self._keepers: list[subprocess.Popen[bytes]] = []
         self._pid = 0
         self._updates = UpdateWatch("HAProxy")
@@ -104,6 +109,8 @@ class HAProxy:
                 self._change_routes(map_of(routes))
             self._write(READINESS, encode_readiness(self._readiness))  # The disk may have been full.
             self._updates.renew_if_outdated(self._pid, partial(self._renew, config))
+            if self._log_writer is not None:
+                self._log_writer.ensure_running()
             return refused
         self._close_strict(routes)
         self._daemon.create()
@@ -151,6 +158,8 @@ class HAProxy:
         for keeper in self._keepers:
             detach(keeper)
         self._keepers = []
+        if self._log_writer is not None:
+            self._log_writer.close()
 
     # -- changes while it runs
 
@@ -284,7 +293,7 @@ class HAProxy:
         self._write(_NEXT, config)
         owner = "" if self._owner is None else str(self._owner)
         try:
-            keeper = spawn(["/bin/sh", "-c", _KEEPER, _KEEPER_NAME, control, owner, *command], self._daemon)
+            keeper = self._spawn(["/bin/sh", "-c", _KEEPER, _KEEPER_NAME, control, owner, *command])
         except OSError as error:
             raise WebServerBroken(f"HAProxy cannot be started: {error}") from None
         self._keepers.append(keeper)
@@ -297,6 +306,14 @@ class HAProxy:
         finally:
             # While it exists, no keeper ends a process that has lost its socket and holds the ports.
             (self._folder / _NEXT).unlink(missing_ok=True)
+
+    def _spawn(self, command: list[str]) -> subprocess.Popen[bytes]:
+        """Start a process whose standard output leads to the request log. Raises OSError."""
+        if self._log_writer is None:
+            return spawn(command, self._daemon)
+        with self._log_writer.open_pipe() as pipe:
+            self._log_writer.ensure_running()
+            return spawn(command, self._daemon, stdout=subprocess.DEVNULL if pipe is None else pipe)
 
     def _report_closed_addresses(self) -> str:
         """Report the fault and return it, if the process does not listen on all of its addresses."""

@@ -8,6 +8,7 @@ from hashlib import sha256
 
 import msgspec
 
+from ..requests.haproxy_log import log_rules
 from .haproxy_backends import AS_WILDCARD, answer, backends_of, scripts_of
 from .haproxy_forwarding import FRESH, IS_SAFE
 from .haproxy_readiness import ASKS_READY, BACKEND, READINESS
@@ -33,12 +34,18 @@ class WebAddresses(msgspec.Struct, frozen=True, kw_only=True):
     https_port: int = 443
     trusted_proxies: tuple[str, ...] = ()
     """The networks of load balancers, whose X-Forwarded-* headers are believed."""
+    has_request_log: bool = True
 
 
 def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool) -> str:
     """The text of the configuration file. The control socket has another name in each version of it, so that a new
     process can take over from an old one."""
-    rules = [*_look_up(routes), *(_behind_proxies(addresses) if addresses.trusted_proxies else _directly(addresses))]
+    if addresses.trusted_proxies:
+        rules = [*_find_visitor(addresses), *_look_up(routes), *_behind_proxies(addresses)]
+    else:
+        rules = [*_look_up(routes), *_directly(addresses)]
+    if addresses.has_request_log:
+        rules = log_rules("txn.visitor" if addresses.trusted_proxies else "sess.client") + rules
     rules.append(f"use_backend %[var(txn.to),field(3,|)]{FRESH} unless {IS_SAFE} or {{ {ASKS_READY} }}")
     visitor = "var(txn.visitor)" if addresses.trusted_proxies else "src"
     text = _CONFIG.format(
@@ -98,21 +105,25 @@ def _directly(addresses: WebAddresses) -> Iterator[str]:
     yield "http-request add-header X-Forwarded-Host %[req.fhdr(host)]"
 
 
-def _behind_proxies(addresses: WebAddresses) -> Iterator[str]:
+def _find_visitor(addresses: WebAddresses) -> Iterator[str]:
     """Each proxy appends its client to X-Forwarded-For. The visitor is the last address that is not a trusted one, and
     may have forged all before it."""
     for network in addresses.trusted_proxies:
         yield f"acl is_trusted src {network}"
         yield f"acl is_proxy var(txn.visitor) -m ip {network}"
+    yield "http-request set-var(txn.visitor) var(sess.client)"
+    without_port = r'regsub("^([0-9.]+):[0-9]+$|^[[](.*)[]].*","\1\2")'
+    for hop in range(1, MOST_PROXIES + 1):
+        yield f"http-request set-var(txn.visitor) 'req.hdr(X-Forwarded-For,-{hop}),{without_port}' if is_proxy"
+
+
+def _behind_proxies(addresses: WebAddresses) -> Iterator[str]:
+    """The headers of trusted proxies are believed."""
     yield f"{_DROP_FORWARDED} unless is_trusted"
     yield from _DROP_OTHERS
     yield "acl has_scheme req.hdr(X-Forwarded-Proto) -m found"
     yield f"{_to_https(443)} if has_scheme !{{ req.hdr(X-Forwarded-Proto,1) -m str -i https wss }} !needs_no_tls"
     yield f"{_to_https(addresses.https_port)} unless {{ ssl_fc }} or has_scheme or needs_no_tls"
-    yield "http-request set-var(txn.visitor) var(sess.client)"
-    without_port = r'regsub("^([0-9.]+):[0-9]+$|^[[](.*)[]].*","\1\2")'
-    for hop in range(1, MOST_PROXIES + 1):
-        yield f"http-request set-var(txn.visitor) 'req.hdr(X-Forwarded-For,-{hop}),{without_port}' if is_proxy"
     yield "http-request set-header X-Forwarded-For %[var(txn.visitor)]"
     yield "http-request set-header X-Real-IP %[var(txn.visitor)]"
     yield "http-request set-header X-Forwarded-Proto https"

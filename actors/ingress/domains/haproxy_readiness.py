@@ -12,6 +12,7 @@ _BODY = f'{_HEADERS} lf-string "%[{_ANSWER}]\\n"'
 _ERRORS = "\n".join(f'  http-error status {status} {_HEADERS} string "{BROKEN}\\n"' for status in (502, 503, 504))
 BACKEND = f"""\
 backend {READINESS}
+  http-request set-log-level silent
   http-request return status 503 {_BODY} unless {{ {_ANSWER} -m str {" ".join(SERVING)} }}
   http-request return status 200 {_BODY} if {{ {_PULSE} -m str 0 }}
   http-request set-dst str(127.0.0.1)

@@ -4,6 +4,8 @@ shop.test/api/   127.0.0.1|8080|ports          a plain route: address, port and 
 admin.test/      |0|site-1f…|127.0.0.1|8081    one with a backend of its own. The configurations of earlier versions
                                                read port 0, so they do not serve it without its guard
 ~admin.test/     |0||admin.test/               a strict route by its usual spelling
+
+The sixth field, if there is one, is the owner of the route.
 """
 
 from __future__ import annotations
@@ -43,7 +45,9 @@ def backend_of(route: Route) -> str:
 
 def description_of(route: Route) -> str:
     """A comment for the configuration, from which `routes_in` reads what the map lacks."""
-    return _DESCRIBED + msgspec.json.encode(msgspec.structs.replace(route, host="", port=0)).decode()
+    fields = msgspec.to_builtins(msgspec.structs.replace(route, host="", port=0))
+    del fields["owner"]
+    return _DESCRIBED + msgspec.json.encode(fields).decode()
 
 
 def usual_spelling(route: Route) -> str:
@@ -64,6 +68,8 @@ def map_of(routes: Iterable[Route]) -> str:
 def _lines(route: Route) -> Iterator[str]:
     address, backend = f"{route.host}|{route.port}", backend_of(route)
     value = f"{address}|{backend}" if is_plain(route) else f"|0|{backend}|{address}"
+    if route.owner:
+        value += f"|||{route.owner}" if is_plain(route) else f"|{route.owner}"
     yield from (f"{route.domain}{route.path}{end} {value}\n" for end in _ends(route))
     if route.is_strict:
         yield f"~{usual_spelling(route)} |0||{usual_spelling(route)}\n"
@@ -77,9 +83,10 @@ def routes_in(text: str, config: str) -> tuple[Route, ...]:
     for line in text.splitlines():
         site, _, value = line.partition(" ")
         host, port, *more = value.split("|")
+        owner = "".join(more[3:])
         if host:
             domain, _, path = site.rstrip("/").partition("/")
-            found.append(Route(domain=domain, path=f"/{path}" if path else "", host=host, port=int(port)))
+            found.append(Route(domain=domain, path=f"/{path}" if path else "", host=host, port=int(port), owner=owner))
         elif route := described.pop(more[0], None):
-            found.append(msgspec.structs.replace(route, host=more[1], port=int(more[2])))
+            found.append(msgspec.structs.replace(route, host=more[1], port=int(more[2]), owner=owner))
     return tuple(found)

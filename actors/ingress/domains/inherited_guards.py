@@ -25,12 +25,13 @@ def inherited_sites(sites: Sequence[Site]) -> list[Site]:
         if not route.redirect:
             by_port.setdefault((site.service, site.port), []).append(route)
     listed = {(site.domain, site.path) for site in sites}
+    stacks = {site.service: site.stack for site in sites}
     derived: dict[tuple[str, str], Site] = {}
     for (service, port), routes in by_port.items():
         for entrance, path, settings in _ways_to_guards(routes):
             name = entrance.name
             if (name, path) not in listed and find_route(by_name[name], name, path) is entrance:
-                site = Site(domain=name, path=path, service=service, port=port, settings=settings)
+                site = Site(domain=name, path=path, service=service, port=port, settings=settings, stack=stacks[service])
                 derived.setdefault((name, path), site)
     return list(derived.values())
 

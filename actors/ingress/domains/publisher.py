@@ -11,13 +11,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import msgspec
 
 from ...messages import DOMAIN_PUBLISHER, HOST, DescribeDomains, Message, NodeAnswer, cluster_actor
+from ...messages.request_log import CountRequests, ReadRequests
 from ...problems.domains import PENDING, ClosedDomain, DomainReport, expiring
 from ...problems.words import some
+from ...programs.request_log import UNLOGGED
 from ...rollouts.guards import guard_digests
 from ...state.specs.domains import PortClaim, Site
 from ...state.specs.service import Domain, HostPort
@@ -30,6 +33,8 @@ from ...units import NS_PER_MS, NS_PER_S, ns_from_s
 from ..fault_reporter import FaultReporter
 from ..ports.proxy_interface import PortsOpen
 from ..ports.rival_ports import substitute_for
+from ..requests.haproxy_log import encode_owner
+from ..requests.reader import RequestReader
 from .haproxy_config import PROOF, PROOF_ELSEWHERE
 from .inherited_guards import inherited_sites
 from .issuer import Issuer
@@ -65,6 +70,7 @@ _RECORDS_S = 15.0
 _WATCH_S = 10.0
 """How often a host without domains looks whether another program has the web ports."""
 _RESERVED = "this is the domain of the dashboard; give the service another one, or change DASHBOARD_DOMAIN"
+_REQUEST_READER = "request-log"
 _LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
@@ -86,6 +92,8 @@ class Websites(msgspec.Struct, frozen=True, kw_only=True):
     ask_lost_hosts: AskLostHosts | None = None
     open_dns: Callable[[], Any] | None = None
     """Returns the `DnsWorld`, which is only loaded when it is needed."""
+    request_log: Path | None = None
+    """The folder of the web server's request log, if it has one."""
 
     @property
     def dashboard_domain(self) -> str:
@@ -98,7 +106,7 @@ def dashboard_route(domain: str, host: str, port: int) -> Route:
     It uses HTTPS, so that the server sees the same origin as the browser. Only a server with a token speaks HTTPS, so
     a web server that outlives it never exposes one that is started without a token."""
     settings = Domain(name=domain, protocol="https")
-    return Route(domain=domain, path="", host=_LOOPBACK.get(host, host), port=port, settings=settings)
+    return Route(domain=domain, path="", host=_LOOPBACK.get(host, host), port=port, settings=settings, owner=UNLOGGED)
 
 
 class _Sent(NamedTuple):
@@ -218,6 +226,10 @@ class DomainPublisher(Actor):
                     self._retry_certificates(message.cluster, message.retries)
                 answer = NodeAnswer(ref=message.ref, node=message.name, value=self._report_of(message.cluster))
                 self.context.send(message.reply_to, answer)
+            case ReadRequests() | CountRequests():
+                if not self.context.is_alive(_REQUEST_READER):
+                    self.context.spawn(RequestReader, _REQUEST_READER, self._settings.request_log)
+                self.context.send(_REQUEST_READER, message)
             case _Poll():
                 if self.context.now_ns() < self._rests_until_ns and self._server.is_running():
                     self._timer = self.context.after_aligned(_POLL_S, _Poll())
@@ -313,7 +325,9 @@ class DomainPublisher(Actor):
                     self._before.pop(key, None)
                 route = Route(domain=site.domain, path=site.path, host=port.host_ip or self._host, port=number)
                 route = self._before.get(key, route)
-                found.setdefault(key, msgspec.structs.replace(route, settings=site.settings, is_strict=False))
+                owner = encode_owner(cluster, site.stack, site.service)
+                route = msgspec.structs.replace(route, settings=site.settings, is_strict=False, owner=owner)
+                found.setdefault(key, route)
         of_services = [route for route in (self._before | found).values() if route.domain != self._dashboard]
         routes = with_strictness(of_services, strict)
         return tuple(sorted(routes if self._settings.dashboard is None else [*routes, self._settings.dashboard]))

@@ -27,6 +27,8 @@ class Route(msgspec.Struct, frozen=True, kw_only=True, order=True):
     settings: Domain | None = None
     is_strict: bool = False
     """Whether requests must be spelled so that no replica can take them for those of another route."""
+    owner: str = ""
+    """Its service, as `requests/haproxy_log.py` encodes it for the request log."""
 
 
 class WebServerAway(Exception):

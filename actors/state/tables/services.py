@@ -608,7 +608,9 @@ class ServiceTable:
         if self._departing:
             return select_sites([*map(_as_claimant, self.with_domains())], self.withheld_ports())
         if self._sites is None:
-            self._sites = sites_of([(service.name, service.spec) for service in self.with_domains()])
+            stacks = {service.name: service.stack for service in self.with_domains()}
+            sites = sites_of([(service.name, service.spec) for service in self.with_domains()])
+            self._sites = tuple([msgspec.structs.replace(site, stack=stacks[site.service]) for site in sites])
         return self._sites
 
     def departing(self) -> list[Service]:

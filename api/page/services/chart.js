@@ -9,6 +9,8 @@ const format = options => new Intl.DateTimeFormat('en-GB', {hour: '2-digit', min
 export const MINUTES = {name: '15 minutes', ms: 900_000, intervalMs: 15_000, showTime: format()};
 export const DAY = {name: '24 hours', ms: 86_400_000, intervalMs: 300_000, showTime: format({weekday: 'short'}), note: 'Older values are averages of five minutes'};
 
+export const roundUp = value => [1, 2, 5, 10].map(step => step * 10 ** Math.floor(Math.log10(value))).find(round => round >= value);
+
 /** `values` were measured at `times`, in ms since 1970. The metric has a `name`, `show` for a value, and `top` for the end of its scale. */
 export function chart(times, values, metric, period, now = Date.now()) {
   const start = now - period.ms, {name, show} = metric, {showTime} = period;

@@ -5,16 +5,17 @@ import {isSame, numberOf, withoutColours} from './logs.js';
 import {nameInStack, number, plural} from '../base/words.js';
 
 const PERIODS = [['', 'Any time'], ['900', 'Last 15 minutes'], ['3600', 'Last hour'], ['86400', 'Last 24 hours'], ['604800', 'Last 7 days'], ['from', 'From a time…']];
+const KINDS = [['', 'Output'], ['requests', 'Requests'], ['errors', 'Failed requests']];
 const day = new Intl.DateTimeFormat('en-GB', {day: '2-digit', month: 'short'}).format;
 
-export const logsView = (app, replicas = []) => h('section', {key: 'logs', class: 'logs-of', 'aria-label': 'logs and search'}, toolsAndLines(app, replicas));
+export const logsView = (app, replicas = [], hasDomains = true) => h('section', {key: 'logs', class: 'logs-of', 'aria-label': 'logs and search'}, toolsAndLines(app, replicas, hasDomains));
 
-function toolsAndLines({isSimulated, logs, paint}, replicas) {
+function toolsAndLines({isSimulated, logs, paint}, replicas, hasDomains) {
   if (!logs) return [h('h2', {key: 'title'}, 'Logs'), h('p', {key: 'none', class: 'empty'}, isSimulated ? 'Simulated replicas have no logs.' : '')];
   const {found, from, isLoading, isPaused, missed, search} = logs, stack = logs.stack ?? logs.services()[0]?.stack;
   const width = Math.max(0, ...found.map(line => sourceOf(line, stack).length));
   return [
-    h('div', {key: 'tools', class: 'tools'}, h('h2', null, 'Logs'),
+    h('div', {key: 'tools', class: 'tools'}, h('h2', null, 'Logs'), (hasDomains || Boolean(logs.kind)) && kindChooser(logs),
       h('input', {id: 'search', type: 'search', placeholder: 'Search', 'aria-label': 'search the logs', autocomplete: 'off',
         ondraw: showing(search), oninput: event => logs.choose({search: event.target.value})}),
       periodChooser(logs), sourceChooser(logs, replicas),
@@ -31,9 +32,10 @@ function toolsAndLines({isSimulated, logs, paint}, replicas) {
   ];
 }
 
-function whyEmpty({extent, isAwaited, isLoading, isNarrowed}) {
+function whyEmpty({extent, isAwaited, isLoading, isNarrowed, kind}) {
   if (isLoading || (isAwaited && !isNarrowed)) return 'Loading…';
   if (extent.omitted.length) return 'Nothing was found in the logs that could be read.';
+  if (kind && !isNarrowed) return kind === 'errors' ? 'No request has failed.' : 'No request has been recorded.';
   return isNarrowed ? 'No line matches.' : 'Nothing has been written yet.';
 }
 
@@ -52,6 +54,9 @@ function limits(logs) {
 
 const showing = value => node => { if (node.value !== value) node.value = value; };
 const asLocalTime = time => new Date(time - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+
+const kindChooser = logs => h('select', {key: 'kind', 'aria-label': 'kind of lines', ondraw: showing(logs.kind), onchange: ({target}) => logs.show(target.value)},
+  KINDS.map(([value, text]) => h('option', {key: value, value}, text)));
 
 function periodChooser(logs) {
   const {from, period} = logs;
@@ -87,7 +92,7 @@ function drawLine(line, stack, logs) {
   const time = h('time', {datetime: line.time}, `${day(written)} ${written.toTimeString().slice(0, 8)}`);
   const chosen = around && isSame(line, around) && {class: 'chosen', onmake: node => requestAnimationFrame(() => node.scrollIntoView({block: 'center'}))};
   return h('div', chosen || null, search ? h('button', {class: 'link', title: 'Show the surrounding lines', onclick: () => logs.showAround(line)}, time) : time,
-    h('b', null, sourceOf(line, stack)), h('span', null, search ? marked(clean, search) : clean || ' '));
+    h('b', null, sourceOf(line, stack)), h('span', line.status >= 500 ? {class: 'bad'} : null, search ? marked(clean, search) : clean || ' '));
 }
 
 function marked(text, search) {

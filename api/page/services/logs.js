@@ -24,11 +24,12 @@ export const withoutColours = text => text.replace(/\x1b(\[[0-9;:?]{0,64}[A-Za-z
 export const isSame = (a, b) => a.time === b.time && a.task === b.task && a.text === b.text;
 
 /** 2 for the replica `web.2`, and for its lines. */
-export const numberOf = ({name}) => Number(name.split('.').at(-1));
+export const numberOf = ({name}) => (name.includes('@') ? NaN : Number(name.split('.').at(-1)));
 
 export class Logs {
   isAwaited = true; // the first lines may still be on their way
   only = {}; // the `service` of a stack, or the `slot` of a service, whose lines are shown
+  kind = ''; // the output of replicas, or else `requests` to domains, or only their `errors`
   search = '';
   period = ''; // in seconds until now
   from = ''; // instead, the time from which lines are read forwards
@@ -55,12 +56,20 @@ export class Logs {
     this.#end.abort();
   }
 
+  /** Shows another kind of lines, with the same search and period. */
+  show(kind) {
+    this.end();
+    [this.kind, this.isPaused, this.#latest, this.#end] = [kind, false, NOTHING, new AbortController()];
+    this.#follow();
+    this.choose({});
+  }
+
   get lines() { return this.#latest.lines; }
 
   /** One for each service. They are asked one by one, which leaves connections for the rest of the page. */
   #paths(query, {service, slot} = {}) {
-    const parameters = new URLSearchParams(Object.entries({...query, slot}).filter(([, value]) => value));
-    return (service ? [service] : this.services().map(({name}) => name)).map(name => `/clusters/${this.cluster}/services/${encodeURIComponent(name)}/logs?${parameters}`);
+    const parameters = new URLSearchParams(Object.entries({...query, slot, errors: this.kind === 'errors'}).filter(([, value]) => value));
+    return (service ? [service] : this.services().map(({name}) => name)).map(name => `/clusters/${this.cluster}/services/${encodeURIComponent(name)}/${this.kind ? 'requests' : 'logs'}?${parameters}`);
   }
 
   /** How many lines to read of each replica. */
@@ -104,7 +113,14 @@ export class Logs {
         this.#latest = await this.#readLatest({tail: this.#tail}, {}, signal);
         this.changed();
       }
-    } catch { /* The header says it when the server does not respond; what was found stays. */ }
+    } catch (error) {
+      // The header says it when the server does not respond; what was found stays.
+      if (error.status === 403 && !signal.aborted) {
+        this.#latest = {lines: [], omitted: [error.message]};
+        this.changed();
+        return;
+      }
+    }
     if (!signal.aborted) setTimeout(() => signal.aborted || this.#follow(), AGAIN_MS);
   }
 

@@ -1,6 +1,6 @@
 // The page of one service: how it is doing and what can be done about it, its replicas, its versions, and its logs.
 
-import {DAY, MINUTES, chart} from './chart.js';
+import {DAY, MINUTES, chart, roundUp} from './chart.js';
 import {h} from '../base/draw.js';
 import {changing, historyLink, submitted} from '../base/frame.js';
 import {logsView} from './log_view.js';
@@ -18,7 +18,6 @@ import {age, bytes, cores, nameInStack, number, plural} from '../base/words.js';
 import {icon} from '../nodes/yard.js';
 
 const SHOWN = 100; // replicas
-const roundUp = value => [1, 2, 5, 10].map(step => step * 10 ** Math.floor(Math.log10(value))).find(round => round >= value);
 // The scales have a minimum, so that noise stays flat.
 const CPU = {name: 'CPU', field: 'cpu', show: cores, top: milli => roundUp(Math.max(20, milli))};
 const MEMORY = {name: 'Memory', field: 'memory', show: bytes, top: mib => 2 ** Math.ceil(Math.log2(Math.max(16, mib)))};
@@ -38,12 +37,12 @@ export function serviceView(app, service, problem) {
     found.cron && scheduleView(app, service, found),
     h('aside', {key: 'side'},
       found.standbys && standbysView(app, name, found.standbys, found.upgrade),
-      usage(service.usage, app.usage.of(name), app.usage.ofDay(name)),
+      usage(service.usage, app.usage.of(name), app.usage.ofDay(name), app.traffic?.draw()),
       facts(found, app.isSimulated),
       replicas(app, rows, service),
       variables(found.spec?.env),
       history(versions, stack)),
-    logsView(app, rows),
+    logsView(app, rows, found.domains?.length > 0),
   ];
 }
 
@@ -94,11 +93,11 @@ function delay({hosts}, {kind}, {reason}) {
   return kind === 'starting' && reason ? h('div', {key: 'delay', class: 'progress', role: 'status'}, h('span', null, hosts.inText(reason))) : null;
 }
 
-function usage({cpu_milli: cpu, memory_mib: memory} = {}, samples, day) {
+function usage({cpu_milli: cpu, memory_mib: memory} = {}, samples, day, traffic) {
   const part = (metric, used) => h('div', null, h('h2', null, metric.name), h('b', null, metric.show(used?.total)),
     chart(samples.times, samples[metric.field], metric, MINUTES), chart(day.times, day[metric.field], metric, DAY));
   const isKnown = Boolean(cpu) || day.cpu.some(value => value != null); // what led to a crash matters most
-  return isKnown && h('div', {key: 'usage', class: 'usage'}, part(CPU, cpu), part(MEMORY, memory));
+  return (isKnown || traffic) && h('div', {key: 'usage', class: 'usage'}, isKnown && [part(CPU, cpu), part(MEMORY, memory)], traffic);
 }
 
 function facts(found, isSimulated) {

@@ -60,6 +60,8 @@ def _read_tail(_context: click.Context, _option: click.Parameter, text: str | No
 )
 @click.option("--until", metavar="TIME", help="Show lines up to this time: 5m, or 2027-01-31T13:00:00Z.")
 @click.option("--grep", metavar="TEXT", help="Show only lines that contain this text, ignoring case and colours.")
+@click.option("--requests", is_flag=True, help="Print the requests to domains instead of the output.")
+@click.option("--errors", is_flag=True, help="With --requests, show only those with a status of 500 or more.")
 @click.option("-p", "--previous", is_flag=True, help="Print the output of the previous replicas.")
 @click.option("-t", "--timestamps", is_flag=True, help="Show timestamps.")
 @click.option("--no-color", is_flag=True, expose_value=False, hidden=True)
@@ -73,14 +75,25 @@ def logs(
     since: str | None,
     until: str | None,
     grep: str | None,
+    requests: bool,
+    errors: bool,
     previous: bool,
     timestamps: bool,
     is_json: bool,
 ) -> None:
     """Print the logs of services, or of the project in this directory.
 
-    NAME is a service, such as web, one of its replicas, such as web.2, or a stack.
+    NAME is a service, such as web, one of its replicas, such as web.2, or a stack. Outside of a project, --requests
+    without a name shows all requests.
     """
+    if errors and not requests:
+        raise Invalid("--errors selects requests; add --requests, or search the output with --grep")
+    if requests and previous:
+        raise Invalid("--requests includes previous replicas; omit --previous, or name a project before `logs`")
+    if requests:
+        period = {"tail": tail, "since": since, "until": until, "search": grep, "errors": errors or None}
+        _print_requests(client, selection, period, follow=follow, is_json=is_json)
+        return
     matches = selection.resolve(client)
     _point_out_misread_options(selection, matches, follow=follow, previous=previous)
     is_project = _is_project(selection, matches)
@@ -101,12 +114,47 @@ def logs(
         if not (since or grep):  # The stream of an unknown service would end without a word.
             for unknown in [match.service for match in matches if match.service.keys() == {"name"}]:
                 client.service(unknown["name"])
-        with interruptible():
-            for page in _merge_streams(logs):
-                (echo_json_lines if is_json else printer.echo)(page["results"])
-                summary.add(page["metadata"])
-                summary.echo_omissions()
+        _follow_logs(logs, printer, summary, is_json=is_json)
         return
+    _print_logs(logs, printer, summary, is_json=is_json)
+    if not (is_json or summary.replicas):
+        missing, given = "earlier replica" if previous else "replica", ", ".join(selection.names) or "the stack"
+        echo_wrapped(f"raftyard: no {missing} of {given} has any output; simulated ones never do", err=True)
+
+
+def _print_requests(client: Client, selection: Selection, query: Answer, *, follow: bool, is_json: bool) -> None:
+    """Print the requests of the named services, of the project, or of the whole cluster."""
+    summary = LogSummary(DEFAULT_TAIL if query["tail"] is None else None, "requests of each host")
+    if query["tail"] is None:
+        query["tail"] = "all" if query["since"] or query["until"] or query["search"] else DEFAULT_TAIL
+    query["follow"] = follow or None
+    if selection.names:
+        matches = selection.resolve(client)
+        sources = [(f"services/{service['name']}/requests", {"slot": slot}) for service, slot, _ in matches]
+        if follow:  # The stream of an unknown service would end without a word.
+            for unknown in [match.service for match in matches if match.service.keys() == {"name"}]:
+                client.service(unknown["name"])
+        logs = [read_log_pages(client, path, query | own) for path, own in sources]
+    else:
+        logs = [read_log_pages(client, "requests", query | {"stack": selection.project or current_project() or None})]
+    printer = LogPrinter((), has_times=True, like_compose=False)
+    if follow:
+        _follow_logs(logs, printer, summary, is_json=is_json)
+        return
+    _print_logs(logs, printer, summary, is_json=is_json)
+    if not (is_json or summary.count):
+        echo_wrapped("raftyard: no such request was recorded; only those to domains are", err=True)
+
+
+def _follow_logs(logs: Sequence[Iterator[Answer]], printer: LogPrinter, summary: LogSummary, *, is_json: bool) -> None:
+    with interruptible():
+        for page in _merge_streams(logs):
+            (echo_json_lines if is_json else printer.echo)(page["results"])
+            summary.add(page["metadata"])
+            summary.echo_omissions()
+
+
+def _print_logs(logs: Sequence[Iterator[Answer]], printer: LogPrinter, summary: LogSummary, *, is_json: bool) -> None:
     lines = heapq.merge(*[chain.from_iterable(summary.read(pages)) for pages in logs], key=itemgetter("time"))
     if is_json:
         echo_json_list(lines, summary)
@@ -114,9 +162,6 @@ def logs(
     while batch := list(islice(lines, LINES_AT_ONCE)):
         printer.echo(batch)
     summary.echo_omissions()
-    if not summary.replicas:
-        missing, given = "earlier replica" if previous else "replica", ", ".join(selection.names) or "the stack"
-        echo_wrapped(f"raftyard: no {missing} of {given} has any output; simulated ones never do", err=True)
 
 
 def _is_project(selection: Selection, matches: Sequence[Selected]) -> bool:

@@ -1,0 +1,99 @@
+"""The request log in HAProxy's configuration, and the process that stores its lines."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from urllib.parse import quote
+
+from ...programs import request_log
+from ..daemon import DaemonFolder, detach, spawn
+
+FOLDER = "requests"
+MAX_PATH_BYTES = 1_000
+"""In hex, a whole line stays below 4 KiB, which a pipe takes at once or not at all."""
+_PIPE = "pipe"
+
+
+def encode_owner(cluster: str, stack: str, service: str) -> str:
+    """Return what identifies the service of a route, in the map of routes and in the log."""
+    return "/".join([quote(name, safe=":") for name in (cluster, stack, service)])
+
+
+def log_rules(visitor: str) -> list[str]:
+    """Return the first lines of the frontend. `visitor` is the variable with the visitor's address. Visitors choose
+    most fields, which are therefore written in hex."""
+    limits = {"txn.replica": 200, visitor: 64, "txn.domain": 253, "txn.method": 32, "txn.path": MAX_PATH_BYTES}
+    texts = " ".join([f"%[var({name}),bytes(0,{most}),hex]" for name, most in limits.items()])
+    return [
+        "log stdout len 4095 format raw local0 info",
+        "option dontlognull",
+        f'log-format "%[date(0,us)] %[var(txn.to),field(6,|)] %ts %ST %Ta %B {texts}"',
+        "http-request set-var(txn.domain) req.fhdr(host),field(-1,@),field(1,:),lower",
+        "http-request set-var-fmt(txn.method) %[method]",
+    ]
+
+
+class LogWriter:
+    """Keeps `programs/request_log.py` running. A named pipe leads to it from all processes of HAProxy, so either end
+    can be replaced."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = DaemonFolder(folder)
+        self._process: subprocess.Popen[bytes] | None = None
+
+    @contextmanager
+    def open_pipe(self) -> Iterator[int | None]:
+        """Provide the standard output for HAProxy, or None if the disk refuses, because domains matter more than their
+        log. It is also open for reading, so that lines wait while there is no writer."""
+        import fcntl  # Not on Windows.
+
+        path = self._folder.path / _PIPE
+        try:
+            self._folder.create()
+            with suppress(FileExistsError):
+                os.mkfifo(path, 0o600)
+            pipe = os.open(path, os.O_RDWR | os.O_NONBLOCK)
+        except OSError:
+            yield None
+            return
+        try:
+            with suppress(OSError):  # The memory for pipes is limited for each user.
+                fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, request_log.PIPE_BYTES)
+            yield pipe
+        finally:
+            os.close(pipe)
+
+    def ensure_running(self) -> None:
+        """Start the process unless there is one. If that fails, the next call tries again."""
+        if self._process is not None and self._process.poll() is None:
+            return
+        with suppress(OSError):
+            if self._is_locked():
+                return
+            pipe = os.open(self._folder.path / _PIPE, os.O_RDONLY | os.O_NONBLOCK)
+            try:
+                self._process = spawn([sys.executable, "-I", "-S", request_log.__file__], self._folder, stdin=pipe)
+            finally:
+                os.close(pipe)
+
+    def _is_locked(self) -> bool:
+        """Check for the process of an earlier start of this program."""
+        import fcntl
+
+        with (self._folder.path / request_log.LOCK).open("ab") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return True
+        return False
+
+    def close(self) -> None:
+        """This program is ending. The process continues for as long as HAProxy does."""
+        if self._process is not None:
+            detach(self._process)
+            self._process = None

@@ -1,0 +1,47 @@
+"""Questions about the request log of one host. They go to its DomainPublisher, which is called `name` in the answer."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from .replicas import OutputSelection
+from .specs import Message
+
+
+class ReadRequests(OutputSelection, frozen=True, kw_only=True, gc=False):
+    """Read the first page of the selected requests. `stacks` are the only ones that the caller may see. The value of
+    the `NodeAnswer` is a `RequestPage`."""
+
+    ref: int
+    reply_to: str
+    name: str
+    cluster: str
+    only_errors: bool = False
+
+
+class RequestPage(TypedDict):
+    """Lines as `programs/request_log.py` stores them. They are all that were selected after `since_ns`, where the
+    `tail` begins, and up to `read_ns`."""
+
+    lines: list[str]
+    since_ns: int
+    read_ns: int
+    has_more: bool
+    has_earlier: bool
+    is_off: bool
+    deleted_before_ns: int
+    """The time of the oldest line, if earlier ones of the period have been deleted."""
+    gap_ns: int
+    """A time at which lines were lost, or 0."""
+
+
+class CountRequests(Message, frozen=True, kw_only=True, gc=False):
+    """The value of the `NodeAnswer` lists the slots of a service whose intervals have this length, each with the
+    numbers of `programs.request_log.SLOT`."""
+
+    ref: int
+    reply_to: str
+    name: str
+    cluster: str
+    service: str
+    interval_s: int
