@@ -25,8 +25,8 @@ from raftyard.actors.requests import (
     CreateClusterRequest,
     DescribeCluster,
     DescribeLogs,
-    DescribeRequests,
     DescribeMetrics,
+    DescribeRequests,
     ListClusters,
     RemoveClusterRequest,
 )

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import socket
 import ssl
+import subprocess
 import sys
 from collections.abc import Iterator
 from http.client import HTTPResponse
+from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 from program import Program, program
 from waiting import until
 
@@ -19,7 +21,6 @@ from raftyard.actors.errors import NotPermitted
 from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.api import Client
-from raftyard.cli.main import main
 
 expect = pytest.importorskip("playwright.sync_api").expect
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(shutil.which("haproxy") is None, reason="apt-get install haproxy")]
@@ -101,17 +102,19 @@ def test_python_and_the_command_line_select_the_same_requests(sites: Program) ->
     (failed,) = client_of(sites).requests("shop_web.1", errors=True, search="broken")
     assert (failed["path"], failed["status"], failed["replica"], failed["stack"]) == (ODD, 500, "shop_web.1", "shop")
     variables = {"RAFTYARD_API": f"http://localhost:{sites.port}", "RAFTYARD_TOKEN": "secret"}
+
+    def logs(*more: str) -> str:
+        command = [Path(sys.executable).with_name("raftyard"), "logs", "--requests", "--errors", *more]
+        return subprocess.check_output(command, env=os.environ | variables, cwd=sites.data, text=True)
+
     for names in ([], ["shop"], ["shop_web.1"]):
-        arguments = ["logs", *names, "--requests", "--errors", "--grep", "broken"]
-        assert CliRunner().invoke(main, arguments, env=variables).output == (
-            f"{failed['time']} shop_web.1 | {failed['text']}\n"
-        )
-    assert json.loads(CliRunner().invoke(main, [*arguments, "--json"], env=variables).output)["results"] == [failed]
+        assert logs(*names, "--grep", "broken") == f"{failed['time']} shop_web.1 | {failed['text']}\n"
+    assert json.loads(logs("--grep", "broken", "--json"))["results"] == [failed]
 
 
 def test_only_administrators_and_a_stack_s_own_token_read_its_requests(sites: Program) -> None:
     def with_rights(name: str, *rights: str) -> Client:
-        return client_of(sites, sites.call("POST", "/clusters/0/tokens", {"name": name, "rights": rights})[1]["token"])
+        return client_of(sites, client_of(sites).ask("POST", "tokens", {"name": name, "rights": rights})["token"])
 
     reader, of_blog = with_rights("reader", "read"), with_rights("blog", "read", "deploy:blog")
     assert [line["path"] for line in client_of(sites).requests(search="/of-")] == ["/of-shop", "/of-blog"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Collection, Sequence
+from pathlib import Path
 from typing import Any
 
 from cluster_hosts import ClusterHosts, OneHost
@@ -73,6 +74,9 @@ class ShopHosts(ClusterHosts):
             self.ask("a", ChangeStack(stack="shop", body=body))
             self.soon(lambda: sum(one["running"] for one in self.ask("a", DescribeServices())["results"]) == 5)
 
+    request_logs: Path | None = None
+    """Has a folder with the request log of each host."""
+
     def start(self, name: str, table: HostTable | None = None) -> None:
         if table is not None:
             number, engine = "abc".index(name), SimulatedEngine(random.Random(name))
@@ -89,11 +93,12 @@ class ShopHosts(ClusterHosts):
             else:
                 self.repositories = engine.volumes.repositories
             host = self.hosts[name] = OneHost(number, table, None, engine)
+            folder = None if self.request_logs is None else self.request_logs / name
             host.settings = replace(
                 host.settings,
                 machine=Machine(hostname=HOSTNAMES[name]),
                 proxy=SimulatedProxy(),
-                websites=Websites(server=SimulatedWebServer(disk=host.disk), issuer=Issuer()),
+                websites=Websites(server=SimulatedWebServer(disk=host.disk), issuer=Issuer(), request_log=folder),
             )
         super().start(name)
         if name == "a":

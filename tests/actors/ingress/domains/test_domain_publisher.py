@@ -27,7 +27,7 @@ from raftyard.actors.state.specs.service import Domain
 from raftyard.actors.state.values.certificates import CertificateRecord, Source
 from raftyard.actors.system import Probe, Virtual
 
-ROUTE = Route(domain="shop.test", path="/api", host="127.0.0.1", port=40001)
+ROUTE = Route(domain="shop.test", path="/api", host="127.0.0.1", port=40001, owner="0//web")
 OLD = Route(domain="old.test", path="", host="127.0.0.1", port=40002)
 
 
