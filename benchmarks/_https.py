@@ -36,18 +36,24 @@ def free_ports(count: int) -> list[int]:
 
 
 @contextlib.contextmanager
-def ours(published: tuple[int, int]) -> Iterator[Server]:
+def ours(published: tuple[int, int], *, has_log: bool = True) -> Iterator[Server]:
     """HAProxy as Raftyard runs it, in front of a published port, whose proxy is the second number."""
     port, proxy = published
     http_port, https_port = free_ports(2)
     with TemporaryDirectory() as data:
-        server = HAProxy(Path(data), WebAddresses(http_port=http_port, https_port=https_port))
+        server = HAProxy(Path(data), WebAddresses(http_port=http_port, https_port=https_port, has_request_log=has_log))
         try:
-            server.serve((Route(domain=DOMAIN, path="", host="127.0.0.1", port=port),), {DOMAIN: _certificate()})
-            yield https_port, [server.pid(), proxy]
+            route = Route(domain=DOMAIN, path="", host="127.0.0.1", port=port, owner="0/shop/shop_web")
+            server.serve((route,), {DOMAIN: _certificate()})
+            yield https_port, [server.pid(), proxy, *_list_log_writers(server)]
         finally:
             server.end()
             server.close()
+
+
+def _list_log_writers(server: HAProxy) -> list[int]:
+    writer = server._log_writer
+    return [] if writer is None or writer._process is None else [writer._process.pid]
 
 
 def haproxy(ports: list[int]) -> contextlib.AbstractContextManager[Server]:
@@ -59,11 +65,12 @@ def haproxy(ports: list[int]) -> contextlib.AbstractContextManager[Server]:
     return _alone("haproxy", ["-q", "-db", "-f", "config"], config)
 
 
-def caddy(ports: list[int]) -> contextlib.AbstractContextManager[Server]:
+def caddy(ports: list[int], *, has_log: bool = False) -> contextlib.AbstractContextManager[Server]:
     servers = " ".join(f"127.0.0.1:{at}" for at in ports)
+    log = "  log {\n    output file access.log\n  }\n" if has_log else ""
     config = (
         "{\n  admin off\n  auto_https off\n}\n"
-        f"https://{DOMAIN}:PORT {{\n  bind 127.0.0.1\n  tls both.pem both.pem\n  reverse_proxy {servers}\n}}\n"
+        f"https://{DOMAIN}:PORT {{\n  bind 127.0.0.1\n  tls both.pem both.pem\n  reverse_proxy {servers}\n{log}}}\n"
     )
     return _alone("caddy", ["run", "--adapter", "caddyfile", "--config", "config"], config)
 

@@ -46,6 +46,7 @@ def ours(ports: list[int]) -> Iterator[Proxy]:
             service="web",
             port=HostPort(published=0, target=80, mode="ingress"),
             backends=backends,
+            names=tuple([(backend, f"shop_web.{slot}") for slot, backend in enumerate(backends, 1)]),
         )
         status = proxy.serve((port,), True).ports[0]
         try:
@@ -126,21 +127,24 @@ def run(options: Options) -> dict[str, Any]:
 
 
 def _https(proxy: Proxy, ports: list[int], runs: int, for_s: float) -> dict[str, Any]:
-    """CPU time per HTTPS request on a kept connection, in turn: of HAProxy and our proxy together, and of others alone.
-    """
+    """CPU time per HTTPS request on a kept connection, in turn: of HAProxy, our proxy and the writer of the request log
+    together, and of others alone."""
     with contextlib.ExitStack() as stack:
         servers = {"raftyard": stack.enter_context(ours_https(proxy))}
+        servers["raftyard_without_log"] = stack.enter_context(ours_https(proxy, has_log=False))
         servers["haproxy"] = stack.enter_context(haproxy_https(ports))
         if shutil.which("caddy"):
             servers["caddy"] = stack.enter_context(caddy_https(ports))
+            servers["caddy_with_log"] = stack.enter_context(caddy_https(ports, has_log=True))
         taken: dict[str, list[float]] = {name: [] for name in servers}
         for turn in range(runs):
             for name, server in servers.items():
                 taken[name].append(cpu_us_per_request(server, CLIENTS, for_s))
             talk(f"HTTPS: run {turn + 1} of {runs}")
     found = {f"{name}_cpu_us_per_request": sample(figures) for name, figures in taken.items()}
-    ratios = [one / other for one, other in zip(taken["raftyard"], taken["haproxy"], strict=True)]
-    return found | {"to_haproxy": sample(ratios)}
+    for name in [name for name in taken if name != "raftyard"]:
+        found[f"to_{name}"] = sample([one / other for one, other in zip(taken["raftyard"], taken[name], strict=True)])
+    return found
 
 
 def _told(taken: list[Figures]) -> dict[str, Any]:

@@ -7,6 +7,7 @@ from ipaddress import ip_address
 from typing import NotRequired, TypedDict
 
 from ..responses import ProblemView
+from .failing_replicas import PathReport, find_failing_replicas
 from .kinds import problem
 from .words import counted, some
 
@@ -50,18 +51,20 @@ class ClientFacts(TypedDict):
     kind: str
     listeners: NotRequired[list[Listeners]]
     failing: NotRequired[list[FailingRequests]]
+    paths: NotRequired[list[PathReport]]
     host: NotRequired[str]
 
 
 def client_problems(engines: Sequence[ClientFacts]) -> list[ProblemView]:
-    """At most two problems for each service. A closed port explains why its clients get no replica."""
+    """A closed port explains why its clients get no replica."""
     ports: dict[str, dict[int, list[tuple[str, Listeners]]]] = {}
     for engine in engines:
         for one in engine.get("listeners", ()):
             ports.setdefault(one["service"], {}).setdefault(one["port"], []).append((engine["kind"], one))
     found = [closed for service, own in ports.items() if (closed := _closed_port(service, own)) is not None]
     explained = {one["service"] for one in found if one["severity"] == "error"}
-    return found + [one for one in _failing(engines) if one["service"] not in explained]
+    found += [one for one in _failing(engines) if one["service"] not in explained]
+    return [*found, *find_failing_replicas([report for engine in engines for report in engine.get("paths", ())])]
 
 
 def _closed_port(service: str, ports: dict[int, list[tuple[str, Listeners]]]) -> ProblemView | None:

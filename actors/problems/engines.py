@@ -9,6 +9,7 @@ from typing import NotRequired, TypedDict
 from ..causes.stored import describe, split_advice
 from ..responses import ProblemView
 from .clients import FailingRequests, Listeners, client_problems
+from .failing_replicas import PathReport
 from .kinds import problem
 from .networks import network_problems
 from .words import counted, mebibytes, sentence
@@ -80,6 +81,7 @@ class EngineHealth(TypedDict):
     """Also of projects that are no stacks, because a host only knows the stacks of its own replicas."""
     listeners: NotRequired[list[Listeners]]
     failing: NotRequired[list[FailingRequests]]
+    paths: NotRequired[list[PathReport]]
     """The published ports of its host whose requests mostly fail."""
     host: NotRequired[str]
     """The address of its host, if there are several."""

@@ -818,6 +818,13 @@ KINDS: Mapping[str, Kind] = {
         fails_after_s=25,
         stops_clients=True,
     ),
+    "replica-fails": Kind(
+        severity="error",
+        sentence="{replica} fails on paths that other replicas answer.",
+        reason="In the last minute, {requests} got a server error or no answer from it.{others} For a domain, "
+        "`raftyard logs --requests --errors {service}` lists them.",
+        command="raftyard restart {replica}",
+    ),
     "port-unused": Kind(
         severity="warning",
         sentence="{service} publishes port {port}, but does not listen on it.",

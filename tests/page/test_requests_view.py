@@ -114,7 +114,7 @@ def test_python_and_the_command_line_select_the_same_requests(sites: Program) ->
 
 def test_only_administrators_and_a_stack_s_own_token_read_its_requests(sites: Program) -> None:
     def with_rights(name: str, *rights: str) -> Client:
-        return client_of(sites, client_of(sites).ask("POST", "tokens", {"name": name, "rights": rights})["token"])
+        return client_of(sites, sites.call("POST", "/tokens", {"name": name, "rights": rights})[1]["token"])
 
     reader, of_blog = with_rights("reader", "read"), with_rights("blog", "read", "deploy:blog")
     assert [line["path"] for line in client_of(sites).requests(search="/of-")] == ["/of-shop", "/of-blog"]

@@ -242,6 +242,12 @@ EXAMPLES = {
     "Most requests to web fail.": engine(
         failing=[{"service": "web", "requests": 9, "errors": 7, "unanswered": 1, "unserved": 0}]
     ),
+    "web.2 fails on paths that other replicas answer.": engine(
+        paths=[
+            {"service": "web", "name": "web.1", "template": 1, "answered": [7], "failed": []},
+            {"service": "web", "name": "web.2", "template": 1, "answered": [], "failed": [(7, 9)]},
+        ]
+    ),
     "The container engine warns about db: Limitation discarded.": engine(warnings={"db": "Limitation discarded."}),
     "Docker Compose runs an additional container of db: shop-db-2.": engine(
         strays=[{"name": "shop-db-2", "stack": "shop", "service": "db"}]

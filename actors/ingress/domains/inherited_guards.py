@@ -31,8 +31,8 @@ def inherited_sites(sites: Sequence[Site]) -> list[Site]:
         for entrance, path, settings in _ways_to_guards(routes):
             name = entrance.name
             if (name, path) not in listed and find_route(by_name[name], name, path) is entrance:
-                site = Site(domain=name, path=path, service=service, port=port, settings=settings, stack=stacks[service])
-                derived.setdefault((name, path), site)
+                site = Site(domain=name, path=path, service=service, port=port, settings=settings)
+                derived.setdefault((name, path), replace(site, stack=stacks[service]))
     return list(derived.values())
 
 

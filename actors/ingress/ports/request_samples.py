@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict, deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
@@ -12,6 +12,7 @@ import msgspec
 from ...messages import Message
 from ...rollouts.request_failures import OLDEST_S, PathCounts, Sample, find_failures
 from .proxy_interface import PortKey, PublishedPort, port_key
+from .replica_paths import PathHistories, ReplicaPaths
 
 MAX_SAMPLES = 120
 FORGET_S = 3_600.0
@@ -46,6 +47,7 @@ class ClientReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The services with a replica that has just not accepted a connection."""
     visits: tuple[tuple[str, str, int], ...] = ()
     """Roughly how many requests the replicas of each service got here in the last minute."""
+    replicas: tuple[ReplicaPaths, ...] = ()
 
 
 class _Totals(NamedTuple):
@@ -70,6 +72,7 @@ class RequestSamples:
         self._totals: dict[PortKey, _Totals] = {}
         self._refusing: dict[tuple[str, str], None] = {}
         self._visits: dict[tuple[str, str], int] = {}
+        self._paths = PathHistories()
         self.has_news = False
         """Whether anything was counted since the last report."""
 
@@ -77,8 +80,9 @@ class RequestSamples:
         """Check whether a replica has taken the address of another version, whose answers have to be read first."""
         return any(self._find_version(replica) not in (None, new) for replica, new in _list_versions(ports).items())
 
-    def set_replicas(self, ports: Iterable[PublishedPort], now_s: float) -> None:
+    def set_replicas(self, ports: Sequence[PublishedPort], now_s: float) -> None:
         """Learn which versions are behind the ports from now on."""
+        self._paths.set_replicas(ports)
         left = self._left | {replica: (now_s, version) for replica, version in self._serving.items()}
         self._left = {replica: known for replica, known in left.items() if now_s - known[0] < OLDEST_S}
         self._serving = _list_versions(ports)
@@ -113,7 +117,8 @@ class RequestSamples:
         failing = [port for key in self._totals if (port := self._judge_port(key, now_s)) is not None]
         refusing, self._refusing, self.has_news = tuple(self._refusing), {}, False
         visits = self._count_visits(now_s) if with_visits else ()
-        return ClientReport(failing=tuple(failing), refusing=refusing, visits=visits)
+        replicas = self._paths.report(now_s)
+        return ClientReport(failing=tuple(failing), refusing=refusing, visits=visits, replicas=replicas)
 
     def _find_version(self, replica: _Replica) -> Version | None:
         return self._serving.get(replica) or self._left.get(replica, (0.0, None))[1]
@@ -130,6 +135,7 @@ class RequestSamples:
         for host, port, *counts in view.pop("paths", ()):
             if version := self._find_version((key, host, port)):
                 paths[version].append(PathCounts(*counts))
+                self._paths.record((key, host, port), paths[version][-1], now_s)
         for version in dict.fromkeys([*good, *paths]):
             history = self._by_version.setdefault(key, {}).setdefault(version, deque(maxlen=MAX_SAMPLES))
             history.append((now_s, Sample(0.0, good[version], errors[version], tuple(paths[version]))))

@@ -6,9 +6,11 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ...ingress.ports.proxy_interface import PortStatus
+from ...ingress.ports.replica_paths import ReplicaPaths
 from ...ingress.ports.request_samples import FailingPort
 from ...problems.clients import FailingRequests
 from ...problems.engines import ClosedPort, DiskHealth, EngineHealth, UnhealthyReplicas
+from ...problems.failing_replicas import PathReport
 from ...runtimes.interface import (
     DesiredReplica,
     FullDisk,
@@ -42,6 +44,17 @@ def failing_view(port: FailingPort) -> FailingRequests:
         "errors": port.errors,
         "unanswered": port.unanswered,
         "unserved": port.unserved,
+    }
+
+
+def paths_view(replica: ReplicaPaths) -> PathReport:
+    """What a replica has answered and failed, ready for JSON."""
+    return {
+        "service": replica.service,
+        "name": replica.name,
+        "template": replica.template,
+        "answered": list(replica.answered),
+        "failed": list(replica.failed),
     }
 
 

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from ...ingress.ports.proxy_interface import PortKey, PublishedPort, ServiceRanks, port_key
 from ...ingress.ports.publisher import PORT_PUBLISHER, PortsServed, PortStatus, ServePorts
+from ...ingress.ports.replica_paths import ReplicaPaths
 from ...ingress.ports.request_samples import FailingPort
 from ...ingress.ports.serving_replicas import ServingReplicas, published_ports
 from ...runtimes.interface import DesiredReplica, ObservedReplica
@@ -47,6 +48,7 @@ class EnginePorts:
         """The ports of the last report."""
         self.statuses: tuple[PortStatus, ...] = ()
         self.failing: tuple[FailingPort, ...] = ()
+        self.paths: tuple[ReplicaPaths, ...] = ()
         self.listening = listening
 
     def assigned(self) -> None:
@@ -117,6 +119,7 @@ class EnginePorts:
             if port not in self.statuses:
                 self._emit(port)
         self.statuses, self.failing = message.ports, message.clients.failing
+        self.paths = message.clients.replicas
         self._table.visits = message.clients.visits
         self.listening.doubt(message.clients.refusing)
         self._refresh()

@@ -31,6 +31,7 @@ from ..volumes.engine_volumes import EngineVolumes
 from .answers import (
     engine_health,
     failing_view,
+    paths_view,
     port_view,
     pull_view,
     replica_view,
@@ -132,6 +133,8 @@ class EngineQuestions:
                 health["answers"] = [self._table.answers.get(id) for id in running]
             health["listeners"] = self._ports.listening.report(question.cluster)
             health["failing"] = [failing_view(port) for port in self._ports.failing if port.cluster == question.cluster]
+            if paths := [paths_view(replica) for replica in self._ports.paths if replica.cluster == question.cluster]:
+                health["paths"] = paths
             if not self._table.away and not name_on_engine("", question.cluster):
                 health["strays"] = [
                     {"name": stray.name, "stack": stray.stack, "service": stray.service}

@@ -14,6 +14,7 @@ const WORDS = {
   'no-label': 'cannot be placed', 'no-suitable-node': 'cannot be placed', 'copy-behind': 'copy is outdated', 'no-takeover': 'no failover',
   'backup-old': 'backup overdue', 'backup-broken': 'backup check failed', 'requests-fail': 'requests are failing', 'listens-elsewhere': 'wrong port',
   'domain-closed': 'domain not served', 'domain-unguarded': 'domain not protected', 'guard-pending': 'protection pending', 'broken-check': 'health check broken',
+  'replica-fails': 'a replica is failing',
 };
 
 /** Its kind in a few words. */

@@ -25,14 +25,15 @@ class LoggingHosts(ShopHosts):
         super().__init__()
         self.ask("a", ChangeService(service="wiki", body={"image": "wiki", "domains": ["wiki.test"]}))
         self.soon(lambda: self.find_owner())
-        self.begin_us = self.system("a").wall_ns() // 1000
+        self.begin_us = self.system("a").wall_ns // 1000
 
     def find_owner(self) -> str:
         routes = self.hosts["b"].settings.websites.server.routes
         return next((route.owner for route in routes if route.domain == "wiki.test"), "")
 
     def visit(self, host: str, numbers: range, status: int = 200, took_ms: int = 4) -> None:
-        texts = [" ".join(text.encode().hex() for text in ("wiki.1", "::1", "wiki.test", "GET", f"/{n}")) for n in numbers]
+        fields = [("wiki.1", "::1", "wiki.test", "GET", f"/{number}") for number in numbers]
+        texts = [" ".join(text.encode().hex() for text in own) for own in fields]
         starts = [f"{self.begin_us + number} {self.find_owner()} -- {status} {took_ms} 80" for number in numbers]
         (self.request_logs / host).mkdir(exist_ok=True)
         Writer(str(self.request_logs / host)).add([f"{a} {b}".encode() for a, b in zip(starts, texts, strict=True)])
