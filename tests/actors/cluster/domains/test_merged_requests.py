@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -51,7 +50,7 @@ class LoggingHosts(ShopHosts):
 
 @pytest.fixture
 def hosts(tmp_path: Path) -> Iterator[LoggingHosts]:
-    with closing(LoggingHosts(tmp_path)) as made:
+    with LoggingHosts(tmp_path) as made:
         yield made
 
 
