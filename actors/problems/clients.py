@@ -7,8 +7,8 @@ from ipaddress import ip_address
 from typing import NotRequired, TypedDict
 
 from ..responses import ProblemView
-from .failing_replicas import PathReport, find_failing_replicas
 from .kinds import problem
+from .networking.failing_replicas import PathReport, find_failing_replicas
 from .words import counted, some
 
 STARTS_S = 10.0

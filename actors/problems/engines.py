@@ -9,8 +9,8 @@ from typing import NotRequired, TypedDict
 from ..causes.stored import describe, split_advice
 from ..responses import ProblemView
 from .clients import FailingRequests, Listeners, client_problems
-from .failing_replicas import PathReport
 from .kinds import problem
+from .networking.failing_replicas import PathReport
 from .networks import network_problems
 from .words import counted, mebibytes, sentence
 

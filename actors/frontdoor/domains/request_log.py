@@ -7,7 +7,6 @@ Nothing is kept between two pages. Each request says up to which time the log of
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from datetime import UTC, datetime
 from itertools import accumulate
 from operator import itemgetter
 from typing import Any
@@ -16,6 +15,7 @@ from zlib import crc32
 
 import msgspec
 
+from ...ingress.requests.reading import show_time
 from ...leader.answers.tasks import TASKS
 from ...messages import DOMAIN_PUBLISHER, Message
 from ...messages.replicas import ALL_LINES
@@ -119,10 +119,10 @@ class RequestLog(Part):
             progress.omitted[host] = f"the request log is turned off on {name}, with REQUEST_LOG=0"
         # The last lines of a log, and those that follow them, do not claim to be all.
         if page["deleted_before_ns"] and request.with_ended and request.step == "begin":
-            before = _show_time(page["deleted_before_ns"])
+            before = show_time(page["deleted_before_ns"])
             progress.omitted[f"{host} deleted"] = f"{name} has deleted its requests before {before} to save space"
         if page["gap_ns"]:
-            lost = f"{name} may have lost requests before {_show_time(page['gap_ns'])}"
+            lost = f"{name} may have lost requests before {show_time(page['gap_ns'])}"
             progress.omitted[f"{host} gap"] = f"{lost}, because its disk was full or too slow"
 
     def _parse_line(self, line: str, host: str) -> dict[str, Any]:
@@ -228,7 +228,3 @@ def _key_of(host: str) -> int:
 
 def _describe_silence(host: str) -> str:
     return f"{host} does not respond, or has a version before 0.7.0, so its requests are missing"
-
-
-def _show_time(time_ns: int) -> str:
-    return f"{datetime.fromtimestamp(time_ns // NS_PER_S, UTC):%Y-%m-%dT%H:%M:%SZ}"

@@ -1,4 +1,7 @@
-"""Remembers on which paths each replica of this host has answered or failed, for `problems/failing_replicas.py`."""
+"""Remembers on which paths each replica of this host has answered or failed.
+
+`problems/networking/failing_replicas.py` compares the replicas of all hosts.
+"""
 
 from __future__ import annotations
 

@@ -8,6 +8,7 @@ import re
 from bisect import bisect_left
 from collections.abc import Iterator
 from contextlib import suppress
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import BinaryIO
 from urllib.parse import quote
@@ -65,6 +66,11 @@ def read_counts(folder: Path | None, asked: CountRequests) -> list[tuple[int, ..
     slots = list(SLOT.iter_unpack(data[: len(data) - len(data) % SLOT.size]))
     rings = {interval_s: slots[first : first + count] for interval_s, first, count in PERIODS}
     return [slot for slot in rings.get(asked.interval_s, ()) if slot[0]]
+
+
+def show_time(time_ns: int) -> str:
+    """Write a time of the log as `--since` accepts it."""
+    return f"{datetime.fromtimestamp(time_ns // 10**9, UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
 def _find_tail(files: list[Path], asked: ReadRequests, after_us: int, until_us: int) -> int:

@@ -10,7 +10,7 @@ from ...ingress.ports.replica_paths import ReplicaPaths
 from ...ingress.ports.request_samples import FailingPort
 from ...problems.clients import FailingRequests
 from ...problems.engines import ClosedPort, DiskHealth, EngineHealth, UnhealthyReplicas
-from ...problems.failing_replicas import PathReport
+from ...problems.networking.failing_replicas import PathReport
 from ...runtimes.interface import (
     DesiredReplica,
     FullDisk,

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TypedDict
 
-from ..responses import ProblemView
-from .kinds import problem
-from .words import counted, some
+from ...responses import ProblemView
+from ..kinds import problem
+from ..words import counted, some
 
 MIN_FAILURES = 5
 
