@@ -1106,6 +1106,9 @@ class BackupSummary(TypedDict):
     """The paths below the volume whose files the newest backup lacks."""
     cleanup_problem: NotRequired[str]
     """Why `keep` could not be applied."""
+    is_empty: NotRequired[bool]
+    is_unsaved: NotRequired[bool]
+    """Both describe the last backup, as in `VolumeSnapshot`."""
 
 
 class PoolCopy(TypedDict):
@@ -1193,6 +1196,8 @@ class VolumeSnapshot(TypedDict):
     """Only if it is incomplete: the paths below the volume whose files were in anonymous volumes."""
     release: NotRequired[int]
     """It was made before this release, and stays as long as that is listed."""
+    is_unsaved: NotRequired[bool]
+    """Redis could not be made to save first, so its latest keys may be missing."""
 
 
 class VolumeBackups(TypedDict):
@@ -1212,6 +1217,10 @@ class VolumeBackups(TypedDict):
     """Why `keep` could not be applied after the last backup."""
     restored_from: NotRequired[str]
     """The backup that is being restored, or was restored last."""
+    to_restore: NotRequired[str]
+    """The backup that a restore selects if it names none."""
+    other_choice: NotRequired[str]
+    """One that users may prefer to that: a newer one that is empty or incomplete, or an older, complete one."""
     waits_for: NotRequired[str]
     """The volume whose job is using the repository."""
     stuck: NotRequired[str]

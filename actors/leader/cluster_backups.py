@@ -14,7 +14,7 @@ from ..state.values.cluster_backups import ClusterBackups
 from ..state.volumes.problems import with_login_hint
 from .services.cron import MAX_AHEAD_MS
 from .services.cron_schedules import due_after
-from .volumes.backup_views import has_missed_two
+from .volumes.restore_choice import has_missed_two
 
 AGAIN_MS = 600_000
 """The delay after which a failed backup is repeated."""

@@ -6,7 +6,7 @@ from __future__ import annotations
 from typing import Any, Literal, TypedDict
 
 from ..copies.orders import PoolOrder
-from ..state.specs.backups import VolumeBackup
+from ..state.specs.backups import RedisServer, VolumeBackup
 from ..state.values.commands import Observe
 from ..state.values.records import Assignments
 from ..state.values.volume_backups import AnonymousPath, Snapshot, SshKey
@@ -72,6 +72,10 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     """The one that waits for this backup."""
     kept_snapshots: tuple[str, ...] = ()
     """The backups that belong to listed releases, and are never deleted."""
+    redis: tuple[RedisServer, ...] = ()
+    """The servers that save before a backup."""
+    project_name: str = ""
+    """`stack/path` of a directory, by which its backups are found wherever the project is."""
 
     @property
     def is_work(self) -> bool:

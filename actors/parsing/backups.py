@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from ..state.specs.backups import VolumeBackup
 from ..state.specs.service import ServiceSpec
@@ -13,6 +13,7 @@ from .errors import InvalidCall, did_you_mean
 SCHEMES = ("sftp", "s3", "rest", "b2", "azure", "gs", "swift")
 """Repositories for which restic needs no other program than ssh."""
 EXAMPLE = "write a directory such as /srv/backups, or for example sftp:backup@10.0.0.9:/srv/backups"
+PASSWORD_HINT = "add for example password: ${BACKUP_PASSWORD}, and keep it outside of the cluster as well"
 _SFTP = re.compile(r"(//)?([^@/:\s-][^@/:\s]*@)?[A-Za-z0-9\[][^\s]*")
 VARIABLES = (
     *("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_DEFAULT_REGION"),
@@ -22,6 +23,13 @@ VARIABLES = (
     *("OS_TENANT_NAME", "OS_PROJECT_NAME", "OS_USER_DOMAIN_NAME", "OS_PROJECT_DOMAIN_NAME"),
 )
 """Credentials. Others could have restic run programs or read files of the machine."""
+
+
+def with_stated_pause(backup: object) -> object:
+    """Record `pause: false` in the JSON of a backup. A spec could not tell it from the default."""
+    if not isinstance(backup, Mapping) or not isinstance(backup.get("pause"), bool):
+        return backup
+    return {**backup, "never_pause": not backup["pause"]}
 
 
 def backup_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
@@ -54,8 +62,7 @@ def repository_faults(backup: VolumeBackup, path: str) -> Iterator[InvalidCall]:
     if not is_folder and not is_elsewhere:
         yield InvalidCall(f"{path}.to", f"{backup.to[:100]!r} is not a place for backups", EXAMPLE)
     if not backup.password.strip():
-        hint = "add for example password: ${BACKUP_PASSWORD}, and keep it outside of the cluster as well"
-        yield InvalidCall(f"{path}.password", "backups are encrypted and need a password", hint)
+        yield InvalidCall(f"{path}.password", "backups are encrypted and need a password", PASSWORD_HINT)
     for name, value in backup.env.items():
         if name not in VARIABLES or "\0" in value:
             hint = did_you_mean(name, VARIABLES, "use for example AWS_ACCESS_KEY_ID")

@@ -29,7 +29,7 @@ from ..state.specs.service import (
 )
 from ..state.specs.ties import TIE_LABEL, tie_of
 from .autoscale import autoscale_faults, load_faults
-from .backups import backup_faults
+from .backups import backup_faults, with_stated_pause
 from .bounds import bound_faults
 from .containers import container_faults, port_faults
 from .copies import copy_faults
@@ -67,6 +67,8 @@ def read_spec(body: object, *, name: str = "") -> ServiceSpec:
 
 def check_types(body: object) -> ServiceSpec:
     """The spec with the fields of a body, without checking whether they are compatible. Raises InvalidCall."""
+    if isinstance(body, Mapping) and isinstance(body.get("backups"), list | tuple):
+        body = {**body, "backups": [with_stated_pause(backup) for backup in body["backups"]]}
     return converted(_with_meanings(body) if isinstance(body, Mapping) else body, ServiceSpec, EXAMPLE)
 
 

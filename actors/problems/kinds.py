@@ -377,6 +377,20 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard volume restore {volume}",
         fails_after_s=0,
     ),
+    "volume-new": Kind(
+        severity="error",
+        sentence="{replicas} cannot start: the volume {volume} is new to this cluster, and has both files and backups.",
+        reason="{reason}",
+        command="raftyard volume restore {volume}",
+        fails_after_s=0,
+    ),
+    "volume-new-unread": Kind(
+        severity="error",
+        sentence="{replicas} cannot start: the volume {volume} is new to this cluster, and its backups cannot be read.",
+        reason="{reason}",
+        command="raftyard volume backups {volume}",
+        fails_after_s=0,
+    ),
     "volume-unread": Kind(
         severity="error",
         sentence="{replicas} cannot start: the volume {volume} has no data, and its backups cannot be read.",
@@ -571,6 +585,28 @@ KINDS: Mapping[str, Kind] = {
         "that path. Without the copy, {service} would start empty. See docs/backups.md#incomplete-backups.",
         command="raftyard volume backups {volume}",
         about="{service} {volume}",
+    ),
+    "database-not-backed-up": Kind(
+        severity="warning",
+        sentence="{service} keeps its database in an anonymous volume at {path}, which backups of {volume} lack.",
+        reason="Copy these files to a named volume with backups while {service} is stopped, and only then mount it at "
+        "that path. Without the copy, {service} would start empty. See docs/backups.md#incomplete-backups.",
+        command="raftyard volume backups {volume}",
+        about="{service} {volume}",
+    ),
+    "backup-empty": Kind(
+        severity="warning",
+        sentence="The last backup of {volume} is empty.",
+        reason="Check that {service} mounts it where its program writes. If it had no files yet, back it up again once "
+        "it has some.",
+        command="raftyard volume backup {volume}",
+    ),
+    "backup-unsaved": Kind(
+        severity="warning",
+        sentence="The last backup of {volume} may lack keys, because Redis could not be made to save first.",
+        reason="Add `--appendonly yes` to its command. Redis then ignores its last snapshot, so first run `CONFIG SET "
+        "appendonly yes` in the running server.",
+        command="raftyard volume backup {volume}",
     ),
     "backup-cleanup-failed": Kind(
         severity="warning",
@@ -951,6 +987,12 @@ KINDS: Mapping[str, Kind] = {
         sentence="{services} before the next one starts, although start-first is set.",
         reason="Both would write to the same data. If that is safe, which it never is for a database, set shared: "
         "true in x-raftyard of the volume or mount.",
+    ),
+    "backup-not-paused": Kind(
+        severity="warning",
+        sentence="Backups of {volume} may be damaged, because it holds a database and has `pause: false`.",
+        reason="A database that writes during the copy can lose rows in it. Remove that setting.",
+        about="{volume}",
     ),
     "standbys-not-copied": Kind(
         severity="notice",

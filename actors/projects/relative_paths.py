@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from ..parsing.compose.like_compose import FINDINGS
 from .binds import Bind, bind_of, binds_in, inherited_binds, listed, target_of
 from .copies import has_copies, must_follow_stack
 from .file import WrongFile
@@ -102,6 +103,9 @@ def replace_relative_paths(
             decisions[path] = Decision("refused", _unfinished(f"{stack}_{path.volume}"))
     _check(decisions, options, with_copies=has_copies(document))
     for path, decision in decisions.items():
+        if decision.kind != "configs" and _has_backups(document, path):
+            source = decision.source if decision.kind == "bind" else path.volume
+            document.setdefault(FINDINGS, {}).setdefault("project_paths", {})[source] = path.written
         for bind in path.binds:
             _replace_mount(document, path, bind, decision)
             _add_files(document, bind, decision, targets[bind.service], deployed, options.folder)
@@ -217,6 +221,20 @@ def _owner_of_volume(document: dict[str, Any], path: RelativePath, deployed: Dep
     return ownership and ownership._asdict()
 
 
+def _has_backups(document: dict[str, Any], path: RelativePath) -> bool:
+    return any(
+        bind_of(bind.service, entry) == bind and _backup_settings(entry)
+        for bind in path.binds
+        for entry in listed(document["services"][bind.service], "volumes")
+    )
+
+
+def _backup_settings(entry: Any) -> dict[str, Any]:
+    """Select `backup` and `on_loss` of a mount."""
+    ours = entry.get("x-raftyard") if isinstance(entry, dict) else None
+    return {key: ours[key] for key in ("backup", "on_loss") if key in ours} if isinstance(ours, dict) else {}
+
+
 def _replace_mount(document: dict[str, Any], path: RelativePath, bind: Bind, decision: Decision) -> None:
     service = document["services"][bind.service]
     entries = listed(service, "volumes")
@@ -230,7 +248,11 @@ def _replace_mount(document: dict[str, Any], path: RelativePath, bind: Bind, dec
     service["volumes"] = [entry for entry in entries if bind_of(bind.service, entry) != bind]
     if decision.kind != "configs":
         _section(document, "volumes").setdefault(path.volume, {})
-        mount = {"type": "volume", "source": path.volume, "target": bind.target, "read_only": bind.read_only}
+        mount: dict[str, Any] = {"type": "volume", "source": path.volume, "target": bind.target}
+        mount["read_only"] = bind.read_only
+        for entry in entries:
+            if bind_of(bind.service, entry) == bind and (settings := _backup_settings(entry)):
+                mount["x-raftyard"] = settings
         service["volumes"].append(mount)
         return
     if decision.content.kind != "file":

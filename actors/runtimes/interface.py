@@ -16,7 +16,7 @@ import msgspec
 from ..messages import ChannelTarget, ReadOutput, VolumeSettings
 from ..messages.drills import HostOutage
 from ..messages.replicas import OutputPage
-from ..state.specs.backups import VolumeBackup
+from ..state.specs.backups import RedisServer, VolumeBackup
 from ..state.specs.containers import Healthcheck
 from ..state.specs.service import HostPort, ServiceSpec
 from ..state.values.like_compose import LikeCompose
@@ -472,6 +472,8 @@ class BackupControl(msgspec.Struct, kw_only=True, eq=False):
     new_key: SshKey | None = None
     empty: tuple[AnonymousPath, ...] = ()
     cleanup_problem: str = ""
+    is_unsaved: bool = False
+    """One of the task's `redis` servers has not saved."""
 
 
 class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
@@ -503,7 +505,9 @@ class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
     accepts_loss: bool = False
     release: int = 0
     kept_snapshots: tuple[str, ...] = ()
-    """For both, see `VolumeJob`."""
+    redis: tuple[RedisServer, ...] = ()
+    project_name: str = ""
+    """For these four, see `VolumeJob`."""
     control: BackupControl = msgspec.field(default_factory=BackupControl)
 
     @property

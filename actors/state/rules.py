@@ -227,3 +227,9 @@ class Rules(IntEnum):
     (`services/running_jobs.py`)."""
     SUCCESS_NEEDS_EVIDENCE = 19
     """Hosts report that sites and new databases listen, and nothing has worked before (`services/evidence.py`)."""
+    BACKUPS_ARE_USABLE = 19
+    """A spec tells `pause: false` from no setting, and has the path of a directory in its project. A stack's token may
+    add both (`access/admin_changes.py`)."""
+    NEW_VOLUMES_AWAIT_DECISIONS = 19
+    """A volume that is new to the cluster and has backups waits even if it has files. Its backups are listed again
+    when their credentials change (`volumes/missing_data.py`)."""

@@ -316,6 +316,8 @@ class VolumeBackup(TypedDict, total=False):
     restore_after_s: float | None
     before_timeout_s: float
     before_release: bool
+    project_path: str
+    never_pause: bool
 
 
 class Keep(TypedDict, total=False):

@@ -20,7 +20,9 @@ from ..output.tables import VOLUMES, copies_of, pool_copies
 from ..output.volume_backups import (
     backups_shown,
     cancel,
+    confirm_restore,
     count_running,
+    echo_other_choice,
     follow_backup,
     follow_list,
     follow_restart,
@@ -28,6 +30,7 @@ from ..output.volume_backups import (
     summarize_backups,
 )
 from ..output.volume_moves import described, follow_move
+from ..stacks.dangers import is_attended
 
 
 @click.group("volume", cls=Commands)
@@ -92,21 +95,33 @@ def _backup(client: Client, name: str, is_cancelled: bool) -> None:
 @click.option("--to", "node", metavar="NODE", help="Restore to this node and run there [default: the current node].")
 @click.option("--cancel", "is_cancelled", is_flag=True, help="Cancel the restore. Services continue as they were.")
 @click.option("--accept-loss", is_flag=True, help="Do not back up the present data first, as with a full repository.")
+@click.option("-y", "--yes", "is_agreed", is_flag=True, help="Do not ask for confirmation.")
 @with_client
 def _restore(
-    client: Client, name: str, backup: str | None, node: str | None, is_cancelled: bool, accept_loss: bool
+    client: Client,
+    name: str,
+    backup: str | None,
+    node: str | None,
+    is_cancelled: bool,
+    accept_loss: bool,
+    is_agreed: bool,
 ) -> None:
     """Restore a volume from a backup, by default the latest one.
 
     This replaces the volume's data, which is backed up first. Services that use the volume stop during the restore,
-    and the command returns once they run again. Without BACKUP, empty and incomplete backups are skipped if there is
-    another, even a much older one.
+    and the command returns once they run again. Without BACKUP, empty backups are skipped, and so is an incomplete one
+    if a recent one is complete. On a terminal, the command asks first.
     """
     if is_cancelled:
         cancel(client, _path(name), "restore")
         return
     follow_list(client, _path(name))
     running = count_running(client, _path(name))
+    backups = client.ask("GET", f"{_path(name)}/backups")
+    if not backup:
+        echo_other_choice(backups)
+    if is_attended() and not is_agreed:
+        backup = confirm_restore(backups, backup, [*running], accepts_loss=accept_loss)
     accepted = {"accept_loss": True} if accept_loss else {}  # Older servers do not know the field.
     client.ask("POST", f"{_path(name)}/restore", {"snapshot": backup or "", "node": node} | accepted)
     follow_restore(client, _path(name))

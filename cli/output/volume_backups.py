@@ -59,6 +59,11 @@ def _list_warnings(shown: Answer) -> Iterator[str]:
     """Yield what was wrong with the last backup, although it was stored."""
     if shown["results"] and (lacks := shown["results"][0].get("lacks")):
         yield f"The last backup is incomplete: it lacks {some(lacks, 'path')}. `raftyard status` says what to change."
+    last: Answer = shown["results"][0] if shown["results"] else {}
+    if last.get("is_unsaved"):
+        yield "Redis could not be made to save before the last backup. `raftyard status` says what to set."
+    elif last.get("is_empty") and not last["is_replaced"]:
+        yield "The last backup is empty. `raftyard status` says what to check."
     if shown.get("cleanup_problem"):
         yield f"Old backups could not be deleted: {shown['cleanup_problem']}"
 
@@ -127,10 +132,38 @@ def _lacks_replicas(service: ServiceSummary, before: dict[str, int]) -> bool:
 def _restoring(shown: Answer) -> str:
     """Which backup that is. Older servers do not say."""
     id = shown.get("restored_from")
-    found = next((one for one in shown["results"] if one["id"] == id), None)
-    age = f", which is {span(found['age_s'])} old ({found['time']})" if found and "age_s" in found else ""
-    lacks = f"; it is incomplete, and lacks {some(found['lacks'], 'path')}" if found and "lacks" in found else ""
-    return f"restoring {shown['name']}" + (f" from backup {id}{age}{lacks}" if id else "")
+    return f"restoring {shown['name']}" + (f" from {_describe_backup(shown, id)}" if id else "")
+
+
+def _describe_backup(shown: Answer, id: str) -> str:
+    found: Answer = next((one for one in shown["results"] if one["id"] == id), {})
+    age = f", which is {span(found['age_s'])} old ({found['time']})" if "age_s" in found else ""
+    lacks = f"; it is incomplete, and lacks {some(found['lacks'], 'path')}" if "lacks" in found else ""
+    empty = "; it is empty" if found.get("is_empty") else ""
+    return f"backup {id}{age}{lacks}{empty}"
+
+
+def echo_other_choice(shown: Answer) -> None:
+    """Name the backup that the user may prefer to the server's choice."""
+    if other := shown.get("other_choice"):
+        echo_wrapped(printable(f"raftyard: the other choice is {_describe_backup(shown, other)}"), err=True)
+
+
+def confirm_restore(shown: Answer, id: str | None, services: list[str], *, accepts_loss: bool) -> str | None:
+    """Ask before data is replaced, and return the ID that the user has agreed to. Raises Failed if they decline."""
+    matching = [backup["id"] for backup in shown["results"] if id and backup["id"].startswith(id)]
+    if not shown["results"] or (id and len(matching) != 1 and not shown.get("unlisted")):
+        return id  # The server refuses it, and says why.
+    id = matching[0] if len(matching) == 1 else id or shown.get("to_restore")
+    which = _describe_backup(shown, id) if id else "its latest backup"
+    lines = [f"{shown['name']} returns to {which}.", "Everything written since then will be missing from the volume."]
+    lines.append("Its current data is lost permanently." if accepts_loss else "Its current data is backed up first.")
+    if services:
+        lines.append(f"This stops {some(services, 'service')} until the data is back.")
+    echo_wrapped(printable(" ".join(lines)), err=True)
+    if not click.confirm(f"Replace the data of {shown['name']}?", err=True):
+        raise Failed("nothing was changed")
+    return id
 
 
 @interruptible("no longer waiting; it is still being cancelled")

@@ -195,7 +195,9 @@ def _take_over(
         takeover.prepare(_plan_stack(client, deployment, pinned), notes, is_agreed=deployment.is_agreed)
         deployment = replace(deployment, is_waiting=True, version=None, max_monitor_s=TAKEOVER_MONITOR_S)
         with takeover.replace_compose(deployment.timeout_s):
-            _report_deployment(client, deployment, _put_stack(client, deployment, pinned), notes, takeover.engine)
+            deployed = _put_stack(client, deployment, pinned)
+            takeover.choose_data()
+            _report_deployment(client, deployment, deployed, notes, takeover.engine)
         if pinned != document:
             _put_stack(client, deployment, document)
 

@@ -13,6 +13,7 @@ from copy import deepcopy
 from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
+from urllib.parse import quote
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.compose.like_compose import read_docker_networks
@@ -25,8 +26,10 @@ from raftyard.actors.projects.sources import Sources, compose_files, project_fol
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
 from raftyard.actors.runtimes.resource_names import names_in_cluster
 from raftyard.actors.state.specs.direct_ports import is_proxied
+from raftyard.actors.state.specs.directories import is_directory
 from raftyard.actors.state.specs.service import has_docker_ports
 from raftyard.actors.state.specs.taken_over import BEHIND_PROXY
+from raftyard.actors.state.specs.volumes import name_of
 from raftyard.api.calling.polling import poll, wait_until
 from raftyard.api.client import Client
 from raftyard.projects.docker_networks import leave_to_docker, uses_docker_networks
@@ -192,6 +195,17 @@ class Takeover:
         for service, path, volume in project.list_unadopted_volumes():
             _echo(f"{service} does not use the data that it had in {path}; it remains in the Docker volume {volume}")
         _echo(f"took {self._name} over from Docker Compose; to go back, run `raftyard down` and `docker compose up -d`")
+
+    def choose_data(self) -> None:
+        """Continue with Compose's volumes and directories. Those with backups would otherwise wait for a decision."""
+        host = self.engine.host
+        named = names_in_cluster([name for one in self.containers for name in one.named_volumes], host.cluster)
+        for spec in read_specs(self._name, self._document).values():
+            backed_up = [backup.volume for backup in spec.backups]
+            for name in [name_of(mount, self._name) for mount in spec.volumes if mount.source in backed_up]:
+                if name in named or is_directory(name):
+                    with suppress(RaftyardError):  # If it waits, the deployment says so.
+                        self._client.ask("POST", f"volumes/{quote(name, safe='')}", {"node": host.nodes[0]})
 
     def _check_exits(self) -> None:
         """Without a restart policy, an exit does not fail a deployment. But these services ran under Compose."""

@@ -72,6 +72,8 @@ def check_unset_variables(client: Client, sources: Sources, stack: str, loaded: 
             continue
         for place, pattern in marked.items():
             field = place[0], ".".join(place[1:])
+            if _is_kept_credential(place, changes):
+                continue
             if lost := _find_lost(pattern, before.get(place, ""), after.get(place, ""), is_changed=field in changes):
                 emptied[field] = [names[number] for number in lost]
     _refuse_emptied(sources, {field: names for field, names in emptied.items() if names})
@@ -128,6 +130,18 @@ def _find_silently_unset(sources: Sources, document: dict[str, Any]) -> set[str]
             known = variables_of(project_folder(sources), tuple(variable_files(sources)), sources.environment())
             names.update(optional.difference(known))
     return names
+
+
+def _is_kept_credential(place: Place, changes: Mapping[tuple[str, str], Any]) -> bool:
+    """The server keeps the stored credentials of backups. If an older one does not, its plan shows that."""
+    if place[1] != "backups" or place[3] not in ("password", "env", "to"):
+        return False
+    change = changes.get((place[0], "backups"))
+    return change is None or _list_access(change["before"]) == _list_access(change["after"])
+
+
+def _list_access(backups: Any) -> list[Any]:
+    return [(backup["to"], backup.get("password"), backup.get("env")) for backup in backups or ()]
 
 
 def _is_routine(change: Mapping[str, Any]) -> bool:

@@ -1,5 +1,6 @@
 """`raftyard volume backup` and `restore` wait for the end, and say what has happened."""
 
+import io
 from types import SimpleNamespace
 
 import pytest
@@ -9,7 +10,14 @@ from raftyard.actors import NoLeader
 from raftyard.api.calling import polling
 from raftyard.cli.errors import Failed
 from raftyard.cli.output.printing import Rows
-from raftyard.cli.output.volume_backups import backups_shown, follow_backup, follow_restart, follow_restore
+from raftyard.cli.output.volume_backups import (
+    backups_shown,
+    confirm_restore,
+    echo_other_choice,
+    follow_backup,
+    follow_restart,
+    follow_restore,
+)
 
 NEWEST = {"id": "4bba301e", "time": "2026-12-24T03:30:00+00:00", "node": "node_1", "size_mib": 812}
 
@@ -72,3 +80,16 @@ def test_the_list_says_where_backups_are_and_when_the_next_one_is_due():
     line, rows = backups_shown(backups(next_backup="2026-12-25T03:30:00+00:00"))
     assert line == "shop_data is backed up to /srv/backups; the next one is due at 2026-12-25T03:30:00+00:00."
     assert isinstance(rows, Rows)
+
+
+def test_the_question_names_the_choice_of_the_server_and_its_answer_holds_for_that_backup(capsys, monkeypatch):
+    older = NEWEST | {"id": "11aa22bb", "age_s": 3 * 86_400}
+    newest = NEWEST | {"age_s": 120, "lacks": ["/data/logs"]}
+    shown = backups(results=[newest, older], to_restore="4bba301e", other_choice="11aa22bb")
+    monkeypatch.setattr("sys.stdin", io.StringIO("y\nn\n"))
+    echo_other_choice(shown)
+    assert confirm_restore(shown, None, ["shop_db"], accepts_loss=False) == "4bba301e"
+    said = " ".join(capsys.readouterr().err.split())
+    assert "the other choice is backup 11aa22bb" in said and "returns to backup 4bba301e" in said
+    with pytest.raises(Failed, match="nothing was changed"):
+        confirm_restore(shown, "11aa", [], accepts_loss=True)

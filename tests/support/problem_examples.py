@@ -227,6 +227,22 @@ EXAMPLES = {
     "Backups of data lack /data/db, which the image of db keeps in an anonymous volume.": problem(
         "backup-incomplete", service="db", volume="data", paths="/data/db"
     ),
+    "db keeps its database in an anonymous volume at /data/db, which backups of data lack.": problem(
+        "database-not-backed-up", service="db", volume="data", path="/data/db"
+    ),
+    "The last backup of data is empty.": problem("backup-empty", service="db", volume="data"),
+    "The last backup of data may lack keys, because Redis could not be made to save first.": problem(
+        "backup-unsaved", service="db", volume="data"
+    ),
+    "Backups of data may be damaged, because it holds a database and has `pause: false`.": problem(
+        "backup-not-paused", volume="data"
+    ),
+    "1 replica of db cannot start: the volume data is new to this cluster, and has both files and backups.": problem(
+        "volume-new", service="db", volume="data", replicas="1 replica of db", reason="Restore it."
+    ),
+    "1 replica of db cannot start: the volume data is new to this cluster, and its backups cannot be read.": problem(
+        "volume-new-unread", service="db", volume="data", replicas="1 replica of db", reason="Wrong password."
+    ),
     "data was backed up, but its old backups could not be deleted.": problem(
         "backup-cleanup-failed", service="db", volume="data", reason="403 Forbidden."
     ),

@@ -22,6 +22,7 @@ from ...state.values.commands import PutService, PutStack
 from ...system import Promise
 from ..base.command_sender import CHANGE_S
 from ..base.part import Part, kept
+from .backup_settings import pause_databases
 
 OfService = PutService | ServicePlanRequest
 OfStack = PutStack | StackPlanRequest
@@ -52,6 +53,9 @@ class KeptSettings(Part):
 
     def adapt_to_rules(self, change: Change) -> Promise[Change]:
         """Promise the change itself or, under older rules, a copy that spells out what its services keep."""
+        if isinstance(change, OfService) and change.spec.backups:
+            has_older_hosts = self.lacks(Rules.BACKUPS_ARE_USABLE)
+            change = replace(change, spec=pause_databases(change.spec, has_older_hosts=has_older_hosts))
         if self.lacks(Rules.LOGS_HAVE_DRIVERS):
             change = _without_usual_log_driver(change)
         if not self.lacks(Rules.TIES_ARE_KEPT):

@@ -16,6 +16,7 @@ from ...parsing.compose.networking import Destination
 from ...problems.networking.missing_settings import find_missing_settings
 from ...replicas.desired_replicas import RuntimeOffer
 from ...runtimes.resource_names import name_on_engine
+from ...state.rules import Rules
 from ...state.specs.containers import Network, name_in_stack
 from ...state.specs.domains import list_own_ports
 from ...state.specs.networking import KnownStack, decide_defaults
@@ -26,6 +27,7 @@ from ..base.command_sender import CHANGE_S
 from ..base.part import Part, PartContext, kept
 from ..domains.web_ports import WebPorts
 from ..replicas.details import ReplicaDetails
+from .backup_settings import complete_backups
 from .kept_settings import KeptSettings
 
 Read = Callable[..., StackSpec]
@@ -69,7 +71,16 @@ class StackReading(Part):
 
         def read_with_marks(known: KnownStack) -> Promise[ReadStack]:
             settled = read_for(known) if _depends_on_history(by_itself) else settle_labels(by_itself)
-            return settled.then(lambda result: result._replace(stack=_keep_build_marks(result.stack, known)))
+            return settled.then(lambda result: result._replace(stack=complete(result.stack, known)))
+
+        def complete(stack: StackSpec, known: KnownStack) -> StackSpec:
+            stack = complete_backups(
+                stack,
+                known.services,
+                is_limited=by.stacks is not None,
+                has_older_hosts=self._settings.lacks(Rules.BACKUPS_ARE_USABLE),
+            )
+            return _keep_build_marks(stack, known)
 
         return self._settings.recall_stack(name, patience_s).then(read_with_marks)
 

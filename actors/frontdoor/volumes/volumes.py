@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from msgspec.structs import replace
+
 from ...errors import Conflict, NotFound
 from ...leader.answers.volumes import BACKUPS, VOLUME, VOLUMES
 from ...problems.dangers import list_choice_dangers
@@ -109,7 +111,15 @@ class Volumes(Part):
         command = commands.RestoreVolume(
             volume=request.volume, snapshot=request.snapshot, node=node, accepts_loss=request.accept_loss
         )
-        return self._changed(command, request)
+        if request.snapshot:
+            return self._changed(command, request)
+        self._sender.check_host(command)
+
+        def send_choice(backups: VolumeBackups | None) -> Promise[Done]:
+            chosen = "" if backups is None else backups.get("to_restore", "")
+            return self._changed(replace(command, snapshot=chosen), request)
+
+        return self._questions.ask_any_leader(BACKUPS(request.volume), CHANGE_S).then(send_choice)
 
     def _changed(self, command: commands.Command, request: UseVolume | BackUpVolume | RestoreVolume) -> Promise:
         changed = self._sender.change(command, request.by)

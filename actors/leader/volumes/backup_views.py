@@ -15,8 +15,10 @@ from ...state.tables.volume_backups import BackupRecord
 from ...state.values.volume_backups import EMPTY
 from ...state.volumes.backed_up import BackedUp
 from ...state.volumes.problems import with_login_hint
-from ..services.cron_schedules import WrongSchedule, due_after, due_before, shown
+from ..services.cron_schedules import due_after, shown
+from .backup_gaps import find_gaps
 from .backups import waiting_for
+from .restore_choice import choose_backup, has_missed_two
 
 SHOWN_MS = 24 * 3_600_000
 """How long the status says that data is that of a backup, or that a restore has failed."""
@@ -50,6 +52,12 @@ def backups_view(
             result["release"] = releases[result["id"]]
     if restored := (job and job.snapshot) or (record.restored and record.restored.id):
         view["restored_from"] = restored
+    last_ms = record.newest.time_ms if record.newest else 0
+    choice = choose_backup(record, one.settings, wall_ms or last_ms)
+    if choice.backup is not None:
+        view["to_restore"] = choice.backup.id
+    if choice.other is not None:
+        view["other_choice"] = choice.other.id
     if other := waiting_for(records.values()).get(volume):
         view["waits_for"] = other
     if volume in stuck:
@@ -103,6 +111,10 @@ def add_backup_summaries(
             "lacks": [] if newest is None else list(newest.lacks),
             "cleanup_problem": _find_cleanup_problem(one, record),
         }
+        if newest is not None and newest.history == EMPTY:
+            summary["is_empty"] = True
+        if newest is not None and newest.is_unsaved:
+            summary["is_unsaved"] = True
         if one.service:
             view["backups"] = summary
         else:
@@ -128,6 +140,8 @@ def _snapshots(record: BackupRecord, zone: str, wall_ms: int | None) -> list[Vol
             view["ends_history"] = True
         if one.lacks:
             view["lacks"] = list(one.lacks)
+        if one.is_unsaved:
+            view["is_unsaved"] = True
         views.append(view)
     return views
 
@@ -155,10 +169,11 @@ def list_first_backups(state: ClusterState, wall_ms: int) -> dict[str, float]:
 
 def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str]) -> Iterator[ProblemView]:
     """Backups that fail, are stuck, incomplete or too old, or cannot be restored."""
-    records = state.volumes.backups()
-    for one in state.volumes.backed_up():
+    records, backed_up = state.volumes.backups(), state.volumes.backed_up()
+    if backed_up:
+        yield from find_gaps(state, backed_up)
+    for one in backed_up:
         record = records.get(one.volume)
-        yield from _find_hidden_data(state, one.volume, record)
         if record is None:
             continue
         if cleanup_problem := _find_cleanup_problem(one, record):
@@ -200,29 +215,7 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
             yield problem("backup-broken", service=one.service, volume=one.volume, reason=reason)
 
 
-def _find_hidden_data(state: ClusterState, volume: str, record: BackupRecord | None) -> Iterator[ProblemView]:
-    """An image's volume below this one counts as having data, until a backup has found it empty."""
-    paths: dict[str, list[str]] = {}
-    for anonymous in state.volumes.anonymous_paths(volume):
-        if anonymous.is_below and (record is None or anonymous not in record.empty):
-            paths.setdefault(anonymous.service, []).append(anonymous.path)
-    for service, hidden in paths.items():
-        yield problem("backup-incomplete", service=service, volume=volume, paths=" and ".join(hidden))
-
-
 def _is_overdue(one: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
     """No backup was missed while the data was lost."""
     last_ms = record.newest.time_ms if record.newest else record.handled_ms
     return has_missed_two(one.settings, max(last_ms, record.restored_ms), wall_ms)
-
-
-def has_missed_two(settings: VolumeBackup, last_ms: int, wall_ms: int) -> bool:
-    """Whether the schedule was due twice since then."""
-    if not settings.schedule:
-        return False
-    try:
-        newest_ms = due_before(settings, wall_ms)
-        before_ms = None if newest_ms is None else due_before(settings, newest_ms - 1)
-    except WrongSchedule:
-        return False
-    return before_ms is not None and before_ms > last_ms

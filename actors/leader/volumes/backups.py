@@ -31,6 +31,7 @@ from ..services.cron import MAX_AHEAD_MS
 from ..services.cron_schedules import WrongSchedule, due_after, due_before
 from ..term import Term
 from .release_backups import decide_step
+from .restore_choice import choose_backup
 
 AGAIN_MS = 3_600_000
 """The delay after which a failed backup is repeated, even if none is scheduled."""
@@ -155,15 +156,20 @@ class VolumeBackups(Controller):
                     continue
             if record is not None and job is None and record.awaits_restore and _can_restore(record, wall_ms):
                 if target := state.volumes.target_after_loss(one.volume) or self._node_for("restore", one.volume):
-                    commands.append(RestoreVolume(volume=one.volume, node=target))
+                    chosen = choose_backup(record, one.settings, wall_ms).id
+                    commands.append(RestoreVolume(volume=one.volume, snapshot=chosen, node=target))
                 continue
             if record is not None and self._is_lost(one, record, wall_ms):
                 is_there = record.is_missing and state.node_table().is_reachable(record.seen_on or "")
                 target = "" if is_there else state.volumes.target_after_loss(one.volume)
                 if target or is_there:
                     reason = f"its data has been missing or out of reach for {one.settings.restore_after_s:g} s"
-                    self.term.explain(f"restore {one.volume} from its newest backup", reason, volume=one.volume)
-                    commands.append(RestoreVolume(volume=one.volume, node=target, is_automatic=True))
+                    choice = choose_backup(record, one.settings, wall_ms)
+                    which = "its newest backup" if choice.backup == record.newest else f"the backup {choice.id}"
+                    reason += "" if choice.other is None else f"; the other choice was the backup {choice.other.id}"
+                    self.term.explain(f"restore {one.volume} from {which}", reason, volume=one.volume)
+                    restore = RestoreVolume(volume=one.volume, snapshot=choice.id, node=target, is_automatic=True)
+                    commands.append(restore)
                 continue
             if job is not None:
                 continue
@@ -195,7 +201,10 @@ class VolumeBackups(Controller):
         """Decide what to do with a volume now, and up to which time this handles its schedule."""
         if record is None:
             return "list", wall_ms
-        if record.to != one.settings.to:
+        # An older version may have taken a refusal for the answer that there are no backups.
+        stores_access = self.leader.state.rules >= Rules.NEW_VOLUMES_AWAIT_DECISIONS
+        is_doubtful = stores_access and not (record.access or record.snapshots)
+        if is_doubtful or not record.was_read_with(one.settings):
             return "list", 0
         waited_ms, volumes = wall_ms - record.ended_ms, self.leader.state.volume_table()
         if one.volume in volumes.without_data or record.must_list:
@@ -289,7 +298,7 @@ def _job(state: ClusterState, record: BackupRecord, job: BackupJob, one: BackedU
         backup=replace(one.settings, before=()) if job.step == "copy" else one.settings,
         service=one.service,
         node=state.node_table().with_engine(job.engine)[0].name,  # All nodes with this engine get the same job.
-        snapshot=job.snapshot or (record.newest.id if record.newest else ""),
+        snapshot=job.snapshot or choose_backup(record, one.settings, record.ended_ms).id,
         is_first=not record.snapshots,
         runtime=_runtime_of(state, one),
         needs_volume=record.seen_on == job.engine and not record.is_missing,
@@ -301,10 +310,14 @@ def _job(state: ClusterState, record: BackupRecord, job: BackupJob, one: BackedU
         accepts_loss=job.accepts_loss,
         release=job.release,
         kept_snapshots=state.list_kept_snapshots(one.volume),
+        redis=state.volumes.redis_servers(one) if job.kind == "backup" else (),
+        project_name=state.volumes.project_name(one),
     )
 
 
 def _end_of(status: VolumeJobStatus, wall_ms: int, rules: int) -> EndBackupJob:
+    if rules < Rules.BACKUPS_ARE_USABLE and status.snapshots:
+        status = replace(status, snapshots=tuple([replace(one, is_unsaved=False) for one in status.snapshots]))
     end = EndBackupJob(volume=status.volume, id=status.id, now_ms=wall_ms, problem=status.problem)
     if rules >= Rules.BACKUPS_KNOW_THEIR_GAPS:
         end = replace(end, empty=status.empty, cleanup_problem=status.cleanup_problem)

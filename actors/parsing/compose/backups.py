@@ -16,6 +16,8 @@ _BACKUP = (
     *("before", "before_timeout", "service", "pause", "before_release"),
 )
 _KEEP = ("last", "hourly", "daily", "weekly", "monthly", "yearly")
+EMPTY_PASSWORD = "<empty>"
+"""Stands for a password whose variable is not set. Only the server knows whether it has a stored one."""
 RESTORE_AFTER_S = 600.0
 """How long the host with the data has to be down with `on_loss: restore`. A restart takes less."""
 
@@ -86,6 +88,8 @@ def _backup(given: Mapping[str, Any], path: str, notes: Notes) -> dict[str, Any]
     for key in ("password", "schedule", "time_zone"):
         if given.get(key):
             backup[key] = text(given[key], f"{path}.{key}")
+    if "password" in given and not given["password"]:
+        backup["password"] = EMPTY_PASSWORD
     keep = notes.keys(given.get("keep"), f"{path}.keep", _KEEP)
     if keep:
         backup["keep"] = {key: whole(value, f"{path}.keep.{key}") for key, value in keep.items()}
@@ -93,7 +97,7 @@ def _backup(given: Mapping[str, Any], path: str, notes: Notes) -> dict[str, Any]
         backup["before"] = command(given["before"], f"{path}.before")
     if given.get("before_timeout"):
         backup["before_timeout_s"] = seconds(given["before_timeout"], f"{path}.before_timeout")
-    if given.get("pause"):
+    if given.get("pause") not in (None, ""):
         backup["pause"] = boolean(given["pause"], f"{path}.pause")
     if given.get("before_release") is not None:
         backup["before_release"] = boolean(given["before_release"], f"{path}.before_release")

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
+from ...state.specs.backups import keep_backup_additions
 from ...state.specs.kept_settings import keep_settings
 from ...state.specs.redaction import redacted
 from ...state.specs.service import ServiceSpec, has_docker_ports, tidied
@@ -40,7 +41,7 @@ def _describes(read: StackSpec, specs: Mapping[str, ServiceSpec]) -> bool:
         current = specs[name]
         if name in read.without_replicas:
             spec = replace(spec, replicas=current.replicas)
-        kept = keep_settings(spec, current)
+        kept = replace(keep_settings(spec, current), backups=keep_backup_additions(spec.backups, current.backups))
         if _without_additions(redacted(kept)) != _without_additions(current):
             return False
     return True

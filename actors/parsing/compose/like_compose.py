@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Annotated
 
 import msgspec
 
+from ...state.specs.backups import MAX_PROJECT_PATH
 from .values import boolean
 
 COMPOSE_LABELS = "x-compose-labels"
@@ -55,6 +57,8 @@ class Findings(msgspec.Struct, frozen=True, kw_only=True):
     """The services whose `direct_ports` were chosen by `up`, and are not in the file."""
     ranges: tuple[tuple[str, str, str], ...] = ()
     """(service, path, range) for the private address ranges in mounted files, which the server does not read."""
+    project_paths: dict[str, Annotated[str, msgspec.Meta(max_length=MAX_PROJECT_PATH)]] = {}
+    """By `source`, the relative paths of the mounts that have backups."""
 
 
 def read_findings(document: Mapping[str, object]) -> Findings:

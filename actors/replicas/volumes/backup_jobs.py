@@ -81,6 +81,8 @@ class BackupJobs:
             accepts_loss=job.accepts_loss,
             release=job.release,
             kept_snapshots=job.kept_snapshots,
+            redis=job.redis,
+            project_name=job.project_name,
             control=control,
         )
         new = _Attempt(cluster, job, task)

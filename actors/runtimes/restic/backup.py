@@ -53,6 +53,10 @@ def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> No
     marks += [output.LACKS + quote(path) for path in repository.task.lacks]
     release = repository.task.release
     marks += [f"release={release}"] if release else []
+    if repository.task.control.is_unsaved:
+        marks.append(output.UNSAVED)
+    if repository.task.project_name:
+        marks.append(f"{output.PROJECT}={quote(repository.task.project_name)}")
     tags = ("raftyard", *tags, *marks, f"node={repository.task.node}", f"mib={size}", f"history={history}")
     if pauses:
         _copy_early(repository)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import TypeVar
@@ -36,7 +37,8 @@ def apply_retention(repository: Repository, min_expired: int = 1) -> tuple[Snaps
 
 
 def with_room(repository: Repository, upload: Callable[[], T]) -> T:
-    """Make a backup. If that fails, and `keep` can free some space, do so and try once more."""
+    """Make a backup. If that fails, and `keep` can free some space, do so and try again. Recent backups only
+    go if the repository is still full then."""
     try:
         return upload()
     except EngineRefused as error:
@@ -45,19 +47,28 @@ def with_room(repository: Repository, upload: Callable[[], T]) -> T:
             raise EngineRefused(f"{error}; if the repository is full, add `keep` to delete old backups") from None
         if task.settings.keep == Keep() or task.is_read_only or task.control.is_cancelled:
             raise
-        if not _make_room(repository, is_full=is_full):
+        if not _make_room(repository, is_full=is_full, spares_recent=True):
+            raise
+    try:
+        return upload()
+    except EngineRefused as error:
+        if not output.may_be_full(str(error)) or repository.task.control.is_cancelled:
+            raise
+        if not _make_room(repository, is_full=True, spares_recent=False):
             raise
     return upload()
 
 
-def _make_room(repository: Repository, *, is_full: bool) -> bool:
+def _make_room(repository: Repository, *, is_full: bool, spares_recent: bool) -> bool:
     """Return whether another attempt is worthwhile. Each kind of storage has its own words for being full, so expired
     backups are deleted after any failure."""
     try:
         repository.open()  # Unlike the other calls, this gives up soon if the repository does not answer.
         listing = repository.snapshots()
-        expired = _list_expired(repository, listing)
-        if not is_full and len(expired) <= len(listing.worthless):
+        expired = _list_expired(repository, listing, spares_recent=spares_recent)
+        # After a first attempt on a full repository, pruning also frees what the failed upload has left.
+        needs_expired = not (is_full and spares_recent)
+        if needs_expired and len(expired) <= len(listing.worthless):
             return False
         if expired:
             _forget(repository, expired)
@@ -69,10 +80,12 @@ def _make_room(repository: Repository, *, is_full: bool) -> bool:
     return True
 
 
-def _list_expired(repository: Repository, listing: output.Listing) -> list[str]:
+def _list_expired(repository: Repository, listing: output.Listing, *, spares_recent: bool = True) -> list[str]:
     backups = [one.as_backup() for one in listing.backups]
     task = repository.task
     kept = {one.id for one in retention.kept_with_releases(backups, task.settings.keep, task.kept_snapshots)}
+    if spares_recent:
+        kept |= {one.id for one in retention.select_recent(backups, task.settings.keep, time.time_ns() // 1_000_000)}
     # A snapshot that voids another one comes later than it, so it is never deleted earlier.
     expired = [*listing.worthless, *[one for one in listing.backups if one.id[:8] not in kept]]
     return [one.id for one in expired[:MAX_FORGOTTEN]]

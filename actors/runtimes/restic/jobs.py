@@ -9,8 +9,9 @@ from pathlib import Path
 from ...state.values.volume_backups import Snapshot
 from ..interface import BackupTask, EngineRefused
 from ..reasons import end_of_output
+from ..shell_scripts import read_script
 from .backup import back_up
-from .commands import Command, Limit, Place, finish
+from .commands import Command, Limit, Place, TimeIsUp, finish
 from .repository import Repository
 from .restore import restore
 from .ssh import logged_in
@@ -18,6 +19,8 @@ from .texts import store_text
 
 BEFORE = "the command before the backup"
 KNOWN_HOSTS = "backup_known_hosts"
+SAVE_REDIS = ("sh", "-c", read_script(__file__, "save_redis.sh"), "sh")
+_SAVING = Limit(total_s=10 * 60, idle_s=10 * 60, stuck_s=5 * 60, is_blind=True)
 
 
 def prepare(command: Command, task: BackupTask) -> None:
@@ -28,6 +31,14 @@ def prepare(command: Command, task: BackupTask) -> None:
     if result.code:
         output = end_of_output((result.output + result.errors).encode())
         raise EngineRefused(f"{BEFORE} ended with {result.code}" + (f": {output}" if output else ""))
+
+
+def await_save(command: Command, task: BackupTask) -> bool:
+    """Wait for SAVE_REDIS, which a replica is running, and return whether it has succeeded."""
+    try:
+        return finish(command, "saving the data of Redis", _SAVING, task.control).code == 0
+    except TimeIsUp:
+        return False
 
 
 @contextmanager

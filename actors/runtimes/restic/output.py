@@ -20,15 +20,29 @@ VOIDS = "voids"
 """Its value is the ID of a snapshot that has turned out to be incomplete."""
 LACKS = "lacks="
 """Begins a tag with a path whose files a backup lacks. It is percent-encoded, because commas separate tags."""
+UNSAVED = "unsaved"
+PROJECT = "project"
+"""Its value is the stack of a directory, and its path in the project. It is percent-encoded, too."""
 _FULL = re.compile(r"no space left|quota|insufficient storage|SSH_FX_FAILURE", re.IGNORECASE)
 """OpenSSH's SFTP server has no code of its own for a full disk."""
 _LINE = re.compile(r"^(Fatal: |error: |rclone: |subprocess ssh: )+")
 _NOISE = re.compile(
     r"Is there a repository at|^the `unlock` command|^\s*$|^unlock|signal [\w /]{1,30} received|Permanently add"
 )
-_ABSENT = re.compile(r"does(n't| not) exist|no such file or directory|[ (]404\b|not ?found", re.IGNORECASE)
-_BELOW_FILE = re.compile(r"(?m)^Fatal: unable to open .*: not a directory$")
-"""A part of the path is a file, so there can be no repository."""
+_UNOPENED = "unable to open config file: "
+_ABSENT = re.compile(
+    r"stat .{1,4096}: (no such file or directory|not a directory)"  # a directory
+    r"|Lstat: file does not exist"  # SFTP
+    r"|Stat: The specified (key|bucket) does not exist\.?"  # S3
+    r"|<config/> does not exist"  # REST
+    r"|(Stat: )?b2_[a-z_]{1,40}: 404: .{0,500}"
+    r"|.{0,200}StatusCode=404, ErrorCode=(404 The specified (blob|container) does not exist|BlobNotFound).{0,500}"
+    r"|.{0,200}googleapi: Error 404: (No such object|The specified bucket does not exist|Not Found).{0,500}"
+    r"|.{0,200}storage: object doesn't exist"  # Google Cloud Storage, like the previous one
+    r"|conn\.Object: Object Not Found"  # Swift
+)
+"""How each storage says that the file or its bucket is missing. Refusals can have similar words: Amazon says that a
+revoked access key "does not exist" in its records."""
 _HARMLESS = re.compile("no such file or directory|storing the file again")
 _NO_REPOSITORY, _SOME_UNREAD = 10, 3
 """Exit codes. Versions before 0.17 do not have the first one."""
@@ -41,6 +55,7 @@ class Stored(msgspec.Struct):
     time: str
     paths: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
+    hostname: str = ""
 
     def tag(self, name: str) -> str:
         """The value of a tag `name=value`, or empty."""
@@ -57,6 +72,7 @@ class Stored(msgspec.Struct):
             history=self.tag("history"),
             lacks=tuple([unquote(tag.removeprefix(LACKS)) for tag in self.tags if tag.startswith(LACKS)]),
             release=int(release) if release.isdecimal() and len(release) < 10 else 0,
+            is_unsaved=UNSAVED in self.tags,
         )
 
 
@@ -67,13 +83,27 @@ class Listing(NamedTuple):
     worthless: list[Stored]
 
 
-def read_snapshots(output: str) -> Listing:
+def read_snapshots(output: str, name: str = "", project_name: str = "") -> Listing:
+    """With a `project_name`, the output is that for all volumes, and this selects the one with these names."""
     stored = msgspec.json.decode(output.strip().splitlines()[-1], type=list[Stored] | None) or []
+    if project_name:
+        stored = _select_directory(stored, name, project_name)
     voided = tuple([one.tag(VOIDS) for one in stored if one.tag(VOIDS)])
     listing = Listing([], [])
     for one in sorted(stored, key=lambda one: ms_of(one.time)):
         (listing.worthless if UNFINISHED in one.tags or one.id.startswith(voided) else listing.backups).append(one)
     return listing
+
+
+def _select_directory(stored: list[Stored], name: str, project_name: str) -> list[Stored]:
+    """At a former path, those without the tag count, too: they are from an older version, or void another one."""
+    former = {snapshot.hostname for snapshot in stored if unquote(snapshot.tag(PROJECT)) == project_name}
+    return [
+        snapshot
+        for snapshot in stored
+        if snapshot.hostname == name
+        or (snapshot.hostname in former and unquote(snapshot.tag(PROJECT)) in ("", project_name))
+    ]
 
 
 def ms_of(time: str) -> int:
@@ -84,8 +114,8 @@ def ms_of(time: str) -> int:
 def has_no_repository(result: Result) -> bool:
     """Whether the storage has answered that there is none. restic also asks "Is there a repository?" if it was not
     reached at all."""
-    lines = [re.sub(r'"[^"]*"', "", line) for line in result.errors.splitlines() if "unable to open config" in line]
-    return result.code == _NO_REPOSITORY or any(map(_ABSENT.search, lines)) or bool(_BELOW_FILE.search(result.errors))
+    answers = [line.partition(_UNOPENED)[2].strip() for line in result.errors.splitlines()]
+    return result.code == _NO_REPOSITORY or any(map(_ABSENT.fullmatch, answers))
 
 
 def is_locked(result: Result) -> bool:

@@ -84,7 +84,9 @@ class Repository:
         return may_create
 
     def snapshots(self) -> output.Listing:
-        return output.read_snapshots(self.read("listing the backups", "snapshots", "--json", "--host", self.task.name))
+        name, project_name = self.task.name, self.task.project_name
+        own = () if project_name else ("--host", name)  # restic cannot combine two filters with "or".
+        return output.read_snapshots(self.read("listing the backups", "snapshots", "--json", *own), name, project_name)
 
     def ids(self, kind: str) -> set[str]:
         """The files of the repository of one kind: index, packs, snapshots or locks."""

@@ -1,6 +1,7 @@
-"""Which backups `keep` retains. These are the rules of `restic forget`, in UTC, with two additions. The last backup
-of every history stays, so that data which has started again from nothing never displaces what was there before. And an
-incomplete backup displaces no complete one."""
+"""Which backups `keep` retains. These are the rules of `restic forget`, in UTC, with three additions. The last
+backup of every history stays, so that data which has started again from nothing never displaces what was there before.
+An incomplete backup displaces no complete one. And periods spare recent backups, because the last one of a day may be
+from after a mishap."""
 
 from __future__ import annotations
 
@@ -19,6 +20,14 @@ _PERIODS: dict[str, Callable[[datetime], Hashable]] = {
 }
 LISTED = Keep(last=200, daily=400, monthly=240)
 """The backups that the log of a cluster lists. The others can still be restored by their ID."""
+RECENT_MS = 48 * 3_600_000
+
+
+def select_recent(snapshots: Sequence[Snapshot], keep: Keep, now_ms: int) -> tuple[Snapshot, ...]:
+    """Select the backups that also stay while there is room. `last` alone is an exact number."""
+    if keep == Keep(last=keep.last):
+        return ()
+    return tuple([backup for backup in snapshots if now_ms - backup.time_ms < RECENT_MS])
 
 
 def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:

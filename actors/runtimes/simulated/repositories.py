@@ -47,12 +47,13 @@ class SimulatedRepositories:
         if task.kind == "backup" and to not in self.is_intact:
             yield from _wait(task, CREATING_S, now_ns)
             self.is_intact[to] = to not in self.is_intact
-        known = self.backups.setdefault((to, task.name), {})
+        known = self.backups.setdefault((to, _name_of(task)), {})
         if task.kind == "backup":
             if task.volume not in volumes:
                 raise EngineRefused("it has no data yet")
             self._add(task, volumes[task.volume], now_ns(), is_replaced=False)
             staying = retention.kept_with_releases([*known], task.settings.keep, task.kept_snapshots)
+            staying += retention.select_recent([*known], task.settings.keep, (self.epoch_ns + now_ns()) // NS_PER_MS)
             for expired in () if task.release else known.keys() - {*staying}:
                 del known[expired]
         elif task.kind == "restore":
@@ -82,7 +83,11 @@ class SimulatedRepositories:
             lacks=task.lacks,
             release=task.release,
         )
-        self.backups[task.settings.to, task.name][made] = data.copy()
+        self.backups[task.settings.to, _name_of(task)][made] = data.copy()
+
+
+def _name_of(task: BackupTask) -> str:
+    return task.project_name or task.name
 
 
 def _wait(task: BackupTask, takes_s: float, now_ns: Callable[[], int]) -> Steps[None]:

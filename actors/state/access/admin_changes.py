@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from msgspec.structs import replace
 
 from ..rules import Rules
+from ..specs.backups import keep_backup_additions
 from ..specs.directories import normalized
 from ..specs.redaction import unknown_secret, with_credentials_of, with_secrets_of
 from ..specs.service import ServiceSpec, in_notation_of, in_order_of, is_same_template, is_temporary
@@ -23,6 +24,8 @@ def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> 
     """Raises Refused unless a token for their stack may replace these services by the wanted ones."""
     before = _specs(deployed)
     after = {name: _as_stored(spec, before.get(name), rules) for name, spec in wanted.items()}
+    if rules >= Rules.BACKUPS_ARE_USABLE:
+        before = _with_backup_additions(before, after)
     old, new = _parts(before), _parts(after)
     for key, (name, part) in new.items():
         if key not in old:
@@ -41,6 +44,14 @@ def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> 
         _check_nested_mounts(before, after)
     if rules >= Rules.MACHINE_MOUNTS_NEED_ADMIN:
         _check_machine_mounts(before, after)
+
+
+def _with_backup_additions(before: Specs, after: Specs) -> Specs:
+    """Any deployment may settle what the stored settings leave open. That never makes a backup worse."""
+    wanted = [backup for spec in after.values() for backup in spec.backups]
+    if not wanted:
+        return before
+    return {name: replace(spec, backups=keep_backup_additions(spec.backups, wanted)) for name, spec in before.items()}
 
 
 def check_new_image(deployed: Specs, name: str) -> None:

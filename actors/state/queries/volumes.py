@@ -6,6 +6,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ..copies.survey import Survey, survey_pool
 from ..services.removals import KEPT_MS
+from ..specs.backups import RedisServer
+from ..specs.database_backups import find_redis_to_save
 from ..specs.service import wanted_runtime
 from ..specs.volumes import SLOT, is_among, is_anonymous, of_slot, slot_with
 from ..tables.cluster_tables import ClusterTables
@@ -41,6 +43,20 @@ class VolumeQueries:
     def anonymous_paths(self, volume: str) -> tuple[AnonymousPath, ...]:
         """List the anonymous volumes of the services that use a volume."""
         return list_anonymous_paths(self._tables, volume)
+
+    def redis_servers(self, backed_up: BackedUp) -> tuple[RedisServer, ...]:
+        """List the services that have to save before a volume is backed up."""
+        servers = [
+            find_redis_to_save(service.name, service.spec, service.stack, backed_up.volume)
+            for service in self._tables.services
+            if service.spec.volumes
+        ]
+        return tuple(filter(None, servers))
+
+    def project_name(self, backed_up: BackedUp) -> str:
+        """Name a directory by its stack and its path in the project. Empty if it is not in one."""
+        path, stack = backed_up.settings.project_path, self._tables.services.known(backed_up.service).stack
+        return f"{stack}/{path}" if stack and path else ""
 
     def backup_key(self) -> SshKey | None:
         """The key for SFTP, with its secret."""

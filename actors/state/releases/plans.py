@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from ..domains.kept_guards import keep_guards_since
 from ..services.upgrade_specs import with_edition
 from ..services.volume_sharing import written_volumes
+from ..specs.backups import keep_backup_additions
 from ..specs.kept_settings import keep_in_rollback, request_rollback
 from ..specs.service import ServiceSpec
 from ..specs.volumes import Owner, volumes_of
@@ -293,6 +294,8 @@ def _keep_present_settings(timeline: Timeline, versions: Versions) -> dict[str, 
     for name, version in kept.items():
         version = _with_major_upgrade(timeline, name, version)
         spec = _without_expired_dependencies(timeline, _with_copies(version.spec, copies))
+        if name in running and spec.backups:
+            spec = replace(spec, backups=keep_backup_additions(spec.backups, running[name].spec.backups))
         if name in running and _has_current_build(timeline, name, version):
             spec = replace(spec, force_update=running[name].spec.force_update)
         kept[name] = replace(version, spec=spec)

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from hashlib import sha256
 from typing import Annotated
 
 import msgspec
 
 from .bounds import Count, between
+
+MAX_PROJECT_PATH = 1_000
 
 
 class _Settings(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
@@ -35,6 +39,9 @@ class VolumeBackup(_Settings, frozen=True, kw_only=True):
     for restic, such as the credentials of S3.
     restore_after_s: after the host with the data has been down for this time, the service continues with the newest
     backup on another one. None: it waits for its host.
+    project_path: of a directory, as in the Compose file. Its backups are also found by that, and by its stack.
+    never_pause: the user has written `pause: false`. Otherwise, a deployment sets `pause` for a database
+    (`frontdoor/services/backup_settings.py`).
     """
 
     volume: str
@@ -50,6 +57,18 @@ class VolumeBackup(_Settings, frozen=True, kw_only=True):
     before_timeout_s: Annotated[float, between(1, 1_000_000)] = 3_600.0
     before_release: bool = True
     """Whether a release that may change the data waits for a backup."""
+    project_path: Annotated[str, msgspec.Meta(max_length=MAX_PROJECT_PATH)] = ""
+    never_pause: bool = False
+
+    @property
+    def states_pause(self) -> bool:
+        return self.pause or self.never_pause
+
+    @property
+    def access(self) -> str:
+        """A digest of the settings that decide which backups are found. It is stored, so a change needs new rules."""
+        settings = self.to, self.password, self.env, self.project_path
+        return sha256(msgspec.json.encode(settings, order="sorted")).hexdigest()[:16]
 
     @property
     def is_sftp(self) -> bool:
@@ -57,3 +76,23 @@ class VolumeBackup(_Settings, frozen=True, kw_only=True):
 
     def is_in(self, repository: str) -> bool:
         return self.to.rstrip("/") == repository.rstrip("/")
+
+
+class RedisServer(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """A service that has to save what it holds before its volume is backed up. Its command names the other fields."""
+
+    service: str
+    port: str
+    password: str = ""
+
+
+def keep_backup_additions(backups: Sequence[VolumeBackup], stored: Sequence[VolumeBackup]) -> tuple[VolumeBackup, ...]:
+    """Take `pause` and `project_path` from the stored settings wherever these backups leave them open."""
+    by_volume = {backup.volume: backup for backup in stored}
+    completed = []
+    for backup in backups:
+        known = by_volume.get(backup.volume, backup)
+        if not backup.states_pause:
+            backup = msgspec.structs.replace(backup, pause=known.pause, never_pause=known.never_pause)
+        completed.append(msgspec.structs.replace(backup, project_path=backup.project_path or known.project_path))
+    return tuple(completed)

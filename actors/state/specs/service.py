@@ -457,6 +457,7 @@ NEWER_IN_SPECS = {
     "Keep": 8,
     "VolumeBackup.before_timeout_s": 9,
     "VolumeBackup.before_release": 19,
+    **dict.fromkeys(("VolumeBackup.project_path", "VolumeBackup.never_pause"), 19),
     "ServiceSpec.domains": 8,
     "Domain": 8,
     **dict.fromkeys(("Domain.match", "Domain.password", "Domain.allow", "Domain.redirect", "Domain.temporary"), 9),

@@ -8,6 +8,7 @@ from typing import Literal
 
 import msgspec
 
+from ..specs.backups import VolumeBackup
 from ..values.volume_backups import EMPTY, AnonymousPath, BackupJobKind, Snapshot
 
 
@@ -76,6 +77,12 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The anonymous volumes of its services that had no files at the last backup."""
     cleanup_problem: str = ""
     """Why `keep` could not be applied after the last backup."""
+    access: str = ""
+    """`VolumeBackup.access` at the start of the last job. Empty if that was under older rules."""
+
+    def was_read_with(self, settings: VolumeBackup) -> bool:
+        """Check whether the last job had the address and the credentials of these settings."""
+        return self.to == settings.to and self.access in ("", settings.access)
 
     @property
     def passed_ms(self) -> int:
@@ -97,7 +104,8 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     @property
     def to_restore(self) -> Snapshot | None:
-        """The newest backup, unless it is empty or incomplete, and an earlier one is not."""
+        """What an entry of version 0.6 or earlier restores if it names no backup. Newer ones carry the choice of
+        `leader/volumes/restore_choice.py`."""
         backups = [one for one in self.snapshots or () if not one.is_replaced and one.history != EMPTY]
         backups = [one for one in backups if not one.lacks] or backups
         return backups[-1] if backups else self.newest

@@ -79,6 +79,10 @@ class VolumeTable:
         """Check whether a volume waits for a restore or a user's decision, whatever copies there are."""
         return self.engines_with(volume) == (LOST,) and self.places[volume].is_chosen
 
+    def has_unknown_files(self, volume: str) -> bool:
+        """Check whether a host has a volume that no replica has used, and nobody has chosen."""
+        return volume not in self.places and bool(self.copies(volume))
+
     def known_volumes(self) -> tuple[str, ...]:
         """The names of all volumes that replicas have used, that exist on an engine, or that wait for a restore."""
         found = [one for names in self.found.values() for one in names]
@@ -194,7 +198,7 @@ class VolumeTable:
             return f"being {'restored on' if volume in self.moving.restoring else 'moved to'} {destination}"
         if volume in self.moving.held:
             return self.moving.held[volume]
-        if volume in self.without_data:
+        if volume in self.without_data and not self.has_unknown_files(volume):
             return "missing"
         engines = self.engines_with(volume) or self.copies(volume)
         there = self.nodes.among(self.nodes.using(*engines))

@@ -105,6 +105,7 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("Snapshot.history", "SeeDirectory"), 9),
     **dict.fromkeys(("Pin.volume_paths", "AnonymousPath", "Snapshot.lacks"), int(Rules.BACKUPS_KNOW_THEIR_GAPS)),
     **dict.fromkeys(("EndBackupJob.empty", "EndBackupJob.cleanup_problem"), int(Rules.BACKUPS_KNOW_THEIR_GAPS)),
+    "Snapshot.is_unsaved": int(Rules.BACKUPS_ARE_USABLE),
     "RestoreVolume.accepts_loss": int(Rules.BACKUPS_KNOW_THEIR_GAPS),
     **dict.fromkeys(
         (

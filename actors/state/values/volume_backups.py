@@ -29,6 +29,8 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     lacks: tuple[str, ...] = ()
     release: int = 0
     """The one before which it was made."""
+    is_unsaved: bool = False
+    """A Redis could not be made to save first, so its latest keys may be missing."""
 
 
 class AnonymousPath(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

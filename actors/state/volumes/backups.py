@@ -32,6 +32,8 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
         record = msgspec.structs.replace(record, to=known[name].to, snapshots=None, problem="", check_problem="")
         if tables.rules >= Rules.CHECKS_ARE_REMEMBERED:
             record = msgspec.structs.replace(record, checked_ms=0, passed_before_ms=0, cleanup_problem="")
+    if tables.rules >= Rules.NEW_VOLUMES_AWAIT_DECISIONS:
+        record = _with_access(record, known[name].access)
     if command.kind == "backup":
         engine = _engine_with_data(tables, name)
     else:
@@ -43,6 +45,14 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
     tables.backups[name] = msgspec.structs.replace(record, handled_ms=command.handled_ms or record.handled_ms, job=job)
     tell_engines(tables, change, engine)
     return Outcome(services=True)
+
+
+def _with_access(record: BackupRecord, access: str) -> BackupRecord:
+    """With other credentials, earlier failures say nothing, and neither does an answer that there are no backups."""
+    if record.access not in ("", access):
+        snapshots = record.snapshots if record.may_have_backups else None
+        record = msgspec.structs.replace(record, snapshots=snapshots, problem="")
+    return msgspec.structs.replace(record, access=access)
 
 
 def _engine_with_data(tables: ClusterTables, name: str) -> str:

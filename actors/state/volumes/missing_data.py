@@ -2,6 +2,9 @@
 
 Otherwise, its service would begin with nothing and look healthy, and that would become its newest backup. Whether there
 are backups is only known once the repository has answered.
+
+Files are no proof of data in a volume that is new to this cluster: a clone of the project may have brought a
+`.gitkeep`. So that waits, too, unless its service already runs.
 """
 
 from __future__ import annotations
@@ -10,8 +13,9 @@ from msgspec.structs import replace
 
 from ..rules import Rules
 from ..specs.directories import is_directory
-from ..specs.volumes import LOST
+from ..specs.volumes import LOST, is_among
 from ..tables.cluster_tables import ClusterTables, Handlers
+from ..tables.services import Service
 from ..tables.volume_backups import BackupRecord
 from ..tables.volume_moves import Leftover
 from ..tables.volume_places import places_changed, tasks_with, tell_engines
@@ -20,13 +24,13 @@ from ..values.changes import Change
 from ..values.commands import SeeDirectory
 from ..values.records import Outcome
 from ..values.task_states import TaskState
-from .backed_up import backed_up
+from .backed_up import BackedUp, backed_up
 
 
 def review(tables: ClusterTables, change: Change) -> None:
     """Follow what a command has changed about volumes, their settings and their backups."""
     volumes = tables.volumes
-    names = _protected(tables) if tables.nodes.has_real else ()
+    names = [one.volume for one in _protected(tables)] if tables.nodes.has_real else []
     if not names and not volumes.without_data:
         return
     for name in names:
@@ -44,19 +48,43 @@ def review(tables: ClusterTables, change: Change) -> None:
 
 def find_waiting(tables: ClusterTables) -> tuple[str, ...]:
     """The volumes whose replicas must not start."""
-    return tuple([name for name in _protected(tables) if _waits(tables.volumes, name, tables.backups.get(name))])
+    return tuple([one.volume for one in _protected(tables) if _waits(tables, one)])
 
 
-def _protected(tables: ClusterTables) -> list[str]:
+def _protected(tables: ClusterTables) -> tuple[BackedUp, ...]:
     if tables.rules < Rules.VOLUMES_WAIT_FOR_BACKUPS or not tables.nodes.has_real:
-        return []
-    return [one.volume for one in backed_up(tables.services)]
+        return ()
+    return backed_up(tables.services)
 
 
-def _waits(volumes: VolumeTable, name: str, record: BackupRecord | None) -> bool:
+def _waits(tables: ClusterTables, protected: BackedUp) -> bool:
+    volumes, name = tables.volumes, protected.volume
+    record = tables.backups.get(name)
+    needs_data = not volumes.copies(name) or _is_new(tables, name)
     if record is None:
-        return volumes.awaits_answers and not volumes.copies(name)
-    return (record.is_missing or not volumes.copies(name)) and record.may_have_backups
+        return volumes.awaits_answers and needs_data
+    if not (needs_data or record.is_missing):
+        return False
+    if tables.rules >= Rules.NEW_VOLUMES_AWAIT_DECISIONS and not record.was_read_with(protected.settings):
+        return volumes.awaits_answers or record.may_have_backups
+    return record.may_have_backups
+
+
+def _is_new(tables: ClusterTables, name: str) -> bool:
+    """Check whether nothing has used or chosen the data of a volume, and none of its services has run without it."""
+    if name in tables.volumes.places or tables.rules < Rules.NEW_VOLUMES_AWAIT_DECISIONS:
+        return False
+    return not any(_has_run(tables, service) for service in tables.services if is_among(name, service.volumes))
+
+
+def _has_run(tables: ClusterTables, service: Service) -> bool:
+    """An update may stop its replicas before the next ones start, so its earlier versions count, too."""
+    if service.spec.is_job:
+        return False
+    if tables.replicas_of(service).running():
+        return True
+    versions = tables.releases.of_service(service).versions.get(service.name, ())
+    return any(version.progress == "worked" and version.spec.replicas for version in versions)
 
 
 def _follow_data(tables: ClusterTables, change: Change, record: BackupRecord) -> None:

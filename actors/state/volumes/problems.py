@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from typing import TYPE_CHECKING, Literal
 
 import msgspec
@@ -22,11 +23,12 @@ class DataProblem(msgspec.Struct, frozen=True, kw_only=True):
     been chosen. stays: replicas cannot leave a draining node. divided: replicas on several nodes use different data.
     copies: other nodes have older or newer data. missing: replicas wait, because the volume has
     backups and no data. unread: the same, because its repository does not answer, for this `reason`.
+    new, new-unread: like these two, but the volume has files that the cluster has never used.
 
     where: `on node_1, which is down`. nodes: those with the data that is away. None if they have left the cluster.
     """
 
-    kind: Literal["away", "undecided", "stays", "divided", "copies", "missing", "unread"]
+    kind: Literal["away", "undecided", "stays", "divided", "copies", "missing", "unread", "new", "new-unread"]
     volume: str
     where: str
     others: tuple[str, ...] = ()
@@ -83,9 +85,16 @@ def _missing(tables: ClusterTables, name: str) -> DataProblem | None:
     record = tables.backups.get(name)
     if record is None or not (record.is_listed or record.problem):
         return None
+    reason = with_login_hint(f"The last attempt has failed: {record.problem.rstrip('.')}.", tables.backup_key)
+    if tables.volumes.has_unknown_files(name):
+        holders = tables.nodes.with_engine(*tables.volumes.copies(name))
+        node = holders[0].name if holders else "NODE"
+        advice = f"To continue with the files that it has, run `raftyard volume use {shlex.quote(name)} {node}`."
+        if record.is_listed:
+            return DataProblem(kind="new", volume=name, where="", reason=f"A restore saves these files first. {advice}")
+        return DataProblem(kind="new-unread", volume=name, where="", reason=f"{reason} {advice}")
     if record.is_listed:
         return DataProblem(kind="missing", volume=name, where="")
-    reason = with_login_hint(f"The last attempt has failed: {record.problem.rstrip('.')}.", tables.backup_key)
     return DataProblem(kind="unread", volume=name, where="", reason=reason)
 
 
@@ -131,7 +140,8 @@ def find_away(volumes: VolumeTable, names: tuple[str, ...], *, moves: bool = Fal
     nodes = volumes.nodes
     for name in names:
         if name in volumes.without_data and not volumes.moving.destination(name):
-            return Away(name, "has no data yet, and may have backups")
+            what = "is new to this cluster" if volumes.has_unknown_files(name) else "has no data yet"
+            return Away(name, f"{what}, and may have backups")
         if volumes.is_awaited(name):
             return Away(name, f"may be on {volumes.silent_about(name)[0].name}, which has not reported its volumes yet")
         if name in volumes.moving.held:

@@ -11,7 +11,8 @@ const isHome = (machine, home) => machine.nodes.some(node => home.includes(node)
 const optionsOf = (chosen, all) => chosen.map(machine => [machine.nodes[0], nameOf(machine, all)]);
 
 export async function restoreQuestion({actions, cluster}, {name, pool, services}, home, machines) {
-  const {restore_problem: problem, results: backups} = await ask(`/clusters/${cluster}/volumes/${encodeURIComponent(name)}/backups`);
+  const {restore_problem: problem, results: backups, to_restore: chosen, other_choice: other} =
+    await ask(`/clusters/${cluster}/volumes/${encodeURIComponent(name)}/backups`);
   if (!backups.length) throw new Error(`There is no backup of ${name}.`);
   const own = machines.find(machine => isHome(machine, home));
   const hosts = optionsOf(machines.filter(machine => machine.is_reachable && (machine === own || machine.availability === 'active')), machines);
@@ -23,15 +24,14 @@ export async function restoreQuestion({actions, cluster}, {name, pool, services}
   const linesFor = (id, node, present) => [
     `Everything written since ${dateOf(backups.find(backup => backup.id === id).time)} will be missing from the volume.`,
     lacksOf(id) && `This backup lacks ${some(lacksOf(id))}, which is not restored.`,
+    id === chosen && other && `The other choice is the backup of ${textOf(backups.find(backup => backup.id === other))}.`,
     present === 'discard' ? 'The current data on that host is lost permanently.' : home.includes(node) && 'The current data is backed up first.',
     pool && !home.includes(node) && `The copies of ${pool.stack} are probably newer than this backup, and will no longer be used for a failover.`,
     own && !own.is_reachable && `${nameOf(own, machines)} is unreachable, but may have newer data. If it is only restarting, wait for it instead.`,
     services.length > 0 && `${some(services)} ${services.length > 1 ? 'are' : 'is'} stopped until the data is back.`,
   ];
-  const current = backups.filter(backup => !backup.is_replaced), filled = current.filter(backup => !backup.is_empty);
-  const first = filled.find(backup => !backup.lacks) ?? filled[0] ?? current[0] ?? backups[0];
   const fields = [
-    {label: 'Backup', options: backups.map(backup => [backup.id, textOf(backup)]), value: first.id},
+    {label: 'Backup', options: backups.map(backup => [backup.id, textOf(backup)]), value: chosen ?? backups[0].id},
     {label: 'Host', options: hosts, value: own?.is_reachable ? own.nodes[0] : hosts[0][0]},
   ];
   // The last attempt may have failed because the repository is full.

@@ -153,6 +153,8 @@ function troubleOf(volume) {
     backups.restore_problem && `It could not be restored: ${backups.restore_problem}`, backups.problem && `The last backup failed: ${backups.problem}`,
     backups.check_problem && `The weekly check failed: ${backups.check_problem}`, move?.problem && `It could not be moved: ${move.problem}`,
     backups.lacks?.length && `The last backup lacks ${some(backups.lacks)}, which the image keeps in an anonymous volume.`,
+    backups.is_unsaved && 'Redis has not saved before the last backup.',
+    backups.is_empty && volume.services.length > 0 && 'The last backup is empty.',
     backups.cleanup_problem && `Old backups could not be deleted: ${backups.cleanup_problem}`,
     inUse(volume).length > 1 && `It has different data ${where}.`,
     ...poolCopies(volume).map(({problem}) => problem && `A copy is behind: ${problem}`),

@@ -42,6 +42,16 @@ def test_the_last_backup_of_each_history_and_replaced_data_are_always_kept() -> 
     assert kept_hours(snapshots, Keep(daily=7)) == [8, 7, 6, 1]
 
 
+@pytest.mark.parametrize(
+    ("keep", "hours"),
+    [(Keep(daily=1), [47, 2, 1, 0]), (Keep(last=1, weekly=1), [47, 2, 1, 0]), (Keep(last=2), [1, 0])],
+)
+def test_periods_spare_the_last_48_hours_and_last_alone_is_exact(keep: Keep, hours: list[int]) -> None:
+    snapshots = [made(hours) for hours in (49, 47, 2, 1, 0)]
+    staying = retention.kept(snapshots, keep) + retention.select_recent(snapshots, keep, made(0).time_ms)
+    assert [int(one.id) for one in snapshots if one in staying] == hours
+
+
 @pytest.mark.slow
 def test_years_of_hourly_backups_are_listed_back_to_the_first_month() -> None:
     listed = retention.kept([made(hours) for hours in range(50_000, -1, -1)], retention.LISTED)
@@ -59,6 +69,11 @@ def test_years_of_hourly_backups_are_listed_back_to_the_first_month() -> None:
         ('Head "http://nas:404/notfound/config": dial tcp 10.0.0.9:404: connect: connection refused', False),
         ('Head "https://nas/config": dial tcp: lookup nas: no such host', False),
         ("Stat: Access Denied.", False),
+        ("Stat: The specified bucket does not exist", True),
+        ("Stat: The AWS Access Key Id you provided does not exist in our records.", False),
+        ("Stat: The Access Key Id you provided does not exist in our records.", False),
+        ("Stat: The specified account was not found.", False),
+        ("Stat: tenant not found (404)", False),
         ("unexpected HTTP response (401): 401 Unauthorized", False),
     ],
 )
@@ -83,6 +98,24 @@ def test_the_tags_of_a_repository_say_which_snapshots_are_backups() -> None:
         Snapshot(id="4e4e4e4e", time_ms=1798083000123, node="node_2", size_mib=1, is_replaced=True, history="i4711"),
     ]
     assert [one.id[:2] for one in listing.worthless] == ["1b", "2c", "3d"]
+
+
+def test_a_directory_is_found_by_its_path_and_by_its_place_in_the_project() -> None:
+    """This is a stored format."""
+    stored = {
+        "0a": ("/old/uploads", ["raftyard"]),
+        "1b": ("/old/uploads", ["raftyard", "project=shop/my%20uploads", "unsaved"]),
+        "2c": ("/old/uploads", ["raftyard", "project=blog/my%20uploads"]),
+        "3d": ("/new/uploads", ["raftyard"]),
+        "4e": ("shop_data", ["raftyard"]),
+    }
+    shown = [
+        {"id": id * 32, "time": f"2026-12-24T0{id[0]}:30:00+01:00", "hostname": host, "tags": tags}
+        for id, (host, tags) in stored.items()
+    ]
+    listing = output.read_snapshots(json.dumps(shown), "/new/uploads", "shop/my uploads")
+    found = [(one.id[:2], one.as_backup().is_unsaved) for one in listing.backups]
+    assert found == [("0a", False), ("1b", True), ("3d", False)]
 
 
 def test_a_long_error_contains_no_part_of_a_password() -> None:

@@ -54,6 +54,8 @@ class VolumeBackups:
             self._prepare(task)
         if task.kind == "prepare":
             return None
+        if task.kind == "backup":
+            self._save_redis(task)
         users = [row["Id"] for row in _users(self._api, task.volume)]
         if task.kind == "restore" and users:
             raise EngineConflict(f"a container still uses {task.volume}")
@@ -84,13 +86,25 @@ class VolumeBackups:
             raise EngineRefused(f"{jobs.BEFORE} needs a running replica")
         jobs.prepare(_ReplicaCommand(self._api, mine[0], task.settings.before), task)
 
+    def _save_redis(self, task: BackupTask) -> None:
+        """The backup is made even if this fails, because the files have older data."""
+        for server in task.redis:
+            for row in _users(self._api, task.volume):
+                if row["Labels"].get(f"{LABEL}service") != server.service:
+                    continue
+                words, variables = (*jobs.SAVE_REDIS, server.port), {"RAFTYARD_PASSWORD": server.password}
+                if not jobs.await_save(_ReplicaCommand(self._api, row["Id"], words, variables), task):
+                    task.control.is_unsaved = True
+
 
 class _ReplicaCommand(BackgroundCommand):
     """Implements `Command` beside the processes of a replica."""
 
-    def __init__(self, api: EngineApi, container: str, words: Sequence[str]) -> None:
+    def __init__(
+        self, api: EngineApi, container: str, words: Sequence[str], variables: Mapping[str, str] | None = None
+    ) -> None:
         self._mark = secrets.token_hex(8)
-        super().__init__(api, container, words, {"RAFTYARD_BACKUP": self._mark})
+        super().__init__(api, container, words, {**(variables or {}), "RAFTYARD_BACKUP": self._mark})
 
     def stop(self) -> str:
         send_to_exec(self.api, self.container, self.id, signal.SIGKILL, self._mark)

@@ -71,6 +71,7 @@ def test_a_user_can_start_empty_and_the_earlier_backup_stays() -> None:
         yard.until(lambda: yard.problems() == [MISSING], 20)
         yard.ask(UseVolume(volume="shop_data", node="node_2"))
         yard.until(lambda: yard.where() == ["node_2"], 20)
+        yard.put(schedule="", keep={"last": 1})  # Periods would spare all these backups anyway.
         yard.back_up()
         newest = yard.back_up()
         listed = [(one["id"], "ends_history" in one) for one in yard.backups()["results"]]

@@ -1,0 +1,92 @@
+"""Completes the backup settings of a deployment before it is in the log.
+
+A database is paused by default. Credentials that are empty stay as they are stored, so CI needs none. A directory gets
+its path in the project, by which a new server finds its backups.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from msgspec.structs import replace
+
+from ...parsing.backups import PASSWORD_HINT
+from ...parsing.compose.backups import EMPTY_PASSWORD
+from ...parsing.compose.document import StackSpec
+from ...parsing.errors import InvalidCall
+from ...state.specs.backups import VolumeBackup
+from ...state.specs.credentials import HIDDEN, hidden_text
+from ...state.specs.database_backups import holds_database
+from ...state.specs.service import ServiceSpec
+
+Specs = Mapping[str, ServiceSpec]
+
+
+def complete_backups(stack: StackSpec, deployed: Specs, *, is_limited: bool, has_older_hosts: bool) -> StackSpec:
+    """Raises InvalidCall. `deployed` hides its credentials. `is_limited`: the author may not change backups."""
+    specs = dict(stack.services)
+    if not any(spec.backups for spec in specs.values()):
+        return stack
+    stored = {backup.volume: (name, backup) for name, spec in deployed.items() for backup in spec.backups}
+    users = [*specs.values(), *[deployed[name] for name in stack.inactive if name in deployed]]
+    paths = stack.networking.findings.project_paths
+    backups: dict[str, list[VolumeBackup]] = {name: [] for name in specs}
+    for name, spec in specs.items():
+        for backup in spec.backups:
+            keeper, before = stored.get(backup.volume, (name, None))
+            backup = _keep_credentials(backup, before)
+            backup = replace(backup, project_path=paths.get(backup.volume, backup.project_path))
+            if before is not None:
+                backup = _keep_additions(backup, before, is_limited=is_limited)
+            owner = keeper if _stays_with(backup, specs.get(keeper)) else name
+            if not (is_limited and has_older_hosts):  # They would refuse the default as a change.
+                backup = _pause_database(backup, users)
+            backups[owner].append(_for_older_hosts(backup) if has_older_hosts else backup)
+    services = [(name, replace(spec, backups=tuple(backups[name]))) for name, spec in specs.items()]
+    return replace(stack, services=tuple(services))
+
+
+def pause_databases(spec: ServiceSpec, *, has_older_hosts: bool) -> ServiceSpec:
+    """Give the default to a service that is deployed by itself."""
+    backups = [_pause_database(backup, [spec]) for backup in spec.backups]
+    return replace(spec, backups=tuple(map(_for_older_hosts, backups) if has_older_hosts else backups))
+
+
+def _for_older_hosts(backup: VolumeBackup) -> VolumeBackup:
+    """They know no paths in the project, and store `pause: false` like no setting."""
+    return replace(backup, never_pause=False, project_path="")
+
+
+def _pause_database(backup: VolumeBackup, users: Iterable[ServiceSpec]) -> VolumeBackup:
+    if not backup.states_pause and holds_database(backup.volume, users):
+        return replace(backup, pause=True)
+    return backup
+
+
+def _keep_additions(backup: VolumeBackup, before: VolumeBackup, *, is_limited: bool) -> VolumeBackup:
+    """Only the command line knows the project. And a token's new image may be one that we do not recognise."""
+    if before.project_path and (is_limited or not backup.project_path):
+        backup = replace(backup, project_path=before.project_path)
+    if is_limited and not backup.states_pause and before.pause:
+        backup = replace(backup, pause=True)
+    return backup
+
+
+def _keep_credentials(backup: VolumeBackup, before: VolumeBackup | None) -> VolumeBackup:
+    """Hide the empty ones, so that the state fills them in. They never follow to another repository by accident."""
+    if before is not None and backup.to == before.to.replace(HIDDEN, ""):
+        backup = replace(backup, to=before.to)
+    if before is None or hidden_text(backup.to).rstrip("/") != before.to.rstrip("/"):
+        if backup.password == EMPTY_PASSWORD:
+            message = f"the backups of {backup.volume[:100]} are encrypted and need a password"
+            raise InvalidCall("$.volumes", message, PASSWORD_HINT)
+        return backup
+    env = {name: HIDDEN if not value and name in before.env else value for name, value in backup.env.items()}
+    return replace(backup, env=env, password=HIDDEN if backup.password == EMPTY_PASSWORD else backup.password)
+
+
+def _stays_with(backup: VolumeBackup, keeper: ServiceSpec | None) -> bool:
+    """Only the service that has the settings knows their credentials. Without `before`, any user can have them."""
+    if keeper is None or backup.before or HIDDEN not in (backup.password, *backup.env.values()):
+        return False
+    return any(mount.source == backup.volume and not mount.read_only for mount in keeper.volumes)

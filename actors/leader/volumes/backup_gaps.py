@@ -1,0 +1,77 @@
+"""Finds data that a user expects in the backups of a volume, although they lack it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...problems.kinds import problem
+from ...responses import ProblemView
+from ...state.machine import ClusterState
+from ...state.specs.database_backups import find_data_mount
+from ...state.specs.database_images import REDIS, find_database
+from ...state.specs.directories import normalized
+from ...state.tables.volume_backups import BackupRecord
+from ...state.values.volume_backups import EMPTY, AnonymousPath
+from ...state.volumes.backed_up import BackedUp
+
+
+def find_gaps(state: ClusterState, backed_up: tuple[BackedUp, ...]) -> Iterator[ProblemView]:
+    """Find the gaps of all volumes. An empty backup is only reported if nothing else explains it."""
+    records, reported = state.volumes.backups(), set[str]()
+    for one in backed_up:
+        record = records.get(one.volume)
+        anonymous = [path for path in state.volumes.anonymous_paths(one.volume) if _may_have_files(path, record)]
+        gaps = [*_find_hidden_data(one.volume, anonymous), *_find_misplaced_databases(state, one.volume, anonymous)]
+        yield from gaps
+        reported.update(state.volumes.services_with(one.volume))
+        newest = None if record is None else record.newest
+        if newest is None or gaps or not state.volumes.is_in_use(one.volume):
+            continue
+        if newest.is_unsaved:
+            yield problem("backup-unsaved", service=one.service, volume=one.volume)
+        elif newest.history == EMPTY:
+            yield problem("backup-empty", service=one.service, volume=one.volume)
+    yield from _find_forgotten_databases(state, backed_up, reported)
+
+
+def _may_have_files(path: AnonymousPath, record: BackupRecord | None) -> bool:
+    """An anonymous volume counts as having data, until a backup has found it empty."""
+    return record is None or path not in record.empty
+
+
+def _find_hidden_data(volume: str, anonymous: list[AnonymousPath]) -> Iterator[ProblemView]:
+    paths: dict[str, list[str]] = {}
+    for path in anonymous:
+        if path.is_below:
+            paths.setdefault(path.service, []).append(path.path)
+    for service, hidden in paths.items():
+        yield problem("backup-incomplete", service=service, volume=volume, paths=" and ".join(hidden))
+
+
+def _find_misplaced_databases(
+    state: ClusterState, volume: str, anonymous: list[AnonymousPath]
+) -> Iterator[ProblemView]:
+    """The volume is mounted where its database does not write."""
+    for path in anonymous:
+        service = state.service(path.service)
+        mount = None if service is None or path.is_below else find_data_mount(service.spec, [path.path])
+        if mount is not None and not mount.source and normalized(mount.target) == normalized(path.path):
+            yield problem("database-not-backed-up", service=path.service, volume=volume, path=path.path)
+
+
+def _find_forgotten_databases(
+    state: ClusterState, backed_up: tuple[BackedUp, ...], reported: set[str]
+) -> Iterator[ProblemView]:
+    """Other volumes of the stack have backups. A Redis without a volume is a cache."""
+    owners = {one.service: one.volume for one in reversed(backed_up)}
+    services = state.service_table()
+    volumes = {service.stack: owners[service.name] for service in services.backed_up() if service.name in owners}
+    for stack, volume in volumes.items():
+        if not stack:
+            continue
+        for service in services.of_stack(stack):
+            if service.name in reported or not service.replicas or find_database(service.spec.image) in (None, REDIS):
+                continue
+            mount = find_data_mount(service.spec, service.volume_paths if service.has_volumes else ())
+            if mount is not None and not mount.source:
+                yield problem("database-not-backed-up", service=service.name, volume=volume, path=mount.target)

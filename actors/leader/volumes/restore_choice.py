@@ -1,0 +1,60 @@
+"""Chooses the backup that is restored if nobody names one. The log only records the result."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ...state.specs.backups import VolumeBackup
+from ...state.tables.volume_backups import BackupRecord
+from ...state.values.volume_backups import EMPTY, Snapshot
+from ..services.cron_schedules import WrongSchedule, due_before
+
+MAX_MANUAL_AGE_MS = 48 * 3_600_000
+"""Without a schedule, a backup is overdue at this age, as with a nightly one."""
+
+
+class RestoreChoice(NamedTuple):
+    """`other` is the backup that a user may prefer: a newer one that lacks files, or an older one that is complete."""
+
+    backup: Snapshot | None = None
+    other: Snapshot | None = None
+
+    @property
+    def id(self) -> str:
+        return "" if self.backup is None else self.backup.id
+
+
+def choose_backup(record: BackupRecord, settings: VolumeBackup, wall_ms: int) -> RestoreChoice:
+    """Choose the newest backup with files. If that is incomplete, prefer a complete one that is not overdue."""
+    filled = [backup for backup in record.snapshots or () if not backup.is_replaced and backup.history != EMPTY]
+    if not filled:
+        return RestoreChoice(record.newest)
+    complete = next((backup for backup in reversed(filled) if not backup.lacks), None)
+    if complete is None or complete == filled[-1]:
+        skipped = None if record.newest == filled[-1] else record.newest
+        return RestoreChoice(filled[-1], skipped)
+    if _is_too_old(complete, filled, settings, wall_ms):
+        return RestoreChoice(filled[-1], complete)
+    return RestoreChoice(complete, filled[-1])
+
+
+def _is_too_old(backup: Snapshot, backups: Sequence[Snapshot], settings: VolumeBackup, wall_ms: int) -> bool:
+    if settings.schedule and has_missed_two(settings, backup.time_ms, wall_ms):
+        return True
+    if not settings.schedule and wall_ms - backup.time_ms > MAX_MANUAL_AGE_MS:
+        return True
+    # Whoever makes further backups by hand has data that is worth it, whatever the schedule says.
+    return backup not in backups[-3:]
+
+
+def has_missed_two(settings: VolumeBackup, last_ms: int, wall_ms: int) -> bool:
+    """Whether the schedule was due twice since then."""
+    if not settings.schedule:
+        return False
+    try:
+        newest_ms = due_before(settings, wall_ms)
+        before_ms = None if newest_ms is None else due_before(settings, newest_ms - 1)
+    except WrongSchedule:
+        return False
+    return before_ms is not None and before_ms > last_ms

@@ -1,0 +1,58 @@
+"""What the backups of a database need. The table of databases can grow, so none of this is used in `apply`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from itertools import pairwise
+
+from msgspec.structs import replace
+
+from .backups import RedisServer
+from .containers import Mount
+from .database_files import find_database_files
+from .database_images import REDIS, find_database
+from .directories import contains, normalized
+from .service import ServiceSpec
+from .volumes import is_among, name_of
+
+REDIS_PORT = "6379"
+
+
+def find_data_mount(spec: ServiceSpec, anonymous: Sequence[str] = ()) -> Mount | None:
+    """Find the mount with the files of a database, also if each replica has its own. `anonymous` are the paths of
+    volumes without a name. For one of these, the result has no `source`."""
+    stated = {normalized(mount.target): mount for mount in spec.volumes}
+    mounts = stated | {path: Mount(target=path) for path in map(normalized, anonymous) if path not in stated}
+    # `find_database_files` only looks at named mounts that all replicas share.
+    shared = [
+        replace(mount, source=mount.source.replace("{{", "") or "anonymous", shared=False) for mount in mounts.values()
+    ]
+    files = find_database_files(replace(spec, volumes=tuple(shared), standbys=0))
+    return None if files is None else mounts[normalized(files.mount.target)]
+
+
+def holds_database(source: str, specs: Iterable[ServiceSpec]) -> bool:
+    """Check whether one of these services keeps a database in the volume or directory with this `source`."""
+    for spec in specs:
+        mount = find_data_mount(spec)
+        if mount is not None and contains(source, mount.source):
+            return True
+    return False
+
+
+def find_redis_to_save(name: str, spec: ServiceSpec, stack: str, volume: str) -> RedisServer | None:
+    """Describe a service if it is a Redis server whose files in this volume can lag behind its memory."""
+    if find_database(spec.image) is not REDIS:
+        return None
+    mount = find_data_mount(spec)
+    own = "" if mount is None or not mount.source else name_of(mount, stack)
+    if not own or not (contains(volume, own) or is_among(volume, (own,))):
+        return None
+    words = [*(spec.entrypoint or ()), *spec.command]
+    if any(word == "-c" or word.startswith("redis-server ") for word in words):
+        words = re.findall(r"[^\s'\"]+", " ".join(words))  # A shell splits them.
+    options = dict(pairwise([*words, *spec.env.get("REDIS_ARGS", "").split()]))
+    if options.get("--appendonly") == "yes":
+        return None
+    return RedisServer(service=name, port=options.get("--port", REDIS_PORT), password=options.get("--requirepass", ""))
