@@ -65,6 +65,13 @@ def may_blame_disk(error: str) -> bool:
     return any(words in error.lower() for words in _DISK_ERRORS)
 
 
+def is_localhost_refused(output: str) -> bool:
+    """Check whether a program says that nothing listens at a loopback address."""
+    addresses = "localhost", "127.0.0.1", "::1"
+    refusals = [line for line in output.lower().split("\n") if "refused" in line]
+    return any(address in line for line in refusals for address in addresses)
+
+
 def is_locked_out(output: str) -> bool:
     """Check whether a program has ended because another instance of it holds a lock or an address."""
     signs = "already running", "already in use", "another instance", "another process", " lock", "pid file"

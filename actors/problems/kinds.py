@@ -42,7 +42,7 @@ class Kind(msgspec.Struct, frozen=True, kw_only=True):
     history store it, so it consists of names and of `subject_fields`, never of words that a sentence uses."""
 
 
-LOGS = "raftyard service logs {service}"
+LOGS = "raftyard logs {service}"
 INSPECT = "raftyard service inspect {service}"
 REPLACE_CERTIFICATE = "raftyard certificate add fullchain.pem privkey.pem"
 
@@ -275,7 +275,7 @@ KINDS: Mapping[str, Kind] = {
         sentence="{service} {has}: {causes}.",
         reason="{risk} Raftyard will try again. The standby needs free disk space for the whole database. "
         "`raftyard service rebuild-standby {service} {node}` deletes its old data first.",
-        command="raftyard service logs {replica}",
+        command="raftyard logs {replica}",
         fails_after_s=30,
     ),
     "standby-without-host": Kind(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ..causes.excerpts import find_error_line
 from ..causes.memory import read_kill
 from ..causes.stored import describe, read_unhealthy
 from ..responses import ReplicaEnd, ReplicaView
@@ -71,10 +72,10 @@ def _describe_end(end: ReplicaEnd) -> str:
 
 
 def _find_cause(end: ReplicaEnd) -> str:
-    """Select the line that says more than the status. A reason has the event, and then the last output."""
+    """Select the line that says more than the status. A reason has the event, and then an excerpt."""
     if (kill := read_kill(end["reason"])) is not None:
         return str(kill)
     event, _, output = end["reason"].strip().partition("\n")
     if end["exit_code"] is None or end["state"] == "cannot-start":
         return read_unhealthy(event) or event
-    return output.rpartition("\n")[2]
+    return find_error_line(output.split("\n"))

@@ -8,6 +8,7 @@ from shlex import quote
 
 import msgspec
 
+from ..causes.colours import without_colours
 from ..causes.delays import Delay, Filter, Misplaced, Noticed
 from ..causes.kinds import (
     BrokenCheck,
@@ -28,7 +29,7 @@ from ..causes.kinds import (
     WriterIsEnding,
 )
 from ..causes.memory import read_kill
-from ..causes.other_programs import is_locked_out
+from ..causes.other_programs import is_localhost_refused, is_locked_out
 from ..causes.stored import decode, decode_any, decode_failure, describe, split_advice, split_details
 from ..responses import ProblemView
 from ..state.machine import ClusterState
@@ -50,7 +51,6 @@ from .replicas.cron_runs import find_hanging_run
 from .replicas.memory_kills import list_kills
 from .words import counted, has, sentence, some, span
 
-OUTPUT_LINES = 4
 EXPLAINED = 100
 """The maximum number of services for which nodes are examined, because that takes time."""
 DELAYED_S = 15
@@ -87,6 +87,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     has_failed_in_rollback: bool = False
     has_clients: bool = False
     """Whether it has published ports or domains."""
+    has_own_network: bool = False
+    """Whether its replicas are containers that share their network with nothing else."""
     runs_once: bool = False
     """Whether its replicas are not to be restarted, although it is no job that others may wait for."""
     notice: Cause | None = None
@@ -431,7 +433,20 @@ def problem_of(service: ServiceFacts) -> Found:
         found["stops"] = "clients" if service.has_clients else "service"
     if found is not None and found["kind"] in _OF_PULLS:
         found |= describe_denial(_list_pull_failures(service))
+    if found is not None and _has_called_itself(service, found.get("output", "")):
+        found["reason"] = f"{found['reason']} {_LOCALHOST}".strip()
+        if "failure" in found:
+            found["failure"] += f" {_LOCALHOST}"
     return found
+
+
+_LOCALHOST = "In a container, localhost is the container itself; reach another service by its name, such as db."
+
+
+def _has_called_itself(service: ServiceFacts, output: str) -> bool:
+    """Check whether a container has exited after it looked for another one on localhost, as a health check may."""
+    has_exited = service.exit is not None and service.exit.code is not None
+    return has_exited and service.has_own_network and is_localhost_refused(output)
 
 
 _OF_PULLS = ("update-failed", "rollback-failed", "rolled-back", "cannot-start", "image-unknown")
@@ -510,6 +525,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         has_clients=bool(record.spec.ports or record.spec.domains),
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,
         runs_once=record.spec.restart.condition == "none" and not record.spec.is_job,
+        has_own_network=bool(record.spec.image) and not record.spec.network_mode,
         notice=None if noticed is None else noticed.notice,
         stopped=state.count_stopped(name),
         broken_node=_blocking_node(state, record),
@@ -628,5 +644,5 @@ def _how(exit: Exit) -> str:
 
 def _output(exit: Exit | None) -> ProblemView:
     """What the replica wrote before it ended, which often says why."""
-    lines = [] if exit is None else exit.reason.strip().split("\n")[1:][-OUTPUT_LINES:]
-    return {"output": "\n".join(lines)} if lines else {}  # type: ignore[typeddict-item]
+    output = "" if exit is None else without_colours(exit.reason).strip().partition("\n")[2]
+    return {"output": output} if output else {}  # type: ignore[typeddict-item]

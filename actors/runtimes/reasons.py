@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ..causes.colours import without_colours
+from ..causes.excerpts import select_excerpt
 from ..causes.kinds import CheckCannotRun, CheckFailed
 from ..causes.memory import OutOfMemory, write_kill
 from ..causes.other_programs import is_program_missing
@@ -18,7 +20,7 @@ MOST_CHARACTERS = 1000
 def why_ended(
     exit_code: int | None, lines: Sequence[OutputLine], *, memory: OutOfMemory | None = None, error: str = ""
 ) -> str:
-    """The event, then as many of the last lines of output as fit."""
+    """The event, then the lines of output that explain it. `lines` are the last `SEARCHED_LINES`."""
     if error:
         what = error
     elif memory is not None:
@@ -30,15 +32,7 @@ def why_ended(
     else:
         what = f"exit code {exit_code}"
     what = what[:MOST_CHARACTERS]
-    kept: list[str] = []
-    room = MOST_CHARACTERS - len(what)
-    for line in reversed(lines):
-        text = line.text.rstrip()[:300]
-        room -= len(text) + 1
-        if room < 0:
-            break
-        kept.insert(0, text)
-    return "\n".join([what, *kept])
+    return "\n".join([what, *select_excerpt([line.text for line in lines], MOST_CHARACTERS - len(what))])
 
 
 def problem_of(exit_code: int, output: bytes) -> str:
@@ -48,7 +42,7 @@ def problem_of(exit_code: int, output: bytes) -> str:
 
 def end_of_output(output: bytes) -> str:
     """Return the part of a command's output that a reason quotes."""
-    return output.decode("utf-8", "replace").strip()[-300:]
+    return without_colours(output.decode("utf-8", "replace")).strip()[-300:]
 
 
 def is_broken(problem: str) -> bool:

@@ -43,8 +43,8 @@ def _describe_change(before: ServiceSummary | None, after: ServiceSummary, field
     return "started" if before["running"] + before["completed"] < after["running"] + after["completed"] else ""
 
 
-def describe_failure(stack: str, rollout: RolloutView) -> Iterator[str]:
-    """Yield the causes with the last output, the state of each service, and one command."""
+def describe_failure(stack: str, rollout: RolloutView, logs_command: str) -> Iterator[str]:
+    """Yield the causes with the last output, the state of each service, and the commands that help."""
     failed = {verdict["name"]: verdict["problem"] for verdict in rollout["services"] if "problem" in verdict}
     subject = f"Release {rollout['release']['number']}" if "release" in rollout else "The deployment"
     headline = f"{subject} of {stack} failed: "
@@ -59,7 +59,8 @@ def describe_failure(stack: str, rollout: RolloutView) -> Iterator[str]:
     yield from _align_services(stack, outcomes | rollout.get("leaving", {}))
     if any(verdict.get("cause") == "rolled-back" for verdict in rollout["services"]):
         yield "The update was rolled back where it failed. Migrations are not undone."
-    commands = [problem["command"] for problem in failed.values() if problem["command"]]
+    yield f"Logs: {logs_command}"
+    commands = [problem["command"] for problem in failed.values() if problem["command"] not in ("", logs_command)]
     needs_login = any("denied_image" in problem and problem["command"] for problem in failed.values())
     if "command" in rollout and not needs_login:
         yield f"Go back: {rollout['command']}"

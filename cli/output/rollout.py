@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 import msgspec
 
+from raftyard.actors.errors import command_line
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted
 from raftyard.actors.rollouts.waiting import MIN_PAUSE_S, poll_rollout, versions_in
@@ -22,6 +23,7 @@ from raftyard.api.client import Client
 
 from ..wrapping import echo_wrapped, shorten_words, terminal_size
 from .health import described
+from .late_replicas import MAX_SERVICES, describe_late_replicas
 from .release_backups import describe_progress, echo_restore_advice
 from .release_summary import describe_failure
 from .screen import interruptible
@@ -97,18 +99,18 @@ def follow(
     how long new services must run without a crash. After a success, warnings are only counted unless they are new.
     `on_success` receives the verdict, for a summary in place of the progress.
     """
-    reader = RolloutReader(client, versions_in([deployed]))
-    return _follow(reader, deployed["name"], timeout_s, is_quiet, max_monitor_s, is_new, on_success)
+    return _follow(client, [deployed], deployed["name"], timeout_s, is_quiet, max_monitor_s, is_new, on_success)
 
 
 def follow_services(client: Client, changed: Sequence[Mapping[str, Any]], timeout_s: float) -> int:
     """Follow single services until they are ready. `changed` contains the responses to their changes."""
-    return _follow(RolloutReader(client, versions_in(changed)), "", timeout_s)
+    return _follow(client, changed, "", timeout_s)
 
 
 @interruptible("no longer waiting; the deployment continues")
 def _follow(
-    reader: RolloutReader,
+    client: Client,
+    changed: Sequence[Mapping[str, Any]],
     stack: str,
     timeout_s: float,
     is_quiet: bool = False,
@@ -118,6 +120,7 @@ def _follow(
 ) -> int:
     """Print the progress until the verdict is final, and return the exit code. Names omit their `stack`."""
     prefix = stack and f"{stack}_"
+    reader = RolloutReader(client, versions_in(changed))
     screen, monitored_until_s = Screen(), math.inf
 
     def sleep(pause_s: float) -> None:
@@ -132,18 +135,24 @@ def _follow(
         if not is_quiet:
             backups = map(_standing_of_backup, rollout.get("backups", ()))
             screen.show((*backups, *[_standing_of(name, service) for name, service in services.items()]))
+    troubled = [service["name"] for service in rollout["services"] if service["state"] == rollout["state"]]
+    logs = command_line("logs", *filter(None, troubled[:MAX_SERVICES] or [stack]), cluster=client.cluster)
     if rollout["state"] == "failed" and stack:
         screen.clear()
-        echo_wrapped("\n".join(map(printable, describe_failure(stack, rollout))), err=True)
+        echo_wrapped("\n".join(map(printable, describe_failure(stack, rollout, logs))), err=True)
         echo_restore_advice(rollout.get("undoing_backups", ()), is_rolled_back="command" not in rollout, err=True)
         return FAILED
     if rollout["state"] == "failed":
         _report_problems([service["problem"] for service in services.values() if "problem" in service])
+        if not any(service.get("problem", {}).get("command") == logs for service in services.values()):
+            click.echo(f"Logs: {printable(logs)}", err=True)
         _report_outcomes(services, rollout.get("command", ""))
         echo_restore_advice(rollout.get("undoing_backups", ()), is_rolled_back=False, err=True)
         return FAILED
     if late := ", ".join([name for name, service in services.items() if service["state"] != "succeeded"]):
         click.echo(f"raftyard: not ready after {timeout_s:g} s: {late}; the deployment continues", err=True)
+        lines = [*describe_late_replicas(client, troubled), f"Logs: {logs}"]
+        echo_wrapped("\n".join(map(printable, lines)), err=True)
     elif on_success is not None:
         screen.clear()
         on_success(rollout)

@@ -7,17 +7,18 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import cast
 
+from raftyard.actors.causes.excerpts import SEARCHED_LINES, select_excerpt
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.runtimes.containers.compose_containers import ComposeContainer
+from raftyard.actors.runtimes.containers.logs.frames import read_logs
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.api.calling.polling import poll
 from raftyard.projects.local_engine import LocalEngine
 
 from .container_differences import Inspected
 
-MAX_LINES = 5
-MAX_LINE_CHARACTERS = 300
+MAX_QUOTED_CHARACTERS = 1_500
 MAX_START_S = 35.0
 """By default, Docker runs the first health check after 30 s."""
 STABLE_S = 10.0
@@ -82,9 +83,10 @@ def stays_unhealthy(container: Inspected, spec: ServiceSpec) -> bool:
 
 def _read_output(engine: LocalEngine, id: str) -> str:
     with suppress(ProjectError), engine.docker() as docker:  # Some logging drivers cannot be read.
-        return str(docker.logs(id, tail=MAX_LINES).decode(errors="replace"))
+        lines = read_logs(docker, id, 0, SEARCHED_LINES, counts_seconds=False, has_ended=True)
+        return "\n".join([line.text for line in lines])
     return ""
 
 
 def _quote(output: str) -> list[str]:
-    return [f"  | {printable(line[:MAX_LINE_CHARACTERS])}" for line in output.strip().splitlines()[-MAX_LINES:]]
+    return [f"  | {printable(line)}" for line in select_excerpt(output.splitlines(), MAX_QUOTED_CHARACTERS)]

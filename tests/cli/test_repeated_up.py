@@ -157,3 +157,29 @@ def test_a_good_up_ends_with_a_line_for_each_changed_service(shop):
     summary = shop.run("up").stdout.partition("stack shop deployed, release 2\n")[2].splitlines()
     changes = dict(line.split(maxsplit=1) for line in summary)
     assert changes == {"new": "created", "old": "removed", "web": "updated: image app:2", "worker": "scaled to 2"}
+
+
+def test_the_notice_about_a_rolled_back_update_ends_with_the_next_release(shop):
+    shop.write(web=QUICK, worker=QUICK)
+    assert "stack shop deployed, release 1" in shop.run("up --no-wait").stdout
+    shop.run("up")
+    shop.write(web={"x-raftyard": {"simulate": {"run_s": 0.01, "exit_code": 3}}}, worker=QUICK)
+    shop.run("up", 1)
+    assert "was rolled back" in shop.run("status").stdout
+    shop.write(web=QUICK, worker=QUICK | {"environment": ["A=1"]})
+    shop.run("up")
+    assert "was rolled back" not in shop.run("status").stdout
+
+
+def test_mistakes_of_beginners_are_explained(shop):
+    shop.write(web={"domains": ["shop.example.com"]})
+    assert "domains belongs below x-raftyard" in shop.run("up", 2).stderr
+    labels = {
+        "traefik.enable": "true",
+        "traefik.http.routers.web.rule": "Host(`shop.example.com`)",
+        "traefik.http.routers.web.middlewares": "limit",
+        "traefik.http.middlewares.limit.ratelimit.average": "5",
+    }
+    shop.write(web=QUICK | {"labels": labels})
+    assert "cannot name a project" in shop.run("up -p <b>", 2).stderr
+    assert "the router gets no domain" in shop.run("up").stderr

@@ -20,6 +20,7 @@ from urllib.parse import urlsplit
 
 from ...causes.stored import without_advice_mark
 from ...storage.text_files import read_pem
+from .certbot_log import Refusal, read_refusal
 
 _SETTINGS = """\
 server = {authority}
@@ -118,7 +119,10 @@ class CertbotRun:
             if not self.has_ended():
                 raise NotObtained(f"certbot did not finish in time; {_READ_LOG}")
             if self._process.returncode:
-                raise _explained((self._folder / "output").read_text(errors="replace"))
+                output = (self._folder / "output").read_text(errors="replace")
+                # Without these words, it has not got far enough to replace the log of its previous run.
+                has_log = "Saving debug log" in output
+                raise _explained(output, read_refusal(self._folder / "logs" / "letsencrypt.log") if has_log else None)
             return servable(read_pem(live / "fullchain.pem"), read_pem(live / "privkey.pem"))
         except WrongCertificate as error:
             raise NotObtained(f"what the authority has issued cannot be served: {error}; use another one") from None
@@ -166,19 +170,29 @@ def _environment(folder: Path, root: Path | None) -> dict[str, str]:
     return found
 
 
-def _explained(output: str) -> NotObtained:
+def _explained(output: str, refusal: Refusal | None) -> NotObtained:
     kind = re.search(r"^ *Type: +(\w+)", output, re.MULTILINE)
     detail = re.search(r"^ *Detail: +(.*)", output, re.MULTILINE)
     if kind is not None and detail is not None:
         return NotObtained(f"the certificate authority says: {_one_clause(detail[1])}; {_advise(kind[1], detail[1])}")
     lines = [line for line in output.splitlines() if not line.startswith(("Saving", "Ask for", "Running"))]
     told = f"certbot obtained no certificate ({_one_clause(' '.join(lines))})"
-    if limit := _RETRY_AFTER.search(output):
+    until_s = _find_retry_time(output)
+    if refusal is not None:
+        told = f"the certificate authority says: {_one_clause(refusal.detail)}"
+        until_s = _find_retry_time(refusal.detail) or refusal.retry_at_s
+    if not until_s:
+        return NotObtained(f"{told}; {_READ_LOG}")
+    until = datetime.fromtimestamp(until_s, UTC)
+    return NotObtained(f"{told}; wait until {until:%Y-%m-%d %H:%M:%S} UTC, when the request is repeated", until_s)
+
+
+def _find_retry_time(text: str) -> float:
+    """Return the time that a message of Let's Encrypt names, or 0."""
+    if limit := _RETRY_AFTER.search(text):
         with suppress(ValueError):
-            until = datetime.fromisoformat(f"{limit[1]}T{limit[2]}").replace(tzinfo=UTC)
-            advice = f"wait until {limit[1]} {limit[2]} UTC, when the request is repeated"
-            return NotObtained(f"{told}; {advice}", until.timestamp())
-    return NotObtained(f"{told}; {_READ_LOG}")
+            return datetime.fromisoformat(f"{limit[1]}T{limit[2]}").replace(tzinfo=UTC).timestamp()
+    return 0.0
 
 
 def _advise(kind: str, detail: str) -> str:

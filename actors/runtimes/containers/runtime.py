@@ -19,6 +19,7 @@ from typing import Any
 
 import msgspec
 
+from ...causes.excerpts import SEARCHED_LINES
 from ...causes.kinds import NotStarted
 from ...causes.stored import encode
 from ...messages import ChannelTarget, ReadOutput
@@ -531,7 +532,7 @@ class DockerRuntime:
         last_lines: tuple[OutputLine, ...] = ()
         if not error:
             with suppress(EngineRefused):  # Some log drivers cannot be read.
-                last_lines = self.logs(id, 0, 10)
+                last_lines = self.logs(id, 0, SEARCHED_LINES)
         return why_ended(
             details["ExitCode"],
             last_lines,

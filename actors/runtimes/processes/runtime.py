@@ -41,6 +41,7 @@ from urllib.parse import quote
 
 import msgspec
 
+from ...causes.excerpts import SEARCHED_LINES
 from ...causes.kinds import CheckCannotRun
 from ...causes.memory import OutOfMemory
 from ...causes.stored import encode
@@ -391,7 +392,7 @@ class ProcessRuntime:
     def why_ended(self, id: str) -> str:
         folder, replica = self._folder / id, self._known(id)
         _, exit_code = _state(folder)
-        lines = self._log(id, replica).lines(tail=10, has_ended=True)
+        lines = self._log(id, replica).lines(tail=SEARCHED_LINES, has_ended=True)
         return why_ended(exit_code, lines, memory=OutOfMemory() if (folder / "oom").exists() else None)
 
     def resume(self, id: str, wanted: DesiredReplica) -> None:

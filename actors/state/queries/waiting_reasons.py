@@ -14,6 +14,7 @@ import msgspec
 
 from ...causes import delays
 from ...causes.delays import Delay, Filter, NodeCounts
+from ...causes.excerpts import find_error_line
 from ...causes.stored import describe
 from ..services.dependencies import circle_of, unmet, unmet_for_update
 from ..services.updates import may_stop_first
@@ -104,7 +105,7 @@ def why_held_back(
         retry_s=max(0.1, round((delay.next_ms - now_ms) / 1_000, 1)),
         attempts=delay.attempts,
         was_rejected=was_rejected,
-        last=_last_error(service) if was_rejected else _last_exit(service),
+        last=_last_error(service) if was_rejected else _last_exit(service, is_recorded=is_recorded),
     )
 
 
@@ -156,13 +157,19 @@ def _why_slow(service: Service, tables: ClusterTables, now_ms: int) -> Delay | N
     return delays.SlowStart(count=len(starting), replicas=service.replicas, longest_s=longest_ms // 1_000, last=last)
 
 
-def _last_exit(service: Service) -> str:
-    """How the last replica ended, as far as this was reported, with the last line of its output."""
+def _last_exit(service: Service, *, is_recorded: bool = False) -> str:
+    """How the last replica ended, as far as this was reported, with the line that says why."""
     if not service.exits:
         return ""
     last = service.exits[-1]
     how = "last exit" if last.code is None else f"last exit code {last.code}"
-    line = last.reason.strip().rpartition("\n")[2]
+    event, *output = last.reason.strip().split("\n")
+    if is_recorded:  # Old log entries have to yield the same events.
+        line = [event, *output][-1]
+    elif last.code is None or not output:
+        line = event  # What follows is the output of a health check.
+    else:
+        line = find_error_line(output)
     return f"{how}: {line}" if line else how if last.code is not None else ""
 
 

@@ -23,6 +23,11 @@ _SYSTEM_ERROR = re.compile(
     re.IGNORECASE | re.MULTILINE,
 )
 """The complete text of an error of the operating system, after the path that it is about."""
+_ABOUT_SETTING = re.compile(
+    r"(?<=: )(?:is|was|not|must|should|cannot|may) "
+    r"(?:not|be|set|required|missing|empty|unset|undefined|invalid|found)\b"
+)
+"""The beginning of a sentence about a setting, as in `STRIPE_KEY: is not set`."""
 
 
 def secrets_of(specs: Iterable[ServiceSpec]) -> tuple[str, ...]:
@@ -55,8 +60,12 @@ def hidden_message(text: str) -> str:
 
     Remove known secrets first, because one could be a word of such an error. Specs use `hidden_text`, which makes no
     exception."""
-    places = tuple([place for place in places_in_message(text) if not _SYSTEM_ERROR.match(text, place[0])])
+    places = tuple([place for place in places_in_message(text) if not _begins_error(text, place[0])])
     return replaced(text, places, lambda _: HIDDEN)
+
+
+def _begins_error(text: str, position: int) -> bool:
+    return bool(_SYSTEM_ERROR.match(text, position) or _ABOUT_SETTING.match(text, position))
 
 
 def _places_of(secret: str, text: str) -> Iterator[tuple[int, int]]:

@@ -9,6 +9,8 @@ const at = ({cluster}, ...path) => `#${[cluster, ...path].map(encodeURIComponent
 /** The view of data has the buttons for a volume, and says what they would do. */
 const toVolume = (app, [volume]) => (app.ui.view === 'data' ? null : ['Open volume', at(app, 'data', volume)]);
 
+const toLogs = (app, [name]) => ['Logs', at(app, 'services', name)];
+
 const toHosts = app => (app.ui.view === 'hosts' ? null : ['Hosts', at(app, 'hosts')]);
 
 /** `raftyard restart` names a service, whose run is replaced if it has a schedule, or one of its replicas. */
@@ -27,7 +29,7 @@ const REMEDIES = {
     '--patch': () => ['Change…', () => app.ask.change(name, JSON.parse(value))],
     '--pull': () => ['Look again', () => app.run(app.actions.pull(name))],
   })[option]?.(),
-  'service logs': (app, [name]) => ['Logs', at(app, 'services', name)],
+  logs: toLogs, 'service logs': toLogs,
   'service inspect': (app, [name]) => ['Open', at(app, 'services', name)],
   'node update': (app, [, option, label]) => (option === '--label' ? ['Add the label…', () => app.ask.label(label)] : null),
   'volume backup': (app, [volume, option]) => (option === '--cancel' ? null : ['Back up now', () => app.run(app.actions.backUp(volume))]),

@@ -79,6 +79,16 @@ def test_a_second_kill_is_a_warning_until_the_service_stays_calm() -> None:
         assert not problems(yard)
 
 
+def test_crashes_are_counted_as_in_ps_although_only_the_last_ones_are_stored() -> None:
+    with EngineYard(nodes=1) as yard:
+        yard.serve(replicas=1, simulate={"run_s": 0.5, "exit_code": 1}, restart={"delay_s": 1, "max_delay_s": 1})
+        yard.run(40)
+        [row] = yard.ask(ListReplicas())["results"]
+        count = row["last_end"]["count"]
+        assert count > 5
+        assert f"It crashed {count} times, the last 5 times within" in problems(yard)["crashing"]["reason"]
+
+
 def test_one_replica_is_replaced_under_its_name_and_its_siblings_stay() -> None:
     with EngineYard(nodes=1) as yard:
         yard.serve(replicas=3)

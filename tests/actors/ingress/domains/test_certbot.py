@@ -252,3 +252,35 @@ def test_a_deployment_tries_again_at_once_but_only_five_times_an_hour(certbot: C
     certbot.retry(["shop.example.com"])
     assert "allow no attempt now" in obtained(certbot, NOW_S).problems["shop.example.com"]
     assert obtained(certbot, NOW_S + 3_601).certificates
+
+
+LOGGED_REFUSAL = """\
+2027-01-31 12:00:00,001:DEBUG:acme.client:Received response:
+HTTP 201
+
+{{"status": "valid"}}
+2027-01-31 12:00:00,002:DEBUG:acme.client:Received response:
+HTTP 429
+Content-Type: application/problem+json
+{header}
+
+{{"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many new orders"}}
+2027-01-31 12:00:00,003:DEBUG:certbot._internal.log:Exiting abnormally:
+"""
+
+
+@pytest.mark.parametrize(
+    ("header", "advice"),
+    [
+        ("Retry-After: 9000", "wait until 20"),
+        ("Retry-After: Fri, 31 Jan 2098 12:00:00 GMT", "wait until 2098-01-31 12:00:00 UTC"),
+        ("Retry-After: soon", "read .domains/certbot/logs"),
+    ],
+)
+def test_a_refusal_that_certbot_only_logs_is_told(certbot: Certbot, tmp_path: Path, header: str, advice: str) -> None:
+    (tmp_path / "log").write_text(LOGGED_REFUSAL.format(header=header))
+    logs = tmp_path / "data/.domains/certbot/logs"
+    crash = "echo Saving debug log; echo \"AttributeError: can't set attribute\"; exit 1"
+    install(tmp_path, f"mkdir -p {logs}; cp {tmp_path}/log {logs}/letsencrypt.log; {crash}")
+    told = obtained(certbot, NOW_S).problems["shop.example.com"]
+    assert f"the certificate authority says: too many new orders; {advice}" in told
