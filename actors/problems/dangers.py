@@ -204,6 +204,8 @@ class _Comparison:
         if service.name not in self._specs:
             yield "service-removed", f"The service {service.name} is removed."
             successor = self._new_by_image.get(_identify_program(service.spec), "") if service.spec.image else ""
+            if successor and not _is_related(service.spec, self._specs[successor]):
+                successor = ""
         mounts = {mount.target.rstrip("/"): mount for mount in self._specs[successor].volumes} if successor else {}
         # A database whose data is outside its volume takes it along, because its members copy each other.
         database = self._state.database_table().get(service.name)
@@ -300,6 +302,12 @@ class _Comparison:
 
     def _describe(self, mount: Mount) -> str:
         return f"the {'directory' if mount.type == 'bind' else 'volume'} {name_of(mount, self._stack)}"
+
+
+def _is_related(old: ServiceSpec, new: ServiceSpec) -> bool:
+    """Check whether two services with the same image do the same: by their commands, or by a place of their data."""
+    targets = {mount.target.rstrip("/") for mount in written_mounts(old)}
+    return old.command == new.command or any(mount.target.rstrip("/") in targets for mount in new.volumes)
 
 
 def _identify_program(spec: ServiceSpec) -> str:

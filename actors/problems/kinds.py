@@ -45,6 +45,7 @@ class Kind(msgspec.Struct, frozen=True, kw_only=True):
 LOGS = "raftyard logs {service}"
 INSPECT = "raftyard service inspect {service}"
 REPLACE_CERTIFICATE = "raftyard certificate add fullchain.pem privkey.pem"
+_BY_HAND = "If you started the server by hand, restart it with {} instead."
 
 KINDS: Mapping[str, Kind] = {
     # The cluster as a whole comes first, because everything else depends on it.
@@ -189,7 +190,7 @@ KINDS: Mapping[str, Kind] = {
     # Services: the first kind that applies to a service is reported.
     "update-failed": Kind(
         severity="error",
-        sentence="The update of {service} to version {version} failed.",
+        sentence="The update of {service} to {version} failed.",
         command="raftyard service rollback {service}",
         fails_after_s=0,
     ),
@@ -744,7 +745,7 @@ KINDS: Mapping[str, Kind] = {
         severity="warning",
         sentence="DASHBOARD_DOMAIN is not {domain} on {hosts}.",
         reason="All hosts that serve domains need the same value, because any of them may have to obtain the "
-        "certificate. Set it there, too.",
+        "certificate. Set it there, too. " + _BY_HAND.format("DASHBOARD_DOMAIN={domain}"),
         command="sudo raftyard install --set DASHBOARD_DOMAIN={domain}",
     ),
     "guard-pending": Kind(
@@ -793,7 +794,8 @@ KINDS: Mapping[str, Kind] = {
     "dns-no-address": Kind(
         severity="warning",
         sentence="The DNS records of {zone} leave out {names}, because no public address is known.",
-        reason="Run `sudo raftyard install --set PUBLIC_HOST=ADDRESS` on each such host.",
+        reason="Run `sudo raftyard install --set PUBLIC_HOST=ADDRESS` on each such host. "
+        + _BY_HAND.format("that variable"),
         about="{zone}",
     ),
     "dns-mixed": Kind(
@@ -967,7 +969,8 @@ KINDS: Mapping[str, Kind] = {
     "own-authority": Kind(
         severity="notice",
         sentence="Browsers will warn about {domains}, because they do not know the cluster's own authority.",
-        reason="To fix this, turn on Let's Encrypt on each host, which accepts its terms of service.",
+        reason="To fix this, turn on Let's Encrypt on each host, which accepts its terms of service. "
+        + _BY_HAND.format("CERTIFICATES=letsencrypt"),
         command="sudo raftyard install --set CERTIFICATES=letsencrypt",
     ),
     "own-authority-wildcard": Kind(

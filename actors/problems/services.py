@@ -72,6 +72,10 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     pending: int = 0
     given_up: int = 0
     version: int = 1
+    release: int = 0
+    """In a stack, after an update was paused: the release that has brought it."""
+    is_superseded: bool = False
+    """Whether its stack has had another release since its update was rolled back."""
     update: str = ""
     """The state of the last update."""
     update_message: str = ""
@@ -145,7 +149,8 @@ def _update(service: ServiceFacts) -> Found:
         return None
     reason = _explain_failure(service, _describe_versions(service))
     kind = "update-failed" if service.update == "paused" else "rollback-failed"
-    found = problem(kind, service=service.name, version=service.version, reason=reason) | _output(service.exit)
+    version = f"release {service.release}" if service.release else f"version {service.version}"
+    found = problem(kind, service=service.name, version=version, reason=reason) | _output(service.exit)
     found["failure"] = _summarize_failure(service)
     if service.stack_of_step and kind == "update-failed":
         found["command"] = f"raftyard rollback -p {quote(service.stack_of_step)}"
@@ -383,7 +388,7 @@ def _broken_check(service: ServiceFacts) -> Found:
 
 
 def _rolled_back(service: ServiceFacts) -> Found:
-    if service.update != "rollback_completed" or not service.update_message:
+    if service.update != "rollback_completed" or not service.update_message or service.is_superseded:
         return None
     reason = _explain_failure(service, f"{_describe_versions(service)} Migrations are not undone.")
     has_ended = isinstance(decode_failure(service.update_message), ReplicasFailed)
@@ -533,6 +538,10 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
     facts = _with_ends(facts, state, record, now_ms)
     if facts.update in ("paused", "rollback_paused"):
         facts = _with_versions(facts, state, record)
+    if record.stack and facts.update == "paused":
+        facts = msgspec.structs.replace(facts, release=state.release_of(name, record.template))
+    if record.stack and facts.update == "rollback_completed" and (newest := state.newest_release(record.stack)):
+        facts = msgspec.structs.replace(facts, is_superseded=newest.origin.index > record.updated_index)
     if record.spec.volumes or record.has_volumes:
         facts = msgspec.structs.replace(facts, data=state.volumes.data_problem(name))
     if not record.pending and (record.misplaced or record.spec.volumes or record.spec.is_global):

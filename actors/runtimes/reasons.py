@@ -42,7 +42,7 @@ def problem_of(exit_code: int, output: bytes) -> str:
 
 def end_of_output(output: bytes) -> str:
     """Return the part of a command's output that a reason quotes."""
-    return without_colours(output.decode("utf-8", "replace")).strip()[-300:]
+    return without_colours(output.decode("utf-8", "replace")).replace("\r\n", "\n").strip()[-300:]
 
 
 def is_broken(problem: str) -> bool:

@@ -60,7 +60,8 @@ def describe_failure(stack: str, rollout: RolloutView, logs_command: str) -> Ite
     if any(verdict.get("cause") == "rolled-back" for verdict in rollout["services"]):
         yield "The update was rolled back where it failed. Migrations are not undone."
     yield f"Logs: {logs_command}"
-    commands = [problem["command"] for problem in failed.values() if problem["command"] not in ("", logs_command)]
+    commands = [problem["command"] for problem in failed.values() if problem["command"]]
+    commands = [command for command in commands if command.split()[:2] != logs_command.split()[:2]]
     needs_login = any("denied_image" in problem and problem["command"] for problem in failed.values())
     if "command" in rollout and not needs_login:
         yield f"Go back: {rollout['command']}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -56,6 +57,8 @@ UP_MONITOR_S = 0.5
 """For how long `up` watches a new service without a health check."""
 TAKEOVER_MONITOR_S = 2.0
 """The same before the containers of Compose are removed."""
+_STACK_NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]*")
+"""Docker refuses containers and networks with other names."""
 MAX_LOOKUP_S = 5.0
 """For how long an unchanged `up` stays silent while hosts look for newer images."""
 
@@ -64,6 +67,8 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
     """Create or update a stack, and print the result. Raises Failed, or Exit if its services do not start."""
     sources, name = deployment.sources, deployment.name
     before = find_stack(client, name)
+    if before is None and deployment.is_up and not _STACK_NAME.fullmatch(name):
+        raise Invalid(f"{name[:100]!r} cannot name a project; use letters and digits, with _, . or - between them")
     notes = Notes(before if deployment.is_up else None)
     engine = find_local_engine(client) if before is None or deployment.is_up else None
     document, imports = _read_with_labels(client, deployment, notes, with_labels=engine is not None)
@@ -258,7 +263,9 @@ def _report_deployment(
     if deployment.is_up and is_waiting and not is_unchanged:
         wait = partial(wait, on_success=verdicts.append)
     else:
-        click.echo(f"stack {name} {'is up to date' if is_unchanged else 'deployed'}, version {deployed['version']}")
+        has_release = deployment.is_up and "release" in deployed
+        number = f"release {deployed['release']}" if has_release else f"version {deployed['version']}"
+        click.echo(f"stack {name} {'is up to date' if is_unchanged else 'deployed'}, {number}")
     if not is_waiting:
         for line in SERVICES.lines(deployed["services"], width=terminal_width()):
             click.echo(line)

@@ -24,6 +24,8 @@ _OF_SERVICE = re.compile(r"services\.(?P<service>[^.]+)\.(?P<key>.+?)(?:\[\d+\].
 _MAX_SHOWN = 20
 _EXPLAINED = (".docker_networks", ".labels", ".ports")
 """The keys that decide who reaches a service."""
+_OF_ROUTERS = "traefik.http.routers."
+"""Such a label can leave its service without a domain."""
 
 
 @contextmanager
@@ -53,7 +55,7 @@ def echo_warnings(warnings: list[StackWarning], label: str, tell: Callable[[str]
 
 
 def _is_explained(path: str) -> bool:
-    return path.endswith(_EXPLAINED) or path.startswith(JOBS)
+    return path.endswith(_EXPLAINED) or path.startswith(JOBS) or _OF_ROUTERS in path
 
 
 def _describe_warnings(warnings: list[StackWarning], label: str) -> str:

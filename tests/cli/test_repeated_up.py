@@ -45,7 +45,7 @@ def test_a_note_is_printed_when_it_becomes_true(shop):
     assert all(note in first for note in ("not set, so empty: UNSET_A", "./data is used in place", "ignored"))
 
     unchanged = shop.run("up")
-    assert unchanged.output == f"stack shop is up to date, version {shop.client.ask('GET', 'stacks/shop')['version']}\n"
+    assert unchanged.output == "stack shop is up to date, release 1\n"
 
     shop.write(web=web | {"image": "app:2"})
     released = shop.run("up")
@@ -132,8 +132,9 @@ def test_a_failed_up_ends_with_the_state_of_each_service_and_a_command_that_rest
     shop.run("up")
     broken = {"x-raftyard": {"simulate": {"fails_to_start": True}}}
     shop.write(web=QUICK | {"environment": ["A=1"]}, worker=QUICK | broken | {"volumes": ["/data"]})
-    *_, web, worker, command = shop.run("up", 1).stderr.splitlines()
+    *_, web, worker, logs, command = shop.run("up", 1).stderr.splitlines()
     assert (web, worker) == ("web     runs release 2", "worker  is DOWN with release 2")
+    shop.run(logs.removeprefix("Logs: raftyard "))
     assert "stack shop returns to release 1" in shop.run(command.removeprefix("Go back: raftyard ")).stdout
 
 
@@ -145,6 +146,7 @@ def test_a_failed_up_gives_a_shared_cause_once_and_no_advice_that_does_not_fit(s
     failed = shop.run("up", 1)
     assert failed.stderr.startswith("Release 2 of shop failed: web and worker exited with code 3.\n")
     assert "Migrations are not undone." in failed.stderr and failed.stderr.count("raftyard ") == 1
+    assert failed.stderr.endswith("Logs: raftyard logs shop_web shop_worker\n")
     assert "deployed" not in failed.output and "stop-first" not in failed.output
 
 

@@ -40,6 +40,11 @@ class Answers:
         facts = {self.service["name"]: rollout_facts(self.service, *["RUNNING"] * running, fate=self.fate)}
         return self.rollout.judge(facts, self.problems, rollout.time.monotonic(), body["max_monitor_s"])
 
+    def ask(self, method, path):
+        assert (method, path) == ("GET", "services/shop_web/replicas")
+        late = {"name": "shop_web.2", "state": "starting", "status": "starting for 2 s", "reason": "404 Not Found"}
+        return {"results": [{"name": "shop_web.1", "state": "running", "status": "up 2 s"}, late]}
+
 
 DEPLOYED = {"name": "shop", "services": [service_view()]}
 
@@ -63,7 +68,12 @@ def test_every_change_is_one_line_and_the_end_is_0(capsys):
 
 def test_services_that_are_not_ready_in_time_are_named_and_the_exit_code_is_5(capsys):
     assert follow(Answers(1), DEPLOYED, 2) == 5
-    assert "not ready after 2 s: web; the deployment continues" in capsys.readouterr().err
+    assert capsys.readouterr().err.splitlines() == [
+        "raftyard: not ready after 2 s: web; the deployment continues",
+        "  shop_web.2  starting for 2 s",
+        "    404 Not Found",
+        "Logs: raftyard logs shop_web",
+    ]
 
 
 def test_ctrl_c_ends_with_130_and_says_that_the_deployment_continues(monkeypatch, capsys):

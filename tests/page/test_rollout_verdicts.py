@@ -51,7 +51,7 @@ ERRORS = (
     "requests with errors. If it needs time to warm up, give it a health check. "
     "To deploy it anyway, set `max_failure_ratio: 1` in its update_config."
 )
-PAUSED = "\nweb  still runs release 1\nGo back: raftyard rollback"
+PAUSED = "\nweb  still runs release 1\nLogs: raftyard logs shop_web\nGo back: raftyard rollback"
 ROLLED_BACK = "\nweb  still runs release 1\nThe update was rolled back"
 OUTCOMES = {
     "released": Outcome(web(), "succeeded"),
@@ -70,7 +70,7 @@ OUTCOMES = {
     "paused": Outcome(
         web(fails_to_start=True),
         "failed",
-        "The update of shop_web to version 2 failed",
+        "The update of shop_web to release 2 failed",
         summary=f"Release 2 of shop failed: web could not be updated. The command was not found.{PAUSED}",
     ),
     "paused by request": Outcome(web(), "failed", "paused by request", requests.PauseUpdate(service="shop_web")),

@@ -57,7 +57,7 @@ def test_a_cron_service_is_run_now_and_shows_its_last_result(visit_real, real, t
 
 
 @pytest.mark.release("long-tests")
-def test_the_logs_of_a_stack_name_replicas_and_versions(visit_real, real):
+def test_the_logs_of_a_stack_name_replicas_and_releases(visit_real, real):
     def deploy(text: str) -> None:
         services = {"web": {"command": saying(text)}, "db": {"command": saying("ready")}}
         real.call("PUT", "/clusters/0/stacks/blog", {"services": services})
@@ -67,10 +67,10 @@ def test_the_logs_of_a_stack_name_replicas_and_versions(visit_real, real):
     page = visit_real()
     page.get_by_role("link", name="Logs of blog").click()
     logs = page.get_by_role("log", name="logs")
-    expect(logs).to_contain_text("web.1 v1old")
+    expect(logs).to_contain_text("web.1 release 1old")
     deploy("new")
-    expect(logs).to_contain_text(re.compile("db.1 v1ready.*web.1 v2new"))
-    expect(logs).to_contain_text("web.1 v1old")
+    expect(logs).to_contain_text(re.compile("db.1 release 1ready.*web.1 release 2new"))
+    expect(logs).to_contain_text("web.1 release 1old")
     expect(logs).not_to_contain_text("unrelated")
 
     page.get_by_label("logs of").select_option("db")
@@ -79,7 +79,7 @@ def test_the_logs_of_a_stack_name_replicas_and_versions(visit_real, real):
     with page.expect_download() as saved:
         button(page, "Download").click()
     assert saved.value.suggested_filename == "blog.log"
-    assert re.search("blog_db.1 v1 ready\n.*blog_web.1 v2 new\n", saved.value.path().read_text("utf-8"), re.DOTALL)
+    assert re.search("db.1 release 1 ready\n.*web.1 release 2 new\n", saved.value.path().read_text("utf-8"), re.DOTALL)
 
 
 @pytest.mark.release("long-tests")

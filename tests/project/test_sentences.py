@@ -17,10 +17,11 @@ FORMATS = (
 """Only these may read texts that Raftyard has written."""
 ADAPTERS = {
     "actors/causes/other_programs.py": "quotes of registries, shells, SSH and the operating system",
+    "actors/causes/excerpts.py": "the output of replicas",
     "actors/runtimes/containers/": "Docker and Podman",
     "actors/runtimes/restic/": "restic and SSH",
     "actors/programs/connector/wireguard.py": "ip",
-    "actors/ingress/domains/certbot_run.py": "certbot",
+    "actors/ingress/domains/certbot_": "certbot",
     "actors/ingress/domains/haproxy": "HAProxy and its configuration",
     "actors/storage/sqlite.py": "SQLite",
     "actors/leader/services/cron_schedules.py": "cronsim",

@@ -24,8 +24,8 @@ from .base import DnsBase
 from .views import describe_entry, describe_hosts, describe_zone
 
 _NO_ADDRESS = (
-    "run `sudo raftyard install --set PUBLIC_HOST=ADDRESS` on each host, or add --private if visitors are in the "
-    "hosts' network"
+    "run `sudo raftyard install --set PUBLIC_HOST=ADDRESS` on each host, or set that variable for a server that you "
+    "start by hand, or add --private if visitors are in the hosts' network"
 )
 
 

@@ -33,7 +33,7 @@ from . import (
     relations as compose_relations,
 )
 from .copies import read_copies
-from .extensions import OURS
+from .extensions import OURS, check_misplaced_keys
 from .jobs import leave_out_jobs
 from .like_compose import COMPOSE_LABELS, read_compose_labels, read_likeness
 from .logs import read_logging
@@ -181,6 +181,7 @@ class _Reader:
         known = {}
         for name, given in self._services.items():
             path = f"$.services.{name}"
+            check_misplaced_keys(given, path, (*_KNOWN, *_IGNORED))
             known[str(name)] = self.notes.keys(given, path, _KNOWN, _IGNORED)
         leave_out_jobs(self._top.get("jobs") or {}, known, self.notes)
         self._add_steps(known)

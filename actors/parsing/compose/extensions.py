@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 
 from ...errors import nearest_word
+from ...state.specs.service import ServiceSpec
+from ..errors import InvalidCall
 
 OURS = "x-raftyard"
 MIN_SIMILARITY = 0.75
@@ -21,6 +23,16 @@ def explain_extension(key: str, *, is_top_level: bool) -> str:
         return ""
     is_near = word == "raft" or word.startswith("raftyard") or nearest_word(word, ("raftyard",), MIN_SIMILARITY)
     return f"did you mean {OURS}?" if is_near else ""
+
+
+def check_misplaced_keys(service: object, path: str, compose_keys: Sequence[str]) -> None:
+    """Raise InvalidCall if a service has one of Raftyard's own keys outside of `x-raftyard`."""
+    for key in map(str, service if isinstance(service, Mapping) else ()):
+        field = "domains" if key == "domain" else key
+        # `env` is more likely meant as `environment`.
+        if field in ServiceSpec.__struct_fields__ and not any(known.startswith(field) for known in compose_keys):
+            hint = f"{field} belongs below {OURS}, as in `{OURS}: {{{field}: …}}`"
+            raise InvalidCall(f"{path}.{key}", f"unknown key {key}", hint, key=key)
 
 
 def is_wrong_extension(path: str) -> bool:

@@ -13,7 +13,7 @@ export const logsView = (app, replicas = [], hasDomains = true) => h('section', 
 function toolsAndLines({isSimulated, logs, paint}, replicas, hasDomains) {
   if (!logs) return [h('h2', {key: 'title'}, 'Logs'), h('p', {key: 'none', class: 'empty'}, isSimulated ? 'Simulated replicas have no logs.' : '')];
   const {found, from, isLoading, isPaused, missed, search} = logs, stack = logs.stack ?? logs.services()[0]?.stack;
-  const width = Math.max(0, ...found.map(line => sourceOf(line, stack).length));
+  const width = Math.max(0, ...found.map(line => sourceOf(line, stack, logs).length));
   return [
     h('div', {key: 'tools', class: 'tools'}, h('h2', null, 'Logs'), (hasDomains || Boolean(logs.kind)) && kindChooser(logs),
       h('input', {id: 'search', type: 'search', placeholder: 'Search', 'aria-label': 'search the logs', autocomplete: 'off',
@@ -82,17 +82,21 @@ function sourceChooser(logs, replicas) {
 }
 
 const trees = new WeakMap(); // of each line its tree, as long as nobody searches
-const plain = (line, stack, logs) => trees.get(line) ?? trees.set(line, drawLine(line, stack, logs)).get(line);
+function plain(line, stack, logs) {
+  const origin = logs.origins.of(line); // it can arrive after the line
+  if (trees.get(line)?.origin !== origin) trees.set(line, {origin, tree: drawLine(line, stack, logs)});
+  return trees.get(line).tree;
+}
 
-/** `web.2 v3`. Lines from older releases of Raftyard have no version. */
-const sourceOf = ({name, version}, stack) => `${nameInStack(name, stack)}${version ? ` v${version}` : ''}`;
+/** `web.2 release 4`, or `web.2 v3`. */
+const sourceOf = (line, stack, {origins}) => `${nameInStack(line.name, stack)} ${origins.of(line)}`.trim();
 
 function drawLine(line, stack, logs) {
   const {around, search} = logs, clean = withoutColours(line.text), written = new Date(line.time);
   const time = h('time', {datetime: line.time}, `${day(written)} ${written.toTimeString().slice(0, 8)}`);
   const chosen = around && isSame(line, around) && {class: 'chosen', onmake: node => requestAnimationFrame(() => node.scrollIntoView({block: 'center'}))};
   return h('div', chosen || null, search ? h('button', {class: 'link', title: 'Show the surrounding lines', onclick: () => logs.showAround(line)}, time) : time,
-    h('b', null, sourceOf(line, stack)), h('span', line.status >= 500 ? {class: 'bad'} : null, search ? marked(clean, search) : clean || ' '));
+    h('b', null, sourceOf(line, stack, logs)), h('span', line.status >= 500 ? {class: 'bad'} : null, search ? marked(clean, search) : clean || ' '));
 }
 
 function marked(text, search) {

@@ -1,6 +1,7 @@
 // The logs of a service or a stack: followed, searched, paused and saved.
 
 import {ask, lines} from '../base/rest.js';
+import {LineOrigins} from './line_origins.js';
 
 const KEPT = 2000, AROUND = 100; // lines
 const BEFORE_MS = 600_000; // how far the lines before a match may go back
@@ -45,7 +46,7 @@ export class Logs {
 
   /** `services` returns those to follow: one, or all of the `stack`. `changed` is called when there is more. */
   constructor(cluster, stack, services, changed) {
-    Object.assign(this, {cluster, stack, services, changed});
+    Object.assign(this, {cluster, stack, services, changed, origins: new LineOrigins(cluster, services, changed)});
     this.#follow();
     setTimeout(() => { this.isAwaited = false; changed(); }, AGAIN_MS);
   }
@@ -185,7 +186,7 @@ export class Logs {
     for (const path of this.#paths({tail: 'all', since: this.#since, pages: true}, this.only)) {
       try {
         for await (const {metadata, results} of pages(path, this.#end.signal)) {
-          for (const {time, name, version, text} of results) rows.push({time, text: `${time} ${name}${version ? ` v${version}` : ''} ${text}\n`});
+          for (const line of results) rows.push({time: line.time, text: `${[line.time, line.name, this.origins.of(line)].filter(Boolean).join(' ')} ${line.text}\n`});
           for (const omission of metadata.omitted ?? []) omitted.add(omission);
         }
       } catch (error) { omitted.add(error.message); }

@@ -41,13 +41,13 @@ export async function serviceRollback({actions, cluster}, name) {
   const plan = service.outcome ? await ask(`${path}/rollback`) : {changed: [name]};
   const versions = versionsOf(service).slice(1), chosen = versions.find(({version}) => version === plan.returns_to?.[name]?.version);
   const others = versions.filter(version => version !== chosen && version.isOwn && version.release !== service.release);
-  const label = ({version, since, outcome}) => [`v${version}`, since != null && `deployed ${age(since)} ago`, outcome && outcomeOf(outcome).word].filter(Boolean).join(', ');
+  const label = ({version, release, since, outcome}) => [service.stack && release ? `release ${release}` : `v${version}`, since != null && `deployed ${age(since)} ago`, outcome && outcomeOf(outcome).word].filter(Boolean).join(', ');
   const options = [[CHOSEN, chosen ? label(chosen) : 'the last one that worked'], ...others.map(other => [String(other.version), label(other)])];
   const linesFor = value => {
     const version = value === CHOSEN ? chosen : others.find(other => other.version === Number(value));
     const lines = version ? difference(service.spec, version.spec, ['replicas', 'force_update']) : linesOf(plan, service.stack);
     return [version && imageChange(service, version), ...lines, ...(value === CHOSEN ? [...plan.risks ?? [], ...restoreAdvice(plan)] : [])];
   };
-  return {title: `Roll ${name} back?`, fields: [{label: 'Version', options, value: CHOSEN}], isCode: true, confirm: `Roll back ${name}`, linesFor,
+  return {title: `Roll ${name} back?`, fields: [{label: service.stack ? 'Release' : 'Version', options, value: CHOSEN}], isCode: true, confirm: `Roll back ${name}`, linesFor,
     requestsFor: value => [actions.rollBack(name, service.version, value === CHOSEN ? bodyFor(plan) : {to_version: Number(value)})]};
 }

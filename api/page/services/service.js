@@ -74,15 +74,15 @@ function trouble(app, problem, {waiting, next_attempt_s: next}, {name, pending, 
     !helps && problem.command && h('code', {class: 'line-of'}, problem.command), problem.output && h('pre', {class: 'line-of'}, problem.output));
 }
 
-const STEERED = {updating: version => `Updating to version ${version}`, rollback_started: () => 'Rolling back', paused: version => `The update to version ${version} is paused`};
+const STEERED = {updating: version => `Updating to ${version}`, rollback_started: () => 'Rolling back', paused: version => `The update to ${version} is paused`};
 
 /** An update on its way, which can be paused. */
-function progress(app, {name, stack, update}, {replicas = 0, update: found, version}) {
+function progress(app, {name, stack, update}, {replicas = 0, update: found, release, version}) {
   if (!STEERED[update] || !found) return null;
   const isPaused = update === 'paused', replaced = found.replaced ?? 0;
   const steer = (text, action) => h('button', changing(app, {key: text, onclick: () => app.run(action)}, stack), text);
   return h('div', {key: 'progress', class: 'progress', role: 'status'},
-    h('strong', null, STEERED[update](version)),
+    h('strong', null, STEERED[update](stack && release ? `release ${release}` : `version ${version}`)),
     h('span', null, `${number(replaced)} of ${plural(replicas, 'replica')} replaced${found.waiting ? `; waiting: ${found.waiting}` : ''}`),
     h('progress', {max: replicas || 1, value: replaced, 'aria-label': 'replicas replaced'}), h('span', {class: 'space'}),
     isPaused ? steer('Resume update', app.actions.resume(name)) : steer('Pause update', app.actions.pause(name)));

@@ -17,7 +17,7 @@ export function stateOf(service, problem) {
     return {kind: problem.kind, word: wordOf(problem), level: levelOf(problem), note: noteOf(problem)};
   }
   if (isStopped) return {kind: 'stopped', word: 'stopped', level: 'off', note: ''};
-  if (UPDATES[update]) return {kind: update, word: UPDATES[update], level: 'wait', note: update === 'updating' ? `to version ${version}` : ''};
+  if (UPDATES[update]) return {kind: update, word: UPDATES[update], level: 'wait', note: update === 'updating' && !service.stack ? `to version ${version}` : ''};
   if (pending || starting) return {kind: 'starting', word: 'starting', level: 'wait', note: pending ? why(service) : `${number(running)} of ${number(wanted)} running`};
   if ((completed || JOBS.includes(mode)) && !running) {
     const kind = mode === 'cron' ? 'scheduled' : 'finished';
