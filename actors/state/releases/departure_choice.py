@@ -28,6 +28,7 @@ from ..specs.directories import overlap
 from ..specs.exclusive_resources import NamedSpec, list_conflicts
 from ..specs.kept_settings import keep_stack_settings
 from ..specs.service import ServiceSpec, has_docker_networks, is_temporary
+from ..specs.service_data import describe_data
 from ..specs.shared_addresses import share_addresses
 from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
@@ -82,7 +83,7 @@ def choose_leavers(
 
 def can_stop(service: Service) -> bool:
     """Check whether a service can make way without being removed. Others keep their data under their own name."""
-    return service.spec.cluster is None and not service.spec.standbys
+    return not describe_data(service.spec, service.owner).is_replicated
 
 
 def _may_be_needed(timeline: Timeline, service: Service, specs: Mapping[str, ServiceSpec]) -> bool:
@@ -92,6 +93,8 @@ def _may_be_needed(timeline: Timeline, service: Service, specs: Mapping[str, Ser
         return True
     if service.spec.is_job or service.done >= service.replicas:
         return False
+    if timeline.tables.replicas_of(service).running() and not service.history:
+        return True
     return any(version.has_worked for version in timeline.versions.get(service.name, ()))
 
 

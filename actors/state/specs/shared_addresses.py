@@ -18,7 +18,7 @@ class Claimant(NamedTuple):
 
     name: str
     spec: ServiceSpec
-    rank: int
+    rank: tuple[int, int]
     is_leaving: bool
 
 

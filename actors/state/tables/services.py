@@ -482,12 +482,13 @@ def version_of_stack(services: Iterable[Service]) -> int:
 
 
 def _as_claimant(service: Service) -> Claimant:
-    """Rank a leaving service above the members of its stack until it hands over. The last one to leave comes first."""
+    """Rank a leaving service above the members of its stack until it hands over. Of several, the first one to leave
+    belongs to the last release that has worked."""
     departure = service.departure
     if departure is None:
-        return Claimant(service.name, service.spec, rank=0, is_leaving=False)
-    rank = departure.first_index if departure.keeps_addresses else -departure.first_index
-    return Claimant(service.name, service.spec, rank=rank, is_leaving=True)
+        return Claimant(service.name, service.spec, rank=(0, 0), is_leaving=False)
+    standing = 1 if departure.keeps_addresses else -1
+    return Claimant(service.name, service.spec, rank=(standing, -departure.first_index), is_leaving=True)
 
 
 class ServiceTable:

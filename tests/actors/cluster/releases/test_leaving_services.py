@@ -282,3 +282,25 @@ def test_the_plan_says_when_each_service_stops(shop):
         "unless its data has been opened",
         "shop_worker": "is removed at once",
     }
+
+
+def test_a_second_rename_leaves_the_port_with_the_release_that_has_worked(shop):
+    shop.release(web=site())
+    shop.release(app=crashing(site(), 3))
+    assert shop.release(front=site(start_s=10))["state"] == "succeeded"
+    assert all(serving == {"web"} for _, serving in shop.seen[:90])
+    assert shop.listed() == {"front": False}
+
+
+@pytest.mark.parametrize("shop", [3], indirect=True)
+def test_the_next_leader_completes_the_departure(shop):
+    shop.release(web=site(), redis=STORE)
+    shop.deploy(app=site(start_s=20), valkey=STORE)
+    shop.wait(2)
+    shop.sim.crash("leader")
+    shop.wait(5)
+    shop.sim.calm()
+    shop.wait(5)
+    assert shop.listed() == {"web": True, "redis": True, "app": False, "valkey": False}
+    shop.wait(40)
+    assert (shop.running(), shop.serving()) == ({"app", "valkey"}, {"app"})
