@@ -3,6 +3,7 @@
 import msgspec
 import pytest
 from engine_case import HOME, output, wanted
+from waiting import until
 
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import DesiredReplica, ReplicaKey
@@ -108,3 +109,9 @@ def test_a_new_container_gets_the_name_that_its_service_gives_it_if_that_is_free
     for id in (first, second, other, third):
         containers.kill(id)
         containers.remove(id)
+
+
+@pytest.mark.parametrize("containers", ["docker"], indirect=True)
+def test_a_store_is_told_from_a_worker_by_its_sockets(containers: DockerRuntime):
+    store, worker = containers.create(replica(1, "redis-server")), containers.create(replica(2, "sleep 1000", slot=2))
+    until(lambda: containers.find_listening((store, worker)) == {store: True, worker: False})

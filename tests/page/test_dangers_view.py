@@ -86,3 +86,19 @@ def test_the_plan_says_that_a_stack_without_the_line_is_interrupted_and_not_roll
         assert "like_compose: true" in plan.get_by_text("A failed update is not rolled back").inner_text()
         pictures(page, "interruption")
         page.close()
+
+
+def test_the_plan_says_that_a_renamed_service_keeps_running(visit, pictures):
+    file = "services:\n  NAME:\n    image: shop\n    ports: ['8080:80']\n"
+    with served_simulation() as served:
+        served.client.ask("PUT", "stacks/shop", {"document": file.replace("NAME", "web")})
+        served.sleep(10)
+        page = visit(url=f"{served.url}/#0/deploy/shop")
+        page.get_by_role("button", name="Deploy shop", exact=True).wait_for()
+
+        page.get_by_role("textbox", name="Compose file").fill(file.replace("NAME", "app"))
+
+        page.get_by_role("button", name="Deploy shop anyway").wait_for()
+        assert "It keeps running until the release has worked" in page.get_by_label("plan").inner_text()
+        pictures(page, "renamed")
+        page.close()

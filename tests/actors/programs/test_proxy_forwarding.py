@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from proxy_pair import ProxyPair, datagram_socket
 from replica import Replica, client, published, received
 
@@ -112,3 +113,19 @@ def test_only_hosts_that_are_still_admitted_can_forward_datagrams(hosts: ProxyPa
     replica.setblocking(False)
     with pytest.raises(BlockingIOError):
         replica.recv(100)
+
+
+@pytest.mark.parametrize("holder_on_a", ["web", "app"])
+@pytest.mark.parametrize("holder_on_b", ["web", "app"])
+def test_clients_are_served_whichever_host_hands_a_port_over_first(
+    hosts: ProxyPair, holder_on_a: str, holder_on_b: str
+) -> None:
+    replicas = {"web": Replica(), "app": Replica()}
+    own = [replace(published(one.backend, published=hosts.port), service=name) for name, one in replicas.items()]
+    on_b = hosts.b.serve(tuple([replace(port, is_withheld=port.service != holder_on_b) for port in own]), True)
+    remote = [replace(port, backends=(), elsewhere=(on_b.gate,)) for port in own]
+    on_a = hosts.a.serve(tuple([replace(port, is_withheld=port.service != holder_on_a) for port in remote]), True)
+    assert {(port.number, port.problem) for port in (*on_a.ports, *on_b.ports)} == {(hosts.port, "")}
+    with client(hosts.port) as asking, replicas[holder_on_a].accept() as accepted:
+        asking.sendall(b"question")
+        assert accepted.recv(100) == b"question"

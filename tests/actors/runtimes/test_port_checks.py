@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from raftyard.actors.runtimes.interface import ObservedReplica, PortCheck, ReplicaKey
-from raftyard.actors.runtimes.listening import check_container, check_process, sockets_of
+from raftyard.actors.runtimes.listening import check_container, check_process, has_reachable_socket, sockets_of
 
 
 def replica(port, address="127.0.0.1"):
@@ -40,3 +40,19 @@ def test_without_a_list_of_sockets_a_connection_is_opened_and_nothing_is_sent():
         assert check_container(replica(server.getsockname()[1]), (80,), (), is_own_network=True) == PortCheck()
         with server.accept()[0] as accepted:
             assert accepted.recv(1) == b""
+
+
+@pytest.mark.parametrize(
+    ("table", "row", "is_reachable"),
+    [
+        ("tcp", "0: 00000000:18EB 00000000:0000 0A", True),
+        ("tcp", "0: 7F00007F:18EB 00000000:0000 0A", False),  # 127.0.0.127, in either byte order.
+        ("tcp", "0: 0A00000A:9C40 0A01010A:18EB 01", False),
+        ("udp", "0: 00000000:1FBD 00000000:0000 07", True),
+        ("udp", "0: 00000000:9C40 00000000:0000 07", False),
+    ],
+)
+def test_only_servers_that_others_can_reach_count_as_listening(tmp_path, table, row, is_reachable):
+    (tmp_path / "net").mkdir()
+    (tmp_path / "net" / table).write_text(f"sl local_address rem_address st\n{row}\n")
+    assert has_reachable_socket(tmp_path) == is_reachable

@@ -54,7 +54,7 @@ def test_the_domain_and_the_port_move_together_once_the_successor_runs(author):
 
 
 def test_a_new_guard_does_not_wait_for_the_successor():
-    shop = rename(SITE | {"domains": [{"name": "shop.example.com", "allow": ["192.0.2.0/24"]}]})
+    shop = rename({"image": "web", "domains": [{"name": "shop.example.com", "allow": ["192.0.2.0/24"]}]})
     [site] = shop.state.domains.sites()
     assert (site.service, site.settings.allow) == ("shop_web", ("192.0.2.0/24",))
 
