@@ -72,10 +72,10 @@ class Server(EngineYard):
         return [danger["kind"] for danger in self.plan(file).get("dangers", ())]
 
     def facts(self):
-        """Return the kind of network, and the ports, domains and network mode of each service."""
+        """Return the kind of network, and the ports, domains and network mode of each service in the file."""
         stack = self.ask(DescribeStack(stack="shop"))
         services = {}
-        for service in stack["services"]:
+        for service in [service for service in stack["services"] if not service.get("is_leaving")]:
             ports = sorted(map(describe_port, service.get("published_ports", ())))
             domains = [domain["name"] for domain in service["spec"].get("domains", ())]
             services[service["name"]] = [*ports, *domains, *filter(None, [service["spec"].get("network_mode")])]
