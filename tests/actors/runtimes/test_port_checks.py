@@ -6,7 +6,12 @@ from pathlib import Path
 import pytest
 
 from raftyard.actors.runtimes.interface import ObservedReplica, PortCheck, ReplicaKey
-from raftyard.actors.runtimes.listening import check_container, check_process, has_reachable_socket, sockets_of
+from raftyard.actors.runtimes.listening import (
+    check_container,
+    check_process,
+    has_reachable_socket,
+    sockets_of,
+)
 
 
 def replica(port, address="127.0.0.1"):
