@@ -5,6 +5,7 @@ import {h} from '../base/draw.js';
 import {wordOf} from '../problems/problems.js';
 import {remedy} from '../problems/remedies.js';
 import {ask} from '../base/rest.js';
+import {likeComposeEdit, statesLikeCompose} from './like_compose.js';
 import {followRollout} from './rollouts.js';
 import {domainLinks, portLinks, portText} from './specs.js';
 import {stateMark} from './states.js';
@@ -33,6 +34,7 @@ export class Deployment {
   rollout = null; // the server's verdict on it
   isDraft = false; // whether somebody has written something
   #isPreviewed = false; // whether the plan belongs to the current text
+  #added = ''; // what the page has inserted for a new stack
   #timer = 0;
   #turn = 0; // answers to earlier texts do not count
 
@@ -84,9 +86,23 @@ export class Deployment {
       catch (error) { problem = [error.message, error.hint].filter(Boolean).join('; '); }
     }
     if (turn !== this.#turn) return;
+    if (plan && this.#adaptToStack(!plan.version)) return this.#preview();
     Object.assign(this, {plan, problem});
     this.#isPreviewed = true;
     this.changed();
+  }
+
+  /** A new stack gets the line that deploys it as `up` does, and an existing one keeps what it has. Says whether the text has changed. */
+  #adaptToStack(isNew) {
+    const before = this.text, edit = isNew && !statesLikeCompose(before) && likeComposeEdit(before);
+    if (edit) {
+      this.text = before.slice(0, edit.at) + edit.added + before.slice(edit.at);
+      this.#added = edit.added;
+    } else if (!isNew && this.#added) {
+      this.text = before.replace(this.#added, ''); // The name of the stack was entered after its file.
+      this.#added = '';
+    }
+    return this.text !== before;
   }
 
   /** Deploys the file, unless its last edit has dangers that were not shown yet. */
@@ -102,6 +118,7 @@ export class Deployment {
   /** What was previewed is what is deployed: the server refuses it if the stack has changed meanwhile. */
   async #send({actions, run, set}) {
     const began = await run(actions.deployStack(this.name, this.#sent, this.plan.version ?? 0));
+    if (began) this.#added = ''; // It belongs to the stack now.
     Object.assign(this, {began, rollout: {state: 'in-progress', services: []}});
     const show = rollout => {
       if (rollout.state === 'failed' && this.rollout.state !== 'failed') set({isBad: true, said: rollout.message});
@@ -117,7 +134,7 @@ export function deployView(app) {
   const {deployment} = app, {name, text, plan, problem, began, isChange, variables, values} = deployment;
   const drop = event => { event.preventDefault(); event.stopPropagation(); deployment.open(event.dataTransfer.files[0]); };
   const submit = event => { event.preventDefault(); if (plan && name && !began) deployment.submit(app); };
-  const edited = node => { if (node.value !== deployment.text) node.value = deployment.text; };
+  const edited = node => { if (node.value !== deployment.text) showText(node, deployment.text); };
   return [
     h('form', {key: 'editor', id: 'editor', class: 'editor', ondrop: drop, ondragover: event => event.preventDefault(), onsubmit: submit},
       h('div', {class: 'tools'}, h('h2', null, isChange ? `Change stack ${name}` : 'Deploy a Compose file'),
@@ -139,6 +156,15 @@ export function deployView(app) {
         plan && h('div', {class: 'confirm'}, h('button', changing(app, {class: plan.dangers ? 'primary danger' : 'primary', form: 'editor'}, name),
           name ? `Deploy ${name}${plan.dangers ? ' anyway' : ''}` : 'Enter a name to deploy'))]),
   ];
+}
+
+/** Replaces only what differs, so that the caret stays where somebody is typing. */
+function showText(node, text) {
+  const before = node.value, after = text.replace(/\r\n?/g, '\n'), shorter = Math.min(before.length, after.length);
+  let head = 0, tail = 0;
+  while (head < shorter && before[head] === after[head]) head++;
+  while (head + tail < shorter && before.at(-1 - tail) === after.at(-1 - tail)) tail++;
+  if (before !== after) node.setRangeText(after.slice(head, after.length - tail), head, before.length - tail);
 }
 
 function planned({plan, problem, text, own}, hosts) {
