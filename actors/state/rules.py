@@ -233,3 +233,6 @@ class Rules(IntEnum):
     NEW_VOLUMES_AWAIT_DECISIONS = 19
     """A volume that is new to the cluster and has backups waits even if it has files. Its backups are listed again
     when their credentials change (`volumes/missing_data.py`)."""
+    BUILDS_ARE_EXACT = 19
+    """A deployment names the image of each build, which its services get whenever they start
+    (`services/kept_images.py`)."""

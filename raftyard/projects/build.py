@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from raftyard.actors.errors import InvalidRequest, NotPermitted
+from raftyard.actors.parsing.compose.like_compose import FINDINGS
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.projects.docker_compose import find_compose, installation_advice
 from raftyard.actors.projects.dotenv_file import variables_of
@@ -53,13 +54,16 @@ def prepare_images(
     for image, same in users.items():
         if keeps_builds and keep_rolled_back_builds(client, stack, same):
             continue
-        if not _use_local_image(delivery, same, built):
+        if not _use_local_image(delivery, document, same, built):
             _keep_uploaded_image(client, stack, same, is_preview=options.is_preview)
         elif keeps_builds and replace_undone_build(client, stack, same):
+            _forget_builds(document, same)
             options.tell(f"this build of {image} was rolled back; to deploy it again, use `raftyard up --build`")
 
 
-def _use_local_image(delivery: ImageDelivery, services: Mapping[str, Any], built: Collection[str]) -> bool:
+def _use_local_image(
+    delivery: ImageDelivery, document: dict[str, Any], services: Mapping[str, Any], built: Collection[str]
+) -> bool:
     """Have services with the same image run the one on this machine. Returns False if there is none."""
     first = max(services, key=lambda name: bool(services[name].get("build")))
     name = services[first]["image"]
@@ -68,12 +72,21 @@ def _use_local_image(delivery: ImageDelivery, services: Mapping[str, Any], built
         return False
     platform = str(services[first].get("platform") or "")
     delivered = delivery.deliver_image(name, image, first, platform, is_built=first in built)
+    if exact := delivery.shared_builds.get(name):
+        builds = document.setdefault(FINDINGS, {}).setdefault("builds", {})
+        builds.update({service["image"]: exact for service in services.values()})
     for service in services.values():
         if delivered != name:
             _pin_image(service, delivered)
         elif service.get("build"):
             service["x-raftyard"] = {"force_update": build_mark(image)} | (service.get("x-raftyard") or {})
     return True
+
+
+def _forget_builds(document: dict[str, Any], services: Mapping[str, Any]) -> None:
+    """Take back that these services get the image on this machine."""
+    for service in services.values():
+        document.get(FINDINGS, {}).get("builds", {}).pop(service["image"], None)
 
 
 def _keep_uploaded_image(client: Client, stack: str, services: Mapping[str, Any], *, is_preview: bool) -> None:

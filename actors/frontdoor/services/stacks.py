@@ -149,9 +149,17 @@ class Stacks(Part):
             like_compose=stack.like_compose,
             compose_labels=stack.compose_labels,
             inferred_restarts=stack.inferred_restarts if has_evidence else (),
+            builds=self._select_builds(stack),
             commit=request.commit if self._sender.has_rules(Rules.RELEASES_ARE_RECORDED) else "",
             backup_within_s=self._settings.choose_backup_time(request.backup_within_s),
         )
+
+    def _select_builds(self, stack: StackSpec) -> dict[str, str]:
+        """Select the exact images of the builds that are being deployed. Older hosts find them by their names."""
+        if not self._sender.has_rules(Rules.BUILDS_ARE_EXACT):
+            return {}
+        builds = stack.networking.findings.builds
+        return {spec.image: builds[spec.image] for _, spec in stack.services if spec.image in builds}
 
     def _document_to_store(self, name: str, body: object, stack: StackSpec, variables: Mapping[str, str]) -> str:
         """Return the text of a Compose file without its credentials, because everybody may read it later. It is empty

@@ -16,7 +16,9 @@ from ...scheduling.preview.local_images import LocalImage, LocalImages
 from ...state.machine import ClusterState
 from ...state.rules import Rules
 from ...state.services.image_lookups import is_local_image
+from ...state.services.kept_images import find_unused_build
 from ...state.specs.service import is_temporary, runtime_of
+from ...state.tables.services import Service
 from ...state.tables.versions import pinned_images
 from ...state.tasks.assignments import template_of_version
 from ...state.values.records import NodeRecord, Template
@@ -39,6 +41,8 @@ class _Image(msgspec.Struct):
     assigned: set[int] = set()
     started: set[int] = set()
     serving: set[int] = set()
+    is_unused: bool = False
+    """Whether it is a build for a version that has yet to get a replica."""
 
 
 class SpareImages(Controller):
@@ -145,7 +149,8 @@ class SpareImages(Controller):
         table, pinned = self.leader.state.node_table(), image.template.image
         places = _find_places(self.leader.state)
         if len(set(places.values())) < COPIES:
-            return []
+            # An engine has to hold the build, which some image stores delete when its tag moves.
+            return nodes[:1] if image.is_unused and not image.assigned else []
         arches = {table.records[number].machine.arch for number in image.started}
         suitable = table.suitable(self.leader.state.service_table().known(image.template.service).spec)
         candidates = sorted(
@@ -262,6 +267,8 @@ def _find_local_images(state: ClusterState, known: Collection[str]) -> dict[str,
     by_name: dict[str, _Image] = {}
     services = state.service_table()
     for service in services:
+        if build := find_unused_build(service):
+            by_name.setdefault(build, _describe_unused_build(state, service, build))
         local = {
             version: image
             for version, image in pinned_images(service).items()
@@ -281,3 +288,10 @@ def _find_local_images(state: ClusterState, known: Collection[str]) -> dict[str,
                     image.assigned.update(same.node_numbers())
                     image.started.update(same.at_least(TaskState.READY).node_numbers())
     return by_name
+
+
+def _describe_unused_build(state: ClusterState, service: Service, build: str) -> _Image:
+    template = template_of_version(state.service_table().all, service, service.next_template)
+    exact = msgspec.structs.replace(template, image=build, kept_image="", awaits_lookup=False)
+    assigned = state.desired_tasks(service.name).of_version(service.next_template).node_numbers()
+    return _Image(exact, assigned=set(assigned), is_unused=True)

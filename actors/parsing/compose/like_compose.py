@@ -15,6 +15,8 @@ COMPOSE_LABELS = "x-compose-labels"
 FINDINGS = "x-client-findings"
 """The top-level key with which the client says what else it has found out about a project."""
 MAX_LABEL_CHARACTERS = 4_096
+MAX_BUILDS = 1_000
+_ExactImage = Annotated[str, msgspec.Meta(pattern=r"^([\w.:/-]{1,255}@)?sha256:[0-9a-f]{1,64}\Z")]
 _LABELS = ("config-hash", "project.config_files", "project.working_dir", "version")
 """Those that a client may set. The others say which project and service a container belongs to."""
 
@@ -59,6 +61,8 @@ class Findings(msgspec.Struct, frozen=True, kw_only=True):
     """(service, path, range) for the private address ranges in mounted files, which the server does not read."""
     project_paths: dict[str, Annotated[str, msgspec.Meta(max_length=MAX_PROJECT_PATH)]] = {}
     """By `source`, the relative paths of the mounts that have backups."""
+    builds: Annotated[dict[str, _ExactImage], msgspec.Meta(max_length=MAX_BUILDS)] = {}
+    """See `PutStack`."""
 
 
 def read_findings(document: Mapping[str, object]) -> Findings:

@@ -74,8 +74,13 @@ def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -
     if answer.image and answer.image != service.next_image:
         service.lookup = None
         record_brought(service, service.spec.image, answer.image, tables.rules)
-        if _is_awaited(service):
+        is_exact = tables.rules >= Rules.BUILDS_ARE_EXACT
+        # A version from an earlier deployment keeps its image, even if it has never run.
+        if _is_awaited(service) and (service.updated_index >= lookup.index or not is_exact):
             service.kept_image = service.next_template, answer.image
+            if is_exact and not tables.replicas_of(service).of_version(service.next_template):
+                # No host is about to pin it, but its release has to know it.
+                change.emit("image-pinned", service=service.name, version=service.version, image=answer.image)
             return True
         change.touch(list(lookup.nodes))
         replace_image(tables, change, service, answer.image)

@@ -3,6 +3,9 @@
 What a tag means differs between hosts, and a rollback does not move it. An edited service therefore keeps its image,
 unless the deployment's lookup (`image_lookups.py`) finds a new one. A host still pins the kept image, because it also
 reports which of the image's volumes the new spec leaves anonymous.
+
+A build is kept in the same way from its deployment on. A cron job, or a service that waits, may only start after the
+tag has moved on.
 """
 
 from __future__ import annotations
@@ -11,8 +14,9 @@ from ..rules import Rules
 from ..specs.service import ServiceSpec
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
-from ..tables.versions import list_earlier_images
-from ..values.commands import PutService
+from ..tables.versions import list_earlier_images, pinned_image
+from ..values.changes import Change
+from ..values.commands import PutService, PutStack
 
 MAX_BROUGHT = 10
 
@@ -34,6 +38,26 @@ def choose_kept_image(tables: ClusterTables, service: Service, command: PutServi
     if not service.version and command.looks_up and removed is not None and removed.brought_images:
         before, image = removed.definition.spec, removed.definition.image  # As after `down`.
     return "" if names_other_image(before, spec, is_deployment=command.looks_up) else image
+
+
+def keep_build(tables: ClusterTables, change: Change, service: Service, command: PutStack) -> None:
+    """Give a deployed service the build that its deployment names, unless it has its image already."""
+    spec = service.spec
+    image = command.builds.get(spec.image)
+    asks_registry = service.name in command.pulls or spec.pull_policy == "always"
+    if not image or asks_registry or service.next_image:
+        return
+    service.kept_image = service.next_template, image
+    record_brought(service, spec.image, image, tables.rules)
+    change.touch(tables.replicas_of(service).node_numbers())
+
+
+def find_unused_build(service: Service) -> str:
+    """Return the build of a service's next replicas, if no host has needed it yet."""
+    template, image = service.kept_image
+    if template != service.next_template or pinned_image(service):
+        return ""
+    return image if image.startswith("sha256:") else ""
 
 
 def record_brought(service: Service, name: str, image: str, rules: int) -> None:

@@ -19,6 +19,7 @@ from ..values.records import Outcome, Refused
 from . import commands as service_commands, removals
 from .copy_checks import check_copied_once
 from .joint_restarts import free_swapped_ports, leave_docker_networks
+from .kept_images import keep_build
 from .like_compose import tell_hosts
 from .pre_start import list_kept_steps, renew_together
 from .standby_checks import check_standbys
@@ -61,6 +62,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
         service = tables.services.find(name)
         assert service is not None
         service.stack = command.name
+        keep_build(tables, change, service, command)
         if command.looks_up:  # A rollback has no document.
             service.has_inferred_restart = name in command.inferred_restarts
         if service.rerun == "due":

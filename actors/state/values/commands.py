@@ -56,6 +56,7 @@ NEWER: dict[str, int] = {
         ("Observe.listeners", "Listener", "Ended.was_first_start", "PutStack.inferred_restarts"),
         int(Rules.SUCCESS_NEEDS_EVIDENCE),
     ),
+    "PutStack.builds": int(Rules.BUILDS_ARE_EXACT),
     "Notice.cause": int(Rules.CAUSES_ARE_VALUES),
     "RecordNotes": int(Rules.NOTES_ARE_RECORDED),
     "SetNodeStatus.health": int(Rules.HOSTS_HAVE_CONDITIONS),
@@ -510,6 +511,8 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
 
     leavers: tuple[Leaver, ...] = ()
     """The omitted services that are not removed at once."""
+    builds: dict[str, str] = {}
+    """By the name of an image that the client has built: the exact one, as a host would pin it."""
 
 
 class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restore-release"):

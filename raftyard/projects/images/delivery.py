@@ -18,6 +18,7 @@ from raftyard.actors.runtimes.containers.images.names import (
     is_in_containerd,
     is_official_name,
     normalized_platform,
+    pinned_name,
 )
 from raftyard.api.calling.http_client import NoServer, TooOld
 from raftyard.api.calling.polling import poll
@@ -48,6 +49,8 @@ class ImageDelivery:
         self._client = client
         self._stack = stack
         self._options = options
+        self.shared_builds: dict[str, str] = {}
+        """By their names: the exact images that were delivered without an upload, because a host has them."""
 
     @property
     def platform(self) -> str:
@@ -102,6 +105,7 @@ class ImageDelivery:
             return name
         plan = self._await_plan(name, image, _known_id(image))
         if plan["is_named"]:
+            self.shared_builds[name] = self._name_exactly(name, image)
             return name
         platform = platform or plan["platform"]
         if not is_for(image, platform):
@@ -115,6 +119,15 @@ class ImageDelivery:
         if plan["is_present"] or (id and self._options.is_preview):
             return id
         return self._upload(name, image, service)
+
+    def _name_exactly(self, name: str, image: dict[str, Any]) -> str:
+        """Return the digest of a build that is in its registry, and otherwise its ID."""
+        from raftyard.actors.runtimes.containers.images.origins import is_made_here
+
+        pinned = pinned_name(name, image)
+        if "@" in pinned and is_made_here(self._engine, name, image, is_marked=True):
+            return str(image["Id"])
+        return pinned
 
     def _inspect_platform(self, name: str, image: dict[str, Any], platform: str) -> dict[str, Any] | None:
         """Describe what an image has for another platform than its engine's own. None if it has nothing."""

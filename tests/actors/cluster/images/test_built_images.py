@@ -216,3 +216,36 @@ def test_a_forced_update_still_gets_its_image_from_the_registry(apart: Shop) -> 
     apart.engine.images.build("nginx", "sha256:1", mark=1)
     apart.deploy(1_800_000_000_000, "nginx")
     apart.until_it_runs(apart.runner.images.registry.newest("nginx"))
+
+
+def deploy_report(shop: Shop, number: int, *, has_mark: bool = True, **more: Any) -> None:
+    """Build and deploy a cron job as `up` does. Without a mark, it has the image of another service's `build`."""
+    shop.engine.images.build("shop-web", f"sha256:{number}", mark=number)
+    ours = {"mode": "cron", "schedule": "0 3 1 6 *", "force_update": number if has_mark else 0}
+    services = {"report": {"image": "shop-web", "x-raftyard": ours} | more}
+    findings = {"builds": {"shop-web": f"sha256:{number}"}}
+    shop.ask(ChangeStack(stack="shop", body={"services": services, "x-client-findings": findings}))
+    shop.run(5)
+
+
+def list_released_images(shop: Shop) -> list[str]:
+    return [release["images"]["shop_report"] for release in shop.ask(DescribeReleases(stack="shop"))["results"]]
+
+
+def test_a_cron_job_runs_the_deployed_build_although_its_tag_has_moved(shop: Shop) -> None:
+    deploy_report(shop, 1)
+    assert shop.builds() == [1]
+    shop.engine.images.build("shop-web", "sha256:2", mark=2)
+    shop.ask(RunService(service="shop_report"))
+    shop.until_it_runs("sha256:1")
+
+
+@pytest.mark.parametrize("has_mark", [True, False])
+@pytest.mark.parametrize("edit", [{}, {"command": "report"}])
+def test_a_rollback_restores_a_build_that_has_never_run(shop: Shop, has_mark: bool, edit: dict[str, str]) -> None:
+    deploy_report(shop, 1, has_mark=has_mark)
+    deploy_report(shop, 2, has_mark=has_mark, **edit)
+    assert list_released_images(shop) == ["sha256:2", "sha256:1"]
+    shop.ask(RollBackStack(stack="shop"))
+    shop.ask(RunService(service="shop_report"))
+    shop.until_it_runs("sha256:1")
