@@ -29,7 +29,8 @@ from ..base.part import Part, PartContext, handles, kept
 from ..base.questions import Answers
 from ..base.refusals import unknown_service
 
-ANSWER_S = 5.0
+ANSWER_S = 8.0
+"""A busy host needs seconds to search its whole log."""
 _RECENT_MINUTES = 15
 
 

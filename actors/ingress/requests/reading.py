@@ -21,6 +21,7 @@ MAX_PAGE_LINES = 500
 MAX_PAGE_BLOCKS = 256
 _BLOCK_BYTES = 1 << 16
 _LINE = re.compile(rb"\d{1,18} [^ /]{0,999}(?:/[^ /]{0,999}){0,2}(?: [!-~]{1,3000}){5} \d{1,3} \d{1,18}ms \d{1,18}B")
+_ERROR = re.compile(rb" 5\d\d \d{1,18}ms \d{1,18}B$", re.MULTILINE)
 _GAP = b" " + GAP + b"\n"
 _NO_END = 2**63
 
@@ -88,15 +89,18 @@ def _select(block: bytes, asked: ReadRequests) -> list[bytes]:
     """Return the lines of a block that were asked for. The cheap tests come first, because most lines fail them."""
     search = asked.search.lower().encode(errors="replace")
     service = f"/{_encode(asked.service)} ".encode() if asked.service else b""
-    if service not in block or (search and search not in block.lower()):
+    replica = f"{asked.service}.{asked.slot} ".encode() if asked.slot is not None else b""
+    owners = _list_owners(asked)
+    if service not in block or replica not in block or not any(owner in block for owner in owners):
+        return []
+    if (asked.only_errors and not _ERROR.search(block)) or (search and search not in block.lower()):
         return []
     lines = [line for line in block.split(b"\n") if service in line]
     if search:
         lines = [line for line in lines if search in line.lower()]
     if asked.only_errors:
-        lines = [line for line in lines if b" 5" in line and line.rsplit(b" ", 3)[1].startswith(b"5")]
-    replica = f"{asked.service}.{asked.slot} ".encode() if asked.slot is not None else b""
-    owners, selected = _list_owners(asked), []
+        lines = [line for line in lines if _ERROR.search(line)]
+    selected = []
     for line in lines:
         fields = line.split(b" ", 2)
         if len(fields) < 3 or not (fields[1].startswith(owners) and (fields[1] + b" ").endswith(service)):
