@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from ..problems.words import some
 from ..responses import ProblemView, RolloutView, ServiceRollout
 from ..state.releases.departure_choice import MAX_RETRY_MS, Candidate
+from ..state.services.running_jobs import describe_run
 from ..state.values.departures import Obstacle
 from .facts import DepartureFacts, RolloutFacts
 
@@ -23,12 +24,15 @@ _RESOURCES = {
     "room": "its room",
 }
 AT_ONCE = "is removed at once"
+_AFTER_RUN = "is running, and is removed once it has finished"
 
 Services = Mapping[str, RolloutFacts | None]
 
 
 def describe_candidate(candidate: Candidate) -> str:
     """Say in a plan what becomes of an omitted service that listens, in words that follow its name."""
+    if candidate.is_running_job:
+        return _AFTER_RUN
     obstacles = candidate.leaver.obstacles
     if not obstacles:
         handover = "; its clients move once its successor is ready" if candidate.has_heirs else ""
@@ -88,6 +92,9 @@ def with_departures(view: RolloutView, services: Services, max_monitor_s: float 
     if view["state"] == "succeeded" and due and max_monitor_s != 0:
         message = f"monitoring the release before {some(due, 'service')} {'is' if len(due) == 1 else 'are'} removed"
         view.update({"state": "in-progress", "is_final": False, "message": message})
+    runs = [describe_run(departure["name"], "remove") for departure in departures if departure.get("is_job")]
+    if view["state"] == "succeeded" and runs:
+        view.update({"state": "in-progress", "is_final": False, "message": f"waiting for {', and for '.join(runs)}"})
     if leaving:
         view["leaving"] = leaving
     return view
@@ -100,6 +107,8 @@ def _is_returning(departure: DepartureFacts) -> bool:
 
 
 def _describe_departure(departure: DepartureFacts) -> str:
+    if departure.get("is_job"):
+        return f"{_AFTER_RUN} (to end it now: raftyard service remove {departure['name']})"
     if departure["opened_by"] and departure["phase"] == "stopped":
         return f"stays stopped, because {departure['opened_by']} has opened its data"
     if departure["phase"] == "stopped":

@@ -54,6 +54,8 @@ class DepartureFacts(TypedDict):
     successors: list[str]
     """Those for which it was stopped."""
     displaced: dict[str, str]
+    is_job: NotRequired[bool]
+    """A job only stays until its run has ended."""
 
 
 class BackupFacts(TypedDict):

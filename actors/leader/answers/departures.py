@@ -35,7 +35,7 @@ def _choose_leavers(source: Source, question: Question) -> list[LeaverChoice]:
             "name": candidate.leaver.name,
             "leaver": msgspec.json.encode(candidate.leaver).decode(),
             "seems_to_listen": candidate.seems_to_listen,
-            "has_ports": candidate.has_ports,
+            "has_ports": candidate.has_ports or candidate.is_running_job,  # No host has to look at its ports.
             "sentence": describe_candidate(candidate),
         }
         for candidate in source.state.choose_leavers(deployment.name, dict(deployment.services), deployment.keeps)
@@ -80,6 +80,7 @@ def _describe_departure(source: Source, leaver: Service) -> DepartureFacts:
         "opened_by": departure.opened_by,
         "successors": [*dict.fromkeys([obstacle.successor for obstacle in departure.obstacles])],
         "displaced": departure.displaced,
+        "is_job": leaver.spec.is_job,
     }
 
 

@@ -54,7 +54,7 @@ class Departures(Controller):
     ) -> Departure | None:
         """Stop a service if the release waits for its slots, memory or GPUs."""
         state, now_ms = self.leader.state, self.term.clock_ms()
-        if departure.phase not in ("serving", "handed-over"):
+        if departure.phase not in ("serving", "handed-over") or service.spec.is_job:
             return departure
         waiting = _list_waiting(state, service, departure, now_ms)
         if not waiting:

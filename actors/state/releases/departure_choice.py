@@ -3,6 +3,7 @@
 Until a release has worked, the previous one stays whole:
 
     the service                 at the deployment   once the release has worked   if it fails
+    is a job that is running    is removed once the run has ended, however the release goes
     listens on no port          is removed
     is in a successor's way     stops               is removed                    returns, unless its data was opened
     any other                   keeps running       is removed                    keeps running
@@ -21,6 +22,7 @@ from msgspec.structs import replace
 
 from ..services.first_starts import is_database_starting
 from ..services.outcomes import CRASHES
+from ..services.running_jobs import list_leaving_jobs, select_runs
 from ..services.updates import monitored_ms
 from ..services.volume_sharing import written_volumes
 from ..specs.database_images import find_database
@@ -53,6 +55,8 @@ class Candidate(NamedTuple):
     seems_to_listen: bool
     has_ports: bool
     has_heirs: bool
+    is_running_job: bool = False
+    """Such a job waits for the end of its run instead, whether or not it listens."""
 
 
 # -- at the deployment
@@ -69,6 +73,10 @@ def choose_leavers(
     specs = keep_stack_settings(recall_stack(tables, stack), dict(requested), ())
     timeline, candidates = read_stack(tables, stack), []
     for service in omitted:
+        if select_runs(tables, service):
+            leaver = Leaver(name=service.name)
+            candidates.append(Candidate(leaver, True, has_ports=False, has_heirs=False, is_running_job=True))
+            continue
         obstacles = _list_obstacles(timeline, service, specs)
         if _may_be_needed(timeline, service, specs) and (can_stop(service) or not obstacles):
             candidate = Candidate(
@@ -90,7 +98,7 @@ def _may_be_needed(timeline: Timeline, service: Service, specs: Mapping[str, Ser
     if has_docker_networks(service.spec) and not any(map(has_docker_networks, specs.values())):
         return False  # The networks of its stack are replaced, which none of their containers survives.
     if service.departure is not None:
-        return True
+        return not service.spec.is_job
     if service.spec.is_job or service.done >= service.replicas:
         return False
     if timeline.tables.replicas_of(service).running() and not service.history:
@@ -134,6 +142,8 @@ def choose_next_step(tables: ClusterTables, service: Service, now_ms: int) -> De
     """Return what the departure of a service should be now, or None if it is time to remove it."""
     departure = service.departure
     assert departure is not None
+    if service.spec.is_job:
+        return departure if select_runs(tables, service) else None
     judgement = judge_departure(tables, service, now_ms)
     if judgement == "worked":
         return None
@@ -158,7 +168,8 @@ def judge_departure(tables: ClusterTables, service: Service, now_ms: int) -> Jud
     if is_mixed or departure.phase == "returned":
         return "failed"
     changed = [name for release in timeline.releases if release.number >= departure.release for name in release.changes]
-    judgements: list[Judgement] = ["worked"]
+    # A job that is finishing may need the other services that are leaving.
+    judgements: list[Judgement] = ["pending" if list_leaving_jobs(tables, service.stack) else "worked"]
     for member in timeline.services.values():
         if member.name in changed:
             judgements.append(_judge_member(timeline, member, departure, now_ms))

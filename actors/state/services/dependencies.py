@@ -95,6 +95,8 @@ def is_waiting(service: Service, tables: ClusterTables, met: dict[tuple[str, str
             return True
     if not service.spec.is_job:
         return False
+    if service.departure is not None:
+        return True  # It only finishes the runs that have begun.
     return bool(list_awaited_runs(tables, service) or (service.spec.pre_start_of and _unmet_for_step(service, tables)))
 
 

@@ -2,7 +2,8 @@
 
 Its next version waits for the end of the run, and so does whatever would disturb the run: the services and jobs that
 it depends on, and the other `pre_start` steps of its service. The services that depend on the job wait for its next
-version anyway. Runs of a schedule hold up nothing. See `docs/decisions/interruptions.md`.
+version anyway. A job that leaves the file is removed after its run. Runs of a schedule hold up nothing.
+See `docs/decisions/interruptions.md`.
 """
 
 from __future__ import annotations
@@ -18,8 +19,7 @@ from ..values.task_states import TaskState
 
 def select_runs(tables: ClusterTables, job: Service) -> Tasks:
     """Select the replicas of a job that have started. Those on nodes that are down cannot be waited for."""
-    spec = job.spec
-    if not spec.is_job or spec.is_cron or is_temporary(spec) or tables.rules < Rules.RUNNING_JOBS_FINISH:
+    if not _runs_once(job) or tables.rules < Rules.RUNNING_JOBS_FINISH:
         return NO_TASKS
     return tables.replicas_of(job).on(tables.nodes.ready).at_least(TaskState.STARTING)
 
@@ -30,13 +30,26 @@ def _select_outdated_runs(tables: ClusterTables, job: Service) -> Tasks:
 
 def list_awaited_runs(tables: ClusterTables, service: Service) -> tuple[str, ...]:
     """Say which runs have to end before the new version of a service starts, and how to end them."""
-    return tuple(
-        [
-            describe_run(job.name, "restart")
-            for job in tables.services.replaced_jobs()
-            if _would_disturb(service, job) and _select_outdated_runs(tables, job)
-        ]
-    )
+    runs = [
+        describe_run(job.name, "restart")
+        for job in tables.services.replaced_jobs()
+        if job.departure is None and _would_disturb(service, job) and _select_outdated_runs(tables, job)
+    ]
+    for job in list_leaving_jobs(tables, service.stack):
+        # Any job of the stack may be the same one under a new name.
+        if _runs_once(service) or _would_disturb(service, job):
+            runs.append(describe_run(job.name, "remove"))
+    return tuple(runs)
+
+
+def list_leaving_jobs(tables: ClusterTables, stack: str) -> list[Service]:
+    """List the jobs that have left the file of a stack, and are only there to finish."""
+    return [job for job in tables.services.departing() if job.stack == stack and select_runs(tables, job)]
+
+
+def _runs_once(service: Service) -> bool:
+    spec = service.spec
+    return spec.is_job and not spec.is_cron and not is_temporary(spec)
 
 
 def describe_run(job: str, ending_command: str) -> str:

@@ -15,6 +15,7 @@ from ..tables.services import Service, version_of_stack
 from ..tables.volume_places import store_pool
 from ..values import commands as c
 from ..values.changes import Change
+from ..values.departures import Leaver
 from ..values.records import Outcome, Refused
 from . import commands as service_commands, removals
 from .copy_checks import check_copied_once
@@ -22,6 +23,7 @@ from .joint_restarts import free_swapped_ports, leave_docker_networks
 from .kept_images import keep_build
 from .like_compose import tell_hosts
 from .pre_start import list_kept_steps, renew_together
+from .running_jobs import select_runs
 from .standby_checks import check_standbys
 
 
@@ -69,6 +71,8 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
             service_commands.restart(tables, change, service)
             service.rerun, is_changed = "begun", True
     for name in leaving:
+        if select_runs(tables, tables.services.known(name)):
+            leavers[name] = Leaver(name=name)  # The run may have begun since the leavers were chosen.
         if name in leavers:
             is_changed |= removals.begin_departure(tables, change, tables.services.known(name), leavers[name])
         else:

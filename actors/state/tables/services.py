@@ -735,17 +735,21 @@ class ServiceTable:
 
 def jobs_under_way(service: Service, services: ServiceTable) -> tuple[str, ...]:
     """The jobs whose current run has to finish before new replicas of the service start during an update."""
-    if service.update is None or service.update.state != "updating" or not service.spec.depends_on:
+    if service.update is None or service.update.state != "updating":
         return ()
-    return tuple(
-        [
-            name
-            for name, condition in service.spec.depends_on.items()
-            if condition == "completed"
-            and (job := services.find(name)) is not None
-            and (not has_finished(job) or job.is_looking)
-        ]
-    )
+    jobs = [
+        name
+        for name, condition in service.spec.depends_on.items()
+        if condition == "completed"
+        and (job := services.find(name)) is not None
+        and (not has_finished(job) or job.is_looking)
+    ]
+    # A job that is leaving is no longer among the dependencies, but may still be changing the data.
+    for job in services.departing():
+        has_depended = any(spec.depends_on.get(job.name) == "completed" for _, spec in service.earlier)
+        if job.spec.is_job and job.placed and has_depended:
+            jobs.append(job.name)
+    return tuple(jobs)
 
 
 def has_finished(job: Service) -> bool:

@@ -9,7 +9,7 @@ import pytest
 from released_shop import ReleasedShop, released_shop
 
 from raftyard.actors.replicas.engine.failed_starts import MAX_FINISH_S
-from raftyard.actors.requests import RemoveStack, RestartService
+from raftyard.actors.requests import RemoveService, RemoveStack, RestartService
 
 pytestmark = pytest.mark.slow
 
@@ -55,6 +55,54 @@ def test_a_restart_ends_the_job_unless_it_is_part_of_a_deployment(shop: Released
     shop.wait(15)
     assert shop.migrations == ([1, 2] if recreate else [1, 2, 3])
     assert shop.follow(change)["state"] == "succeeded"
+
+
+def without_job(shop: ReleasedShop, release: int) -> dict[str, Any]:
+    services = shop.services(release)
+    del services["migrate"], services["web"]["depends_on"]
+    return services
+
+
+@pytest.mark.parametrize("exit_code", [0, 1])
+def test_a_job_that_leaves_the_file_finishes_first_and_is_not_tried_again(shop: ReleasedShop, exit_code: int) -> None:
+    begin_migration(shop, exit_code=exit_code)
+    shop.deploy(without_job(shop, 3))
+    shop.wait(5)
+    change = shop.deploy(without_job(shop, 4))
+    shop.wait(15)
+    assert (shop.running("migrate"), shop.running("web"), shop.running("worker")) == ({2}, {1}, {4})
+    assert shop.follow(change)["state"] == "succeeded"
+    assert "raftyard service remove shop_migrate" in str(shop.verdicts[0])
+    assert (shop.migrations, shop.running("web")) == ([1, 2], {4})
+    assert shop.sim.inside.state().service("shop_migrate") is None
+
+
+def test_a_renamed_job_does_not_run_beside_its_predecessor(shop: ReleasedShop) -> None:
+    begin_migration(shop)
+    change = shop.deploy(without_job(shop, 3) | {"upgrade": {"image": "shop:3", "deploy": {"mode": "replicated-job"}}})
+    shop.wait(20)
+    assert shop.running("migrate") == {2} and ("upgrade", 3) not in shop.started
+    assert shop.follow(change)["state"] == "succeeded" and ("upgrade", 3) in shop.started
+
+
+def test_a_rollback_waits_for_the_job_that_it_removes() -> None:
+    with released_shop() as shop:
+        shop.follow(shop.deploy(without_job(shop, 1)))
+        begin_migration(shop)
+        began_s = shop.sim.now
+        assert shop.roll_back()["state"] == "succeeded"
+        assert shop.sim.now - began_s > 20 and not shop.running("migrate")
+        assert "raftyard service remove shop_migrate" in str(shop.verdicts[0])
+        assert ("web", 2) not in shop.started
+
+
+@pytest.mark.parametrize("removal", [RemoveService(service="shop_migrate"), RemoveStack(stack="shop")])
+def test_a_removal_by_the_user_ends_a_leaving_job_at_once(shop: ReleasedShop, removal: Any) -> None:
+    begin_migration(shop)
+    shop.deploy(without_job(shop, 3))
+    shop.sim.ask(removal, "remove")
+    shop.wait(10)
+    assert not shop.running("migrate") and shop.running("web") <= {3}
 
 
 def test_the_database_of_a_running_job_is_replaced_after_it(shop: ReleasedShop) -> None:
