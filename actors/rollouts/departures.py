@@ -92,12 +92,20 @@ def with_departures(view: RolloutView, services: Services, max_monitor_s: float 
     if view["state"] == "succeeded" and due and max_monitor_s != 0:
         message = f"monitoring the release before {some(due, 'service')} {'is' if len(due) == 1 else 'are'} removed"
         view.update({"state": "in-progress", "is_final": False, "message": message})
-    runs = [describe_run(departure["name"], "remove") for departure in departures if departure.get("is_job")]
-    if view["state"] == "succeeded" and runs:
-        view.update({"state": "in-progress", "is_final": False, "message": f"waiting for {', and for '.join(runs)}"})
+    for job in [departure["name"] for departure in departures if departure.get("is_job")]:
+        _wait_for_run(view, job)
     if leaving:
         view["leaving"] = leaving
     return view
+
+
+def _wait_for_run(view: RolloutView, job: str) -> None:
+    """Keep a change in progress while a job that it removes is finishing, and give that job its own line."""
+    if view["state"] == "failed":
+        return
+    progress = f"waiting for {describe_run(job, 'remove')}"
+    view["services"].append({"name": job, "state": "in-progress", "progress": progress})
+    view.update({"state": "in-progress", "is_final": False, "message": view["message"] or progress})
 
 
 def _is_returning(departure: DepartureFacts) -> bool:
