@@ -797,6 +797,8 @@ class ServiceRollout(TypedDict):
     """After a failed change of a stack or several services: which release this one runs, and whether it is broken."""
     remark: NotRequired[str]
     """After a success: what was unusual, such as a lack of memory."""
+    ending_command: NotRequired[str]
+    """While the change waits for an earlier run of this job: the command that ends it."""
 
 
 class ReleaseBackupView(TypedDict):

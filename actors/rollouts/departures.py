@@ -104,7 +104,8 @@ def _wait_for_run(view: RolloutView, job: str) -> None:
     if view["state"] == "failed":
         return
     progress = f"waiting for {describe_run(job, 'remove')}"
-    view["services"].append({"name": job, "state": "in-progress", "progress": progress})
+    command = f"raftyard service remove {job}"
+    view["services"].append({"name": job, "state": "in-progress", "progress": progress, "ending_command": command})
     view.update({"state": "in-progress", "is_final": False, "message": view["message"] or progress})
 
 

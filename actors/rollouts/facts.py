@@ -100,6 +100,8 @@ class RolloutFacts(TypedDict):
     versions: NotRequired[Versions]
     is_held: NotRequired[bool]
     """Whether its new replicas wait for another service."""
+    ending_command: NotRequired[str]
+    """For a job whose new version waits for an earlier run."""
     stack_rollback: NotRequired[str]
     """The command that undoes the change, if that is a deployment which has left anything to undo."""
     is_changed: NotRequired[bool]

@@ -119,6 +119,8 @@ class Rollout:
             verdict = ServiceRollout(name=name, state="in-progress", progress=progress)
             if "canary_s" in service.get("update", {}):
                 verdict["canary_s"] = service["update"]["canary_s"]
+            if "ending_command" in facts:
+                verdict["ending_command"] = facts["ending_command"]
             if "monitor_left_s" in facts:
                 verdict["monitor_left_s"] = facts["monitor_left_s"]
             return verdict

@@ -134,7 +134,8 @@ def _follow(
         services = {service["name"].removeprefix(prefix): service for service in rollout["services"]}
         if not is_quiet:
             backups = map(_standing_of_backup, rollout.get("backups", ()))
-            screen.show((*backups, *[_standing_of(name, service) for name, service in services.items()]))
+            standings = [_standing_of(name, service) for name, service in services.items()]
+            screen.show((*backups, *standings, *_list_ending_commands(rollout)))
     troubled = [service["name"] for service in rollout["services"] if service["state"] == rollout["state"]]
     logs = command_line("logs", *filter(None, troubled[:MAX_SERVICES] or [stack]), cluster=client.cluster)
     if rollout["state"] == "failed" and stack:
@@ -174,6 +175,12 @@ def _report_outcomes(services: Mapping[str, ServiceRollout], command: str) -> No
 
 def _standing_of(name: str, service: ServiceRollout) -> Standing:
     return Standing(service=name, text=service["progress"], left_s=math.ceil(_monitoring_left_s(service)))
+
+
+def _list_ending_commands(rollout: RolloutView) -> list[Standing]:
+    """Repeat how to end the jobs that are waited for, because a terminal cuts long lines of progress."""
+    commands = [service["ending_command"] for service in rollout["services"] if "ending_command" in service]
+    return [Standing(service="", text=f"to end it: {command}") for command in commands if sys.stdout.isatty()]
 
 
 def _standing_of_backup(backup: ReleaseBackupView) -> Standing:

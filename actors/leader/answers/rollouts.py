@@ -124,6 +124,8 @@ def _gather_facts(
         facts["stack_rollback"] = command_line("rollback", "-p", record.stack, cluster=source.cluster)
     if record.spec.depends_on and (state.unmet(name) or state.unmet_for_update(name)):
         facts["is_held"] = True
+    if record.spec.is_job and state.has_outdated_runs(name):
+        facts["ending_command"] = command_line("service", "restart", name, cluster=source.cluster)
     if record.update is not None and record.replacement.has_canary:
         facts["stopping"] = state.count_replaced_ending(record)
     if left_ms := _time_to_completion_ms(source, record):

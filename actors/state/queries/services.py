@@ -14,6 +14,7 @@ from ..older_rollbacks.shared_databases import stop_database_first
 from ..services import evidence, first_starts, like_compose, nested
 from ..services.dependencies import is_in_way_of_step, is_waiting, unmet, unmet_for_update
 from ..services.retries import waits_for_newer_image
+from ..services.running_jobs import select_outdated_runs
 from ..services.updates import order_of, policy_of
 from ..specs.networking import KnownStack, StackNetworking
 from ..specs.service import Reservations, ServiceSpec, UpdatePolicy, wanted_runtime
@@ -238,6 +239,11 @@ class ServiceQueries:
         """What replicas of the service's new version wait for, in words."""
         found = self._tables.services.find(service)
         return () if found is None else unmet_for_update(found, self._tables)
+
+    def has_outdated_runs(self, job: str) -> bool:
+        """Whether the new version of a job waits for the end of an earlier one."""
+        found = self._tables.services.find(job)
+        return found is not None and bool(select_outdated_runs(self._tables, found))
 
     def is_in_way_of_step(self, service: str) -> bool:
         """Whether its replicas have to end now, so that its `pre_start` steps can run."""

@@ -24,7 +24,7 @@ def select_runs(tables: ClusterTables, job: Service) -> Tasks:
     return tables.replicas_of(job).on(tables.nodes.ready).at_least(TaskState.STARTING)
 
 
-def _select_outdated_runs(tables: ClusterTables, job: Service) -> Tasks:
+def select_outdated_runs(tables: ClusterTables, job: Service) -> Tasks:
     return select_runs(tables, job).not_of_version(job.template)
 
 
@@ -33,12 +33,11 @@ def list_awaited_runs(tables: ClusterTables, service: Service) -> tuple[str, ...
     runs = [
         describe_run(job.name, "restart")
         for job in tables.services.replaced_jobs()
-        if job.departure is None and _would_disturb(service, job) and _select_outdated_runs(tables, job)
+        if job.departure is None and _would_disturb(service, job) and select_outdated_runs(tables, job)
     ]
-    for job in list_leaving_jobs(tables, service.stack):
-        # Any job of the stack may be the same one under a new name.
-        if _runs_once(service) or _would_disturb(service, job):
-            runs.append(describe_run(job.name, "remove"))
+    leaving = list_leaving_jobs(tables, service.stack)
+    # Any job of the stack may be the same one under a new name.
+    runs += [describe_run(job.name, "remove") for job in leaving if _runs_once(service) or _would_disturb(service, job)]
     return tuple(runs)
 
 
@@ -68,4 +67,4 @@ def _would_disturb(service: Service, job: Service) -> bool:
 
 def interrupt_runs(tables: ClusterTables, change: Change, job: Service) -> None:
     """End the runs that the current version of a job waits for, because a user has asked for that."""
-    tables.release(change, _select_outdated_runs(tables, job), "tasks-stopped")
+    tables.release(change, select_outdated_runs(tables, job), "tasks-stopped")

@@ -44,6 +44,7 @@ def test_a_deployment_or_rollback_waits_for_the_running_job(shop: ReleasedShop, 
     assert (shop.running("migrate"), shop.running("web"), shop.running("worker")) == ({2}, {1}, {release})
     assert shop.follow(change)["state"] == "succeeded"
     assert_says(shop, "shop_migrate to finish (to end it now: raftyard service restart shop_migrate)")
+    assert shop.verdicts[0]["services"][0]["ending_command"] == "raftyard service restart shop_migrate"
     assert (shop.migrations, shop.running("web")) == ([1, 2, release], {release})
 
 
