@@ -1,0 +1,21 @@
+"""The backups before releases, as they were stored with rules 19, continue in every later version."""
+
+from recorded_states import apply, restore
+
+from raftyard.actors.state.values import commands as c
+from raftyard.actors.state.values.volume_backups import Snapshot
+
+
+def test_one_release_keeps_its_backup_and_the_next_still_waits_for_its_own():
+    state = restore("recorded_release_backups.base64")
+    assert state.list_kept_snapshots("shop_data") == ("00000001",)
+    assert state.unmet_for_update("shop_web") == ("the backup before the release",)
+
+    job, wait = state.volumes.backups()["shop_data"].job, state.backup_waits["shop", ""]
+    made = Snapshot(id="00000002", time_ms=1, release=3)
+    apply(state, c.EndBackupJob(volume="shop_data", id=job.id, now_ms=1, snapshots=(made,)))
+    apply(state, c.DecideReleaseBackups(stack="shop", service="", index=wait.index, until_ms=1, is_over=True))
+
+    assert state.list_kept_snapshots("shop_data") == ("00000001", "00000002")
+    assert state.unmet_for_update("shop_web") == ()
+    state.check()
