@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from engine_case import Raftyard
-from restic_case import PASSWORD, repository_in
+from restic_case import PASSWORD
 from waiting import until
 from yard_process import ROOT
 
@@ -18,7 +18,8 @@ pytestmark = [pytest.mark.engines, pytest.mark.release("long-engine-tests")]
 @pytest.fixture(autouse=True)
 def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("ALLOW_MOUNTS", str(tmp_path))
-    return repository_in(tmp_path)
+    (tmp_path / "backups").mkdir()
+    return tmp_path / "backups"
 
 
 @pytest.mark.timeout(600)
