@@ -164,7 +164,10 @@ function showText(node, text) {
   let head = 0, tail = 0;
   while (head < shorter && before[head] === after[head]) head++;
   while (head + tail < shorter && before.at(-1 - tail) === after.at(-1 - tail)) tail++;
-  if (before !== after) node.setRangeText(after.slice(head, after.length - tail), head, before.length - tail);
+  if (before === after) return;
+  const isCaret = node.selectionStart === node.selectionEnd;
+  node.setRangeText(after.slice(head, after.length - tail), head, before.length - tail);
+  if (isCaret) node.selectionStart = node.selectionEnd; // The new text would be selected, and lost with the next key.
 }
 
 function planned({plan, problem, text, own}, hosts) {

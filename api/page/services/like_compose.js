@@ -1,7 +1,7 @@
 // Adds the line with which a new stack is deployed as by `raftyard up`. The rest of the file stays as it was written.
 
 const KEY = /["']?x-raftyard["']?[ \t]*:/.source;
-const COMMENT = '# Deploy as `raftyard up` does: update without downtime, and roll back a failed release.';
+const COMMENT = '# Update and roll back as `raftyard up` does.';
 
 const withoutComments = text => text.replace(/(^|\s)#.*/g, (comment, before) => before.padEnd(comment.length));
 
