@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from ...leader.answers.departures import LEAVERS, LeaverChoice
+from ...leader.answers.removals import LEAVERS, LeaverChoice
 from ...responses import PlanView, StackDetail
 from ...rollouts.departures import AT_ONCE
 from ...scheduling.preview.plan_requests import StackPlanRequest

@@ -10,7 +10,6 @@ from ..loop import ControlLoop
 from . import (
     access,
     cluster,
-    departures,
     domains,
     drains,
     health,
@@ -34,7 +33,6 @@ from .kinds import Address, QuestionKind, Source
 _SUBJECTS = (
     access,
     cluster,
-    departures,
     domains,
     drains,
     health,

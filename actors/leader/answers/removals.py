@@ -1,12 +1,21 @@
-"""The leader's facts about removed services, from which the front door decides whether their removal is done."""
+"""The leader's answers about removals: whether one is done, and which services wait for a release first."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TypedDict
+
+import msgspec
 
 from ...messages import Question
+from ...rollouts.departures import describe_candidate
+from ...rollouts.facts import DepartureFacts, RolloutFacts
+from ...rollouts.guards import guard_digests
 from ...rollouts.removals import Ending, RemovalFacts
+from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.machine import ClusterState
+from ...state.tables.services import Service
+from ...state.values.releases import REMOVED
 from .kinds import QuestionKind, Source
 
 
@@ -36,4 +45,73 @@ def count_ending(state: ClusterState, services: Sequence[int]) -> Ending:
     return {"stopping": len(tasks.on(nodes.ready)), "down_nodes": [nodes.records[number].name for number in down]}
 
 
+class LeaverChoice(TypedDict):
+    """A `Candidate`, with its `Leaver` in JSON, and what a plan says about it."""
+
+    name: str
+    leaver: str
+    seems_to_listen: bool
+    has_ports: bool
+    sentence: str
+
+
+def _choose_leavers(source: Source, question: Question) -> list[LeaverChoice]:
+    deployment = question.of
+    if not isinstance(deployment, StackPlanRequest):
+        return []
+    return [
+        {
+            "name": candidate.leaver.name,
+            "leaver": msgspec.json.encode(candidate.leaver).decode(),
+            "seems_to_listen": candidate.seems_to_listen,
+            "has_ports": candidate.has_ports or candidate.is_running_job,  # No host has to look at its ports.
+            "sentence": describe_candidate(candidate),
+        }
+        for candidate in source.state.choose_leavers(deployment.name, dict(deployment.services), deployment.keeps)
+    ]
+
+
+def add_departures(source: Source, services: dict[str, RolloutFacts | None]) -> None:
+    """Add what has become of the services that have left a stack to the facts of one of its members."""
+    state, table = source.state, source.state.service_table()
+    known = [facts for facts in services.values() if facts is not None]
+    for facts in known:
+        if "release" in facts and (release := state.newest_release(facts["service"]["stack"])) is not None:
+            gone = [name for name, fields in release.changes.items() if fields == REMOVED and not table.find(name)]
+            facts["removed"] = [name for name in gone if not state.was_step(name)]
+    leavers = table.departing()
+    for leaver in leavers:
+        members = [facts for facts in known if facts["service"].get("stack") == leaver.stack]
+        if members and leaver.name not in services:
+            members[0].setdefault("departures", []).append(_describe_departure(source, leaver))
+    if leavers:
+        # A successor has no guards to wait for until it has the domain.
+        digests = guard_digests(state.domains.sites())
+        for facts in known:
+            facts.pop("guards", None)
+            if digest := digests.get(facts["service"]["name"]):
+                facts["guards"] = digest
+
+
+def _describe_departure(source: Source, leaver: Service) -> DepartureFacts:
+    state, departure = source.state, leaver.departure
+    assert departure is not None
+    judgement = state.judge_departure(leaver, source.now_ms)
+    return {
+        "name": leaver.name,
+        "phase": departure.phase,
+        "is_running": bool(state.running_count(leaver.name)),
+        "has_crashed": any(past.at_ms >= departure.since_ms for past in state.history(leaver.name, 1)),
+        "is_due": judgement in ("monitoring", "worked"),
+        "is_changing": state.choose_departure_step(leaver, source.now_ms) != departure,
+        "may_return": state.may_return(leaver),
+        "age_s": (source.now_ms - departure.since_ms) / 1_000,
+        "opened_by": departure.opened_by,
+        "successors": [*dict.fromkeys([obstacle.successor for obstacle in departure.obstacles])],
+        "displaced": departure.displaced,
+        "is_job": leaver.spec.is_job,
+    }
+
+
+LEAVERS = QuestionKind("leavers", _choose_leavers)
 REMOVAL = QuestionKind("removal", _describe_removal)

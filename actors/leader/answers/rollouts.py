@@ -26,10 +26,9 @@ from ...state.values.records import ServiceRecord
 from ...state.values.task_states import TaskState
 from ...state.volumes.problems import Away
 from .copies import describe_conversion
-from .departures import add_departures
 from .kinds import QuestionKind, Source
 from .release_backups import add_backup_facts
-from .removals import count_ending
+from .removals import add_departures, count_ending
 from .services import add_ages, add_progress, delay_of_update, summarize_service
 
 WITHOUT_ROLLBACK = "without-rollback"
