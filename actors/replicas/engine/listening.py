@@ -118,7 +118,10 @@ class ListeningReplicas:
 
     def has_sockets(self, seen: ObservedReplica) -> bool:
         """Check whether a replica is known to listen on any address and port."""
-        return seen.id in self._watched and bool(self._watched[seen.id].last_check.sockets)
+        watched = self._watched.get(seen.id)
+        if watched is None:
+            return False
+        return bool(watched.last_check.sockets) or len(watched.last_check.closed) < len(watched.ports)
 
     def _is_awaited(self, wanted: DesiredReplica) -> bool:
         if not (wanted.listening or wanted.must_reopen_ports) or wanted.key not in self._table.wanted:

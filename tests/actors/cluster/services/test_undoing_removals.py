@@ -119,6 +119,7 @@ def test_a_removed_stack_can_return_until_its_time_is_over(yard):
 def test_a_kept_volume_can_be_freed_and_jobs_leave_none(yard):
     deploy(yard, db=DB, job={"image": "job", "volumes": ["/data"], "deploy": {"mode": "replicated-job"}})
     assert writers_so_far(yard) == [1, 1]
+    yard.ask(r.RemoveService(service="shop_job"))  # A deployment would wait for its end.
     deploy(yard, web=WEB)
     [volume] = kept(yard)
     yard.ask(r.RemoveVolume(volume=volume, node="node_0", accept_loss=True))
