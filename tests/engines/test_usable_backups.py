@@ -200,3 +200,11 @@ def test_the_steps_of_the_guide_bring_back_a_site_with_a_built_image(tmp_path: P
         until(lambda: (project / "uploads/photo").exists(), 120)
         new.run(f"cd {project} && {build}")
         assert new.run("docker exec shop-web-1 cat /name /uploads/photo") == "site a teapot"
+
+
+def test_a_takeover_continues_with_its_data_although_the_volume_has_backups(tmp_path: Path) -> None:
+    with server_in(tmp_path / "shop", repository_in(tmp_path)) as server:
+        (server.folder / "compose.yaml").write_text(REDIS.replace("COMMAND", "redis-server --dir /data"))
+        server.run("docker-compose up -d && docker exec shop-db-1 touch /data/from-compose")
+        server.run("raftyard up --yes && docker exec shop-db-1 ls /data/from-compose")
+        until(lambda: "MiB" in server.run("raftyard volume backups shop_data"))

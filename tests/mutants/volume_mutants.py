@@ -187,7 +187,7 @@ VOLUMES: dict[str, Mutant] = {
         backups.test_a_restored_cluster_does_not_start_services_without_their_data,
     ),
     "starts a service empty although its volume has backups": (
-        "_waits", "(record.is_missing or not volumes.copies(name)) and record.may_have_backups", "False",
+        "_waits", "if not (needs_data or record.is_missing):", "if True:",
         missing.test_a_volume_that_was_deleted_is_not_created_again_while_it_has_backups,
     ),
     "creates a volume again before the leader has heard of its loss": (
